@@ -1,6 +1,6 @@
 /**
- * The nanny, which runs workers in processes of their own and replaces those that die: a program when it is
- * run, a library when it is imported. `worker.ts` does the same where `--allow-run` is granted.
+ * Entry point of the nanny, which runs workers in child processes and restarts those that die. Run it as a
+ * command, or import it as a library. `worker.ts` also starts a nanny if `--allow-run` is granted.
  *
  * ```sh
  * deno run --allow-net --allow-read --allow-run jsr:@dask/distributed/nanny tls://10.0.0.5:8786 \

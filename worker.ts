@@ -1,5 +1,5 @@
 /**
- * The worker: a program when it is run, a library when it is imported.
+ * Entry point of the worker. Run it as a command, or import it as a library.
  *
  * ```sh
  * deno run --allow-net --allow-read jsr:@dask/distributed/worker tls://10.0.0.5:8786 \

@@ -1,6 +1,7 @@
 /**
- * What a worker shows by HTTP. It listens before the worker has found its scheduler, and goes on while it
- * looks for another one: probes must tell a worker that waits from one that hangs.
+ * The worker's HTTP endpoints: health checks, status page and metrics. They are served before the worker
+ * finds its scheduler and while it reconnects, so that probes can distinguish a waiting worker from a hung
+ * one.
  *
  * @module
  */
@@ -27,16 +28,16 @@ import { type MeasuredWorker, workerMetrics } from "./monitoring/prometheus.ts";
 
 const logger = getLogger("distributed.worker");
 
-/** Lines of the log that are shown. */
+/** Number of log lines on the status page. */
 const LINES = 100;
 
-/** What is shown of a worker that has a scheduler. */
+/** The view of a registered worker that the HTTP routes read. */
 export interface ShownWorker extends MeasuredWorker, ServedWorker {
-  /** Why it takes no tasks now; undefined if it does. */
+  /** The reason why the worker is not accepting tasks; undefined if it is ready. */
   readonly whyNotReady: string | undefined;
 }
 
-/** The HTTP sides of one worker, through all its registrations. */
+/** The HTTP listeners of one worker. They stay open when the worker re-registers. */
 export class WorkerHttp implements AsyncDisposable {
   readonly #sides: HttpSides;
   readonly #ticks: Ticks;
@@ -47,7 +48,7 @@ export class WorkerHttp implements AsyncDisposable {
   }
 
   /**
-   * Begins to listen where the options say.
+   * Starts listening on the HTTP addresses in `options`.
    *
    * @param worker Returns the worker; undefined while it looks for its first scheduler.
    */
@@ -67,17 +68,17 @@ export class WorkerHttp implements AsyncDisposable {
     return new WorkerHttp(sides, ticks);
   }
 
-  /** Ports by the names that Dask has for services. */
+  /** HTTP ports, keyed by Dask's service names. */
   get services(): Readonly<Record<string, number>> {
     return this.#sides.services;
   }
 
-  /** Logs where they are. `address`: that of the worker. */
+  /** Logs the HTTP URLs, using the host of the worker's `address`. */
   announce(address: string): void {
     this.#sides.announce(logger, parseAddress(address).host);
   }
 
-  /** Ends all connections. Idempotent. */
+  /** Stops listening and closes all connections. Idempotent. */
   async close(): Promise<void> {
     await this.#sides.close();
     this.#ticks[Symbol.dispose]();
@@ -123,7 +124,7 @@ function workerRoutes(
   };
 }
 
-/** The worker on one page. Its log can have arguments and results in it, so it is for administrators. */
+/** Renders the status page. Only administrators see the log, which can contain arguments and results. */
 function statusPage(
   worker: ShownWorker | undefined,
   whyNotReady: string | undefined,

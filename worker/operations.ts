@@ -1,5 +1,5 @@
 /**
- * Handlers of requests from peers, clients and the scheduler.
+ * The worker's RPC handlers, for requests from other workers, clients and the scheduler.
  *
  * @module
  */
@@ -35,55 +35,61 @@ import type { WorkerPlugins } from "./worker_plugins.ts";
 const PONG = new TextEncoder().encode("pong");
 
 /**
- * Bytes that are read from disk for one request. They stay in memory until they are sent, so that a client
- * which gathers all results would fill it. As `distributed.worker.transfer.message-bytes-limit`.
+ * Maximum bytes read from disk for one request. Results stay in memory until they are sent, so a client that
+ * gathers everything could otherwise exhaust it. Same as `distributed.worker.transfer.message-bytes-limit`.
  */
 const READ_AT_ONCE = 50_000_000;
 
-/** Maximum bytes of results in the body of a reply. They are copied in one go, and a key can be repeated. */
+/** Maximum bytes of results inlined in one reply. They are copied synchronously, and keys may repeat. */
 const REPLY_INLINE_BYTES = 2 ** 20;
 
-/** What the handlers need from their worker. */
+/** The view of a worker that the RPC handlers use. */
 export interface ServedWorker {
   /** Contact address. */
   readonly address: Address;
-  /** Unique in the cluster. */
+  /** Worker name, unique in the cluster. */
   readonly name: string;
   /** Number of threads. */
   readonly nthreads: number;
-  /** Bytes of memory that it may use, or null for no limit. */
+  /** Memory limit in bytes, or null for no limit. */
   readonly memoryLimit: number | null;
-  /** Address of its scheduler. */
+  /** Address of the worker's scheduler. */
   readonly schedulerAddress: Address;
-  /** Open links. */
+  /** Describes the open connections. */
   links(): LinkFacts[];
   /**
-   * Seconds since their cancellation by key, for cancelled tasks that still hold a thread; `undefined` if
-   * there are none.
+   * Maps each cancelled task that still occupies a thread to the seconds since its cancellation; `undefined`
+   * if there are none.
    */
   heldThreads(): Record<string, number> | undefined;
-  /** Its certificate, its peers' certificates and its refusals; `undefined` without TLS. */
+  /**
+   * Describes the worker's and its peers' certificates, and counts rejected peers; `undefined` without TLS.
+   */
   security(): SecurityFacts | undefined;
-  /** Calls a function outside of all tasks. */
+  /** Runs a function for `Client.run`, outside of any task. */
   run(request: Run, signal: AbortSignal): Promise<RunReply>;
   /** Calls a method of an actor. */
   callActor(request: ActorExecute, signal: AbortSignal): AsyncIterable<ActorReplies>;
-  /** What it tells people. */
+  /** Call stacks, profiles, system samples and hardware benchmarks. */
   readonly diagnostics: Diagnostics;
-  /** Its plugins. */
+  /** The worker's plugins. */
   readonly plugins: Pick<WorkerPlugins, "add" | "remove">;
-  /** What Dask's own scheduler asks for. */
+  /** State used by the operations that only Dask's Python scheduler calls. */
   readonly dask: DaskWorker;
-  /** Closes the worker after the answer was sent. */
+  /** Starts closing the worker without waiting, so that the reply can still be sent. */
   closeSoon(): void;
 }
 
 /**
- * Returns the handlers by operation. `worker` returns undefined while the worker starts. `takeData` keeps
- * values and returns the answer. At most `transfersMax` peers get data at the same time
- * (`distributed.worker.connections.incoming`), or its square if all get little, and twice as many on the same
- * host. `transfers` counts them; one that takes too long no longer counts, so silent peers can't block the
- * others.
+ * Returns the RPC handlers, keyed by operation.
+ *
+ * @param worker Returns the worker, or undefined while it is starting.
+ * @param takeData Stores scattered values and returns the reply.
+ * @param transfersMax Maximum number of concurrent outgoing transfers
+ * (`distributed.worker.connections.incoming`). The limit is squared if all transfers are small, and doubled
+ * for peers on the same host.
+ * @param transfers Counts outgoing transfers. Overdue ones stop counting, so that unresponsive peers cannot
+ * block the others.
  */
 export function workerOperations(
   store: Store,
@@ -110,12 +116,13 @@ export function workerOperations(
     "plugin-remove": ({ name }) => started().plugins.remove(name),
     get_data: (request, comm) => data.serve(request, comm),
     update_data: (request, comm) => {
-      started(); // throws while the worker starts: nothing could keep the values
+      started(); // throws while the worker is starting, when it cannot store values yet
       const values = new Map(Object.entries(request.data)) as Map<Key, Serialized>;
-      // Python's late announcement of a value that was freed meanwhile could not be told from a valid one.
+      // Python clients' values are not checked later: if one were freed and then reported late to the
+      // scheduler, that report would look valid.
       const taken = takeData(values, isPython(comm.peerInfo) ? undefined : comm);
       const reply = { ...taken, status: "OK" } as const;
-      // A pause stops no uploads, and they can be faster than the disk.
+      // Backpressure: pausing the worker does not stop uploads, which can outrun spilling to disk.
       return store.catchUp?.(sum(Object.values(taken.nbytes), (size) => size))?.then(() => reply) ?? reply;
     },
     run: (request, _comm, signal) => started().run(request, signal),
@@ -154,15 +161,15 @@ export function identityOf(worker: ServedWorker): WorkerSelf {
   };
 }
 
-/** Transfers with fewer bytes in all take little memory, and at most 0.15 s at 1 Gbit/s. */
+/** Transfers below this total size use little memory, and take at most 0.15 s at 1 Gbit/s. */
 const SMALL_TRANSFERS_BYTES = 16 * 2 ** 20;
 
-/** Sends results, to a limited number of peers at a time. */
+/** Serves `get_data` requests, with a limit on concurrent transfers. */
 class DataServer {
   #store: Store;
   #transfersMax: number;
   #transfers: Transfers;
-  /** Number of transfers that wait for the disk. Their sizes are not counted yet. */
+  /** Number of transfers waiting for a disk read. Their sizes are not counted yet. */
   #reading = 0;
   #memoryLimit: () => number | null | undefined;
 
@@ -179,20 +186,21 @@ class DataServer {
   }
 
   /**
-   * Sends the reply and waits for the caller's `"OK"`. Until then the transfer counts, unless it takes too
-   * long. Python's workers don't say it if they can't read a value: they use the link for the next request.
+   * Sends the reply and waits for the caller's `"OK"`. The transfer counts towards the limit until then, or
+   * until it is overdue. A Python worker that cannot deserialize a value skips the `"OK"` and sends its next
+   * request on the same connection.
    */
   async serve(
     { keys, who, serializers }: GetData,
     comm: Comm,
   ): Promise<GetDataReply | typeof DONT_REPLY | ReadAhead> {
     if (this.#isBusyFor(comm)) return { status: "busy" };
-    // Before a result is read from disk: the worker asks again several times a second.
+    // Check before reading from disk, because a rejected worker retries several times a second.
     if (who !== null && keys.some((key) => this.#transfers.isTaken(key))) return { status: "busy" };
     const unread = keys.length > 1 ? this.#store.unread?.(keys) ?? 0 : 0;
     const most = Math.min(READ_AT_ONCE, Math.ceil(TRANSFER_SHARE * (this.#memoryLimit() || Infinity)));
     if (unread > most && !isPython(comm.peerInfo)) {
-      // The peer asks for each half then. Python's would not.
+      // The peer reacts by splitting the request in two. Python peers would not, so they are exempt.
       await comm.write(errorReply(tooLarge("bytes", unread, most)));
       return DONT_REPLY;
     }
@@ -202,7 +210,7 @@ class DataServer {
     using place = large && this.#transfers.admit(large[0], large[1].nbytes);
     if (place === null) return { status: "busy" };
     const data: Record<string, Serialized> = {};
-    // Dask's own scheduler asks for clients of this package, too. These name the family.
+    // Dask's Python scheduler also fetches on behalf of JavaScript clients, which name their serializer.
     const isForPython = serializers === undefined
       ? isPython(comm.peerInfo)
       : !serializers.includes("javascript");
@@ -216,7 +224,7 @@ class DataServer {
     return answer === CONFIRMATION ? DONT_REPLY : new ReadAhead(answer);
   }
 
-  /** Whether a peer has to come again. More transfers may run while all are small. */
+  /** Whether the peer must retry later. The limit is higher while all open transfers are small. */
   #isBusyFor({ localAddress, peerAddress }: Comm): boolean {
     const { count, openBytes } = this.#transfers;
     const limit = sameHost(localAddress, peerAddress) ? 2 * this.#transfersMax : this.#transfersMax;
@@ -224,7 +232,7 @@ class DataServer {
     return count >= (areSmall ? limit * this.#transfersMax : limit);
   }
 
-  /** Waits until results are in memory. This time is part of the transfer. */
+  /** Waits until spilled results are back in memory. The wait counts as an open transfer. */
   async #read(taken: Promise<Held>): Promise<Held> {
     using _transfer = this.#transfers.begin(0);
     this.#reading++;
@@ -233,8 +241,8 @@ class DataServer {
 }
 
 /**
- * Converts results for Python. One that it can't read fails all `asked` keys of the request. So such results
- * are left out until the peer asks for no others.
+ * Converts results for a Python peer. One unreadable result would fail the whole request, so unreadable
+ * results are omitted unless they make up all of the `asked` keys.
  */
 function resultsForPython(results: Held["values"], asked: number): Held["values"] {
   const all = results.map(([key, value]) => [key, payloadForPython(value)] as const);
@@ -243,8 +251,8 @@ function resultsForPython(results: Held["values"], asked: number): Held["values"
 }
 
 /**
- * Returns small results as inline values, each in the place of its key, and the other results. As
- * payloads, they would take several times as long to send and to read.
+ * Splits results into small inline values, indexed like `keys`, and the rest. Small results take several
+ * times longer to send and decode as separate payloads.
  */
 function pickInline(
   keys: readonly Key[],

@@ -1,6 +1,6 @@
 /**
- * Handles the loss of the scheduler: the worker drops all tasks and results, and registers again as a new
- * worker. Each registration has its own shell.
+ * Reconnects a worker that has lost its scheduler: the worker drops all tasks and results, and registers
+ * again as a new worker. Each registration gets a new `WorkerShell`.
  *
  * @module
  */
@@ -31,10 +31,12 @@ const logger = getLogger("distributed.worker");
 
 /** Milliseconds to look for a lost scheduler if `deathTimeout` is not set. */
 const REJOIN_MS = 30_000;
-/** Milliseconds between tries that fail at once, for example because the scheduler refuses the worker. */
+/**
+ * Milliseconds between attempts that fail immediately, for example because the scheduler rejects the worker.
+ */
 const PAUSE_MS = 500;
 
-/** What serves all registrations. */
+/** Resources that outlive a single registration. */
 interface Lasting {
   readonly http: WorkerHttp | undefined;
   readonly credentials: WorkerCredentials;
@@ -43,11 +45,11 @@ interface Lasting {
 /** A worker that survives the loss of its scheduler. */
 export class RejoiningWorker {
   /**
-   * Resolves when it was told to end; rejects if it failed, or did not find its scheduler again (code
-   * `SCHEDULER_LOST`).
+   * Resolves when the worker has closed on request. Rejects if it failed, or could not reconnect to a
+   * scheduler (code `SCHEDULER_LOST`).
    */
   readonly finished: Promise<void>;
-  /** Called when it has registered again. Its address, and that of its scheduler, may be others then. */
+  /** Called after each re-registration. The worker's and the scheduler's addresses may have changed. */
   onRejoin: () => void = () => {};
   readonly #address: string | undefined;
   readonly #options: WorkerOptions;
@@ -57,7 +59,7 @@ export class RejoiningWorker {
   readonly #clock: Clock;
   readonly #lifetime: Lifetime;
   readonly #http: WorkerHttp | undefined;
-  /** Aborted when it is told to end. */
+  /** Aborted when the worker is asked to close. */
   readonly #end = new AbortController();
   readonly #exporting = new DisposableStack();
 
@@ -86,10 +88,10 @@ export class RejoiningWorker {
       this.#exporting.use(ExportedNumbers.open(read, () => ({ worker: this.#shell.name })));
     }
     this.finished = this.#live();
-    this.finished.catch(() => {}); // callers that wait for it see it
+    this.finished.catch(() => {}); // avoids an unhandled rejection if nobody awaits it
   }
 
-  /** As {@linkcode WorkerShell.start}. */
+  /** Starts a worker and registers it. Throws the same errors as `startWorkerShell`. */
   static async start(
     address: string | undefined,
     options: WorkerOptions,
@@ -132,7 +134,7 @@ export class RejoiningWorker {
     return self.worker;
   }
 
-  /** Whether it ends, or has ended, because its time is over. */
+  /** Whether the worker is closing, or has closed, because its lifetime expired. */
   get isTimeOver(): boolean {
     return this.#lifetime.isOver;
   }
@@ -147,21 +149,21 @@ export class RejoiningWorker {
     await Promise.all(workers.map((worker) => worker.close()));
   }
 
-  /** The current registration; while there is none, the last one. */
+  /** The shell of the current registration or, while reconnecting, of the previous one. */
   get shell(): WorkerShell {
     return this.#shell;
   }
 
-  /** Reads certificates again: see `Worker.reloadSecurity`. */
+  /** Reloads the certificates; see `Worker.reloadSecurity`. */
   reloadSecurity(security?: Security): Promise<void> {
     return this.#credentials.reload(security);
   }
 
-  /** Leaves the cluster and ends. Idempotent. */
+  /** Leaves the cluster and closes the worker. Idempotent. */
   async close(): Promise<void> {
     this.#end.abort();
     await this.#shell.close();
-    await this.finished.catch(() => {}); // callers that wait for `finished` get it
+    await this.finished.catch(() => {}); // errors are reported through `finished`, not by `close`
   }
 
   async #live(): Promise<void> {
@@ -183,18 +185,19 @@ export class RejoiningWorker {
       const next = await this.#rejoin(lost);
       if (next === undefined) return;
       this.#shell = next;
-      if (this.#end.signal.aborted) await next.close(); // the start had already succeeded
+      if (this.#end.signal.aborted) await next.close(); // closed just after the start succeeded
       else this.onRejoin();
     }
   }
 
-  /** Returns a new registration, or nothing if it is told to end meanwhile. */
+  /** Registers again and returns the new shell; undefined if the worker is closed in the meantime. */
   async #rejoin(lost: Error): Promise<WorkerShell | undefined> {
     const limit = timeoutMs(this.#options.deathTimeout ?? REJOIN_MS);
     const end = this.#clock.now() + limit;
     const level = lost instanceof Restarted ? "info" : "warning";
     logger[level](`Looking for a scheduler for ${limit / 1000} s, to register as a new worker`);
-    // New certificates may be the reason for the loss. A failure is logged, and the old ones stay.
+    // A certificate rotation may have caused the disconnect. A failed reload is logged, and keeps the old
+    // certificates.
     await this.#credentials.reload(undefined).catch(() => {});
     for (let cause: unknown = lost;;) {
       try {
@@ -211,7 +214,8 @@ export class RejoiningWorker {
         }
         cause = error;
       }
-      await this.#clock.sleep(PAUSE_MS, this.#end.signal).catch(() => {}); // told to end: seen above
+      // the next attempt notices an abort
+      await this.#clock.sleep(PAUSE_MS, this.#end.signal).catch(() => {});
     }
   }
 

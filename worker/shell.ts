@@ -1,6 +1,7 @@
 /**
- * The worker's shell: a listener for peers, the stream to the scheduler, an executor and heartbeats. All
- * decisions are in `worker/state/`.
+ * The worker's I/O shell for one registration. It ties together the peer listener, the scheduler stream, the
+ * executor and heartbeats, and shuts them down in order. `worker/startup.ts` creates its resources, and
+ * `worker/state/` makes all decisions about tasks.
  *
  * @module
  */
@@ -71,10 +72,10 @@ import { Transfers } from "./driver/transfers.ts";
 
 const logger = getLogger("distributed.worker");
 
-/** Milliseconds within which a message to a scheduler that is gone breaks the stream. */
+/** Milliseconds to wait for the stream to break after writing to a scheduler that may be gone. */
 const FORGOTTEN_MS = 1000;
 
-/** Why a worker has lost its scheduler, which wants it back. */
+/** The reason for a disconnect when the scheduler restarts its workers and expects them to register again. */
 export class Restarted extends Error {
   constructor() {
     super("The scheduler restarts its workers");
@@ -85,17 +86,17 @@ export class Restarted extends Error {
 export class WorkerShell implements ServedWorker, AsyncDisposable {
   /** Address that peers connect to. */
   readonly address: Address;
-  /** Unique in the cluster. */
+  /** Worker name, unique in the cluster. */
   readonly name: string;
   /** Number of threads. */
   readonly nthreads: number;
-  /** Its plugins. */
+  /** The worker's plugins. */
   readonly plugins: WorkerPlugins;
-  /** What it tells people. */
+  /** Call stacks, profiles, system samples and hardware benchmarks. */
   readonly diagnostics: Diagnostics;
-  /** Resolves when it ended, by `close` or because the scheduler is gone; rejects if it failed. */
+  /** Resolves when the worker has closed, on request or after losing its scheduler; rejects if it failed. */
   readonly finished: Promise<void>;
-  /** Why the link to the scheduler ended; absent if this worker was told to end. */
+  /** Why the scheduler connection was lost; undefined if the worker closed on request. */
   lost: Error | undefined = undefined;
   readonly #finish: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #platform: Platform;
@@ -119,22 +120,22 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #runThreads: RunThreads;
   readonly #status = new Status((status) => this.#changeStatus(status));
   #closing: Promise<void> | undefined;
-  /** Whether a client wants to know what tasks write to their console. */
+  /** Whether a client has subscribed to the console output of tasks. */
   #isConsoleWanted = false;
-  /** Whether the worker is registered, so that it has to sign off. */
+  /** Whether the worker is registered, and so must unregister when it closes. */
   #isMember = false;
-  /** How it leaves, once it has asked to be retired: the scheduler may forget it then. */
+  /** Set once the worker is retiring. From then on, the scheduler is expected to forget it. */
   #leaving: LeaveOptions | undefined;
-  /** Number of threads that can't be ended. */
+  /** Number of threads that cannot be terminated. */
   #lostThreads = 0;
-  /** Why it ends, if it was not told to and did not fail. */
+  /** The error that `finished` rejects with when the worker closes itself because it lost threads. */
   #reason: Error | undefined;
 
   private constructor(options: WorkerOptions, made: Made, parts: WorkerParts) {
     const { platform, links, comm, executor } = made;
     const { makeState = (given) => new WorkerState(given) } = parts;
     this.finished = this.#finish.promise;
-    this.finished.catch(() => {}); // callers that wait for it see it
+    this.finished.catch(() => {}); // avoids an unhandled rejection if nobody awaits it
     this.#platform = platform;
     this.#listener = made.listener;
     this.#server = made.server;
@@ -321,12 +322,12 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     return shell;
   }
 
-  /** Bytes of memory that it may use, or null for no limit. */
+  /** Memory limit in bytes, or null for no limit. */
   get memoryLimit(): number | null {
     return this.#memory === undefined || this.#memory.limit === 0 ? null : this.#memory.limit;
   }
 
-  /** Folder in which it writes results that memory has no room for; empty if there is none. */
+  /** Directory for spilled results; empty if there is none. */
   get directory(): string {
     return this.#memory?.directory ?? "";
   }
@@ -336,28 +337,25 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     return this.#stream.address;
   }
 
-  /** Open links of this worker. */
+  /** Describes the worker's open connections. */
   links(): LinkFacts[] {
     return linksOf(this.#server.comms(), [this.#stream.comm, ...this.#pool.openComms]);
   }
 
-  /**
-   * Seconds since their cancellation by key, for cancelled tasks that still hold a thread; `undefined` if
-   * there are none.
-   */
+  /** See {@linkcode ServedWorker.heldThreads}. */
   heldThreads(): Record<string, number> | undefined {
     const held = this.#state.heldThreads(this.#performer.now());
     for (const _key in held) return held;
     return undefined;
   }
 
-  /** Why it takes no tasks now; undefined if it does. */
+  /** The reason why the worker is not accepting tasks; undefined if it is ready. */
   get whyNotReady(): string | undefined {
     if (this.#closing !== undefined) return this.lost === undefined ? "closing" : "looking for a scheduler";
     return this.#isMember ? this.#status.pause : "registering";
   }
 
-  /** What monitors count. */
+  /** The data sources for Prometheus metrics and the status page. */
   get numbers(): WorkerNumbers {
     return {
       state: this.#state,
@@ -384,12 +382,12 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     await Promise.all(workers.map((worker) => worker.close()));
   }
 
-  /** Its certificate, its peers' certificates and its refusals; `undefined` without TLS. */
+  /** See {@linkcode ServedWorker.security}. */
   security(): SecurityFacts | undefined {
     return this.#credentials.facts();
   }
 
-  /** Leaves the cluster and ends, without waiting for running tasks. Idempotent. */
+  /** Leaves the cluster and closes the worker, without waiting for running tasks. Idempotent. */
   close(): Promise<void> {
     return this.#closing ??= this.#close();
   }
@@ -409,12 +407,15 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     return this.#actors.call(request.actor, request.calls, signal, request.result_bytes);
   }
 
-  /** Same as {@linkcode WorkerShell.close}, for callers that `close` waits for. */
+  /** Starts closing without waiting. For callers that `close` itself waits for, which would deadlock. */
   closeSoon(): void {
     this.close().catch((error) => logger.error(`Closing failed: ${messageOf(error)}`));
   }
 
-  /** Registers the worker. `deadline` limits the wait for the scheduler, `signal` that for plugins. */
+  /**
+   * Registers with the scheduler and sets up plugins; called once, at start-up. `deadline` limits the wait
+   * for the scheduler, and `signal` aborts the plugin setup.
+   */
   async #register(deadline: Deadline, plugins: readonly WorkerPlugin[], signal?: AbortSignal): Promise<void> {
     this.#watchScheduler();
     const reply = await this.#stream.register(this.#report.registration(), this.#pool, deadline.signal);
@@ -423,7 +424,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#scope.add(() => this.#read());
     this.#heartbeats.start(reply);
     await this.plugins.start(plugins, reply["worker-plugins"] ?? {}, signal);
-    this.#tellStatus("running"); // from now on there are tasks
+    this.#tellStatus("running"); // the scheduler sends tasks from now on
     this.#memory?.watch({
       hasNanny: this.#nanny !== null,
       used: () => processUsage().memory,
@@ -433,7 +434,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     });
   }
 
-  /** What plugins see of this worker. */
+  /** Returns the view of this worker that plugins get. */
   #forPlugins(): PluginWorker {
     const { address, name, nthreads, schedulerAddress } = this;
     return {
@@ -448,14 +449,14 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     };
   }
 
-  /** Notices if the scheduler is gone, although its links did not end. */
+  /** Detects a scheduler that has stopped responding without closing its connections. */
   #watchScheduler(): void {
     const { comm, address } = this.#stream;
     this.#pool.liveness.watch({
       comm,
       address,
-      // The scheduler answers a registration at once. If the stream dies later, the answer to a heartbeat
-      // says so.
+      // The scheduler answers a registration immediately, so silence counts only until then. If the stream
+      // dies later, a heartbeat reply reveals it.
       isRegular: () => !this.#isMember,
       patience: () => SCHEDULER_PATIENCE,
       signs: () => this.#heartbeats.answers + (comm.receivedBytes ?? 0),
@@ -474,7 +475,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#tellStatus(status);
   }
 
-  /** A task has written to its console. */
+  /** Forwards a line of a task's console output to the scheduler, if a client has subscribed. */
   tellConsole(line: ConsoleLine): void {
     if (!this.#isConsoleWanted || this.#closing !== undefined) return;
     this.#stream.send({ op: "log-event", topic: [CONSOLE_TOPIC], msg: { ...line, key: keyText(line.key) } });
@@ -489,7 +490,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
         this.closeSoon();
       },
       onPeerGone: (peer) => {
-        this.#pool.remove(peer); // tasks that wait for its results try other holders
+        this.#pool.remove(peer); // fails pending fetches, so that they try other holders
         this.#routes.remove(peer);
       },
       onStatus: (status) => this.#status.setWished(status),
@@ -513,8 +514,9 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   }
 
   /**
-   * Another client retired this worker without closing it, so it closes itself. But the scheduler may also
-   * have been replaced by a new one: then the old stream breaks when something is sent on it.
+   * Handles a heartbeat reply saying that the scheduler does not know this worker. Usually a client retired
+   * the worker without closing it, so it closes itself. But the scheduler may instead have been replaced; a
+   * write then breaks the old stream, and the worker reconnects.
    */
   #onUnknown(isLost: boolean): void {
     if (this.#leaving !== undefined) return;
@@ -529,18 +531,18 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     });
   }
 
-  /** Tasks have ended. */
+  /** Called by the executor with the outcomes of finished tasks. */
   onOutcomes(batch: readonly ExecutionOutcome[]): void {
     this.#performer.onOutcomes(batch);
     this.#memory?.noteResults(sum(batch, (one) => one.kind === "success" ? one.result.nbytes : 0));
   }
 
-  /** A task waits for others. */
+  /** Called when a task secedes to wait for other tasks. */
   onSecede(key: Key, seconds: number): void {
     this.#performer.onSecede(key, seconds);
   }
 
-  /** Threads were lost, or replaced. */
+  /** Called when the executor has lost threads, or replaced lost ones. */
   onThreads(threads: Threads): void {
     this.#performer.onThreads(threads);
     this.#lostThreads = threads.lostCount;
@@ -585,7 +587,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     else this.#finish.reject(this.#reason);
   }
 
-  /** Signs off, so that the scheduler does not count this as a crash. */
+  /** Unregisters, so that the scheduler does not count the exit as a crash. */
   async #leave(): Promise<void> {
     if (!this.#isMember || this.#stream.comm.closed || this.#leaving?.blamesTasks === true) return;
     await sayGoodbye(this.schedulerAddress, this.#platform.clock, async (signal) => {

@@ -1,5 +1,6 @@
 /**
- * Plugins that clients send: a function that makes the plugin, and its arguments (`client/plugins.ts`).
+ * Instantiates plugins sent by clients, which arrive as a factory function with its arguments
+ * (`client/plugins.ts`). Used by workers and nannies.
  *
  * @module
  */
@@ -14,18 +15,18 @@ import { encodeError } from "../protocol/values/remote_error.ts";
 import { deserializeArguments } from "../protocol/values/values.ts";
 import { loadFunction } from "./executor/guest/loading/load_function.ts";
 
-/** The first byte of a pickle. What clients of this package send begins with another one. */
+/** The first byte of a pickle. Plugins from JavaScript clients never start with it. */
 const PICKLE = 0x80;
 
-/** Whether a plugin is for Python. */
+/** Whether a serialized plugin is a Python pickle. */
 export function isPickle(bytes: Uint8Array): boolean {
   return bytes[0] === PICKLE;
 }
 
 /**
- * Makes a plugin of what a client sent, and adds it. Returns the answer for the client.
+ * Instantiates a plugin that a client sent, and adds it to `plugins`. Returns the reply for the client.
  *
- * @param refusal Why no plugin is taken; undefined if it is.
+ * @param refusal The reason why client plugins are rejected; undefined if they are allowed.
  */
 export async function addShipped<Host, Plugin extends AnyPlugin<Host>>(
   plugins: PluginSet<Host, Plugin>,
@@ -40,12 +41,13 @@ export async function addShipped<Host, Plugin extends AnyPlugin<Host>>(
     }
     return replyOf(await plugins.add(makePlugin(bytes) as Promise<Plugin>, name));
   } catch (error) {
-    logger.error(`Plugin ${name} is left out: ${messageOf(error)}`); // no client waits for a role that joins
+    // Log it too, because no client waits for the reply when a worker or nanny joins later.
+    logger.error(`Plugin ${name} is left out: ${messageOf(error)}`);
     return replyOf(error);
   }
 }
 
-/** The answer for a client: what a plugin threw, if it threw something. */
+/** Returns the reply for a client: the plugin's `error`, or OK if that is undefined. */
 export function replyOf(error: unknown): PluginReply {
   return error === undefined ? { status: "OK" } : { status: "error", exception: encodeError(error) };
 }

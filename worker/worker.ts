@@ -1,5 +1,5 @@
 /**
- * The worker as programs see it. How it runs is in `worker/shell.ts`.
+ * The public `Worker` class. The implementation is in `worker/rejoining.ts` and `worker/shell.ts`.
  *
  * @module
  */
@@ -26,7 +26,7 @@ export type { WorkerOptions } from "./driver/options.ts";
 
 const LEAVING: Kinds<DeadlineOptions> = { signal: SIGNAL, timeout: TIMEOUT };
 
-/** What runs workers. The first start loads it: most programs that import this package start none. */
+/** The implementation, loaded by the first `Worker.start`, because most importers never start a worker. */
 let loaded: typeof import("./rejoining.ts") | undefined;
 
 /**
@@ -43,9 +43,9 @@ let loaded: typeof import("./rejoining.ts") | undefined;
  */
 export class Worker implements AsyncDisposable {
   /**
-   * Resolves when the worker has ended because it was told to: by `close`, or by its scheduler. Rejects if it
-   * failed. If the link to the scheduler breaks, the worker drops its tasks and results, and tries to
-   * register as a new worker for `deathTimeout`, or 30 s if there is none. Then this rejects with a
+   * Resolves when the worker has closed at the request of `close` or of its scheduler. Rejects if it failed.
+   * If the connection to the scheduler breaks, the worker drops its tasks and results, and tries to register
+   * as a new worker for `deathTimeout` (default: 30 s). If that fails, this promise rejects with a
    * {@linkcode DistributedError} whose `code` is `"SCHEDULER_LOST"`.
    */
   readonly finished: Promise<void>;
@@ -61,11 +61,11 @@ export class Worker implements AsyncDisposable {
    *
    * @param address The scheduler's address, such as `"tls://10.0.0.5:8786"`. Default: the address in
    * `schedulerFile`, else the setting `scheduler-address`.
-   * @throws {CommAuthError} If one side refuses the other's certificate.
+   * @throws {CommAuthError} If one side rejects the other's certificate.
    * @throws {TimeoutError} If no scheduler answered within `deathTimeout`.
-   * @throws {SecurityError} If certificates can't be used, or `requireEncryption` forbids plain text.
-   * @throws {DistributedError} With code `"PLAIN_TEXT"`, if it would use plain text with other machines, and
-   * nobody asked for that by name.
+   * @throws {SecurityError} If the certificates are unusable, or `requireEncryption` forbids plain text.
+   * @throws {DistributedError} With code `"PLAIN_TEXT"`, if connections to other machines would be
+   * unencrypted and that was not requested explicitly.
    */
   static async start(address?: string, options: WorkerOptions = {}): Promise<Worker> {
     if (address !== undefined) checkArgument("Worker.start", "address", address, SCHEDULER);
@@ -87,7 +87,7 @@ export class Worker implements AsyncDisposable {
     return this.#worker.shell.address;
   }
 
-  /** Unique in the cluster. */
+  /** The worker's name, unique in the cluster. */
   get name(): string {
     return this.#worker.shell.name;
   }
@@ -102,17 +102,17 @@ export class Worker implements AsyncDisposable {
     return this.#worker.shell.schedulerAddress;
   }
 
-  /** Open links of this worker. */
+  /** Describes the worker's open connections. */
   links(): LinkFacts[] {
     return this.#worker.shell.links();
   }
 
   /**
-   * Has the results of `workers`, which are of one cluster, copied to other workers, then closes them. Closes
-   * them anyway if that fails, if no other worker can take the results, and as soon as one of them is closed.
-   * Does not reject for these reasons.
+   * Copies the results of `workers` to other workers, then closes `workers`, which must belong to one
+   * cluster. They are closed even if the copying fails or no other worker can take the results, and closing
+   * one of them cuts the copying short. None of these cases rejects the promise.
    *
-   * @param options Limits the copying.
+   * @param options A timeout or abort signal for the copying.
    */
   static async closeGracefully(workers: readonly Worker[], options?: DeadlineOptions): Promise<void> {
     const what = "Worker.closeGracefully";
@@ -121,31 +121,31 @@ export class Worker implements AsyncDisposable {
       if (worker instanceof Worker) return worker.#worker;
       throw wrongArgument(`${what} takes Workers, and was given ${described(worker)}`);
     });
-    await loaded?.RejoiningWorker.closeGracefully(leaving, options); // if it is not loaded, there are none
+    await loaded?.RejoiningWorker.closeGracefully(leaving, options); // if not loaded, no worker exists
   }
 
   /**
-   * Facts about its certificates and those of its peers, and the number of refused peers; nothing without
-   * TLS.
+   * Describes the worker's and its peers' certificates, and counts rejected peers; `undefined` without TLS.
    */
   security(): WithDeprecatedFields<SecurityFacts> | undefined {
     return camelCased(this.#worker.shell.security());
   }
 
   /**
-   * Reads certificates, keys and revocation lists again. New links use the new contents; links to peers that
-   * are no longer trusted are closed. Changed files are also noticed without this call, within seconds.
+   * Reloads certificates, keys and revocation lists. New connections use the new contents, and connections to
+   * peers that are no longer trusted are closed. Changed files are also picked up without this call, within
+   * seconds.
    *
-   * @param security Replaces the record that was given at the start. Default: that record, with its files as
-   * they are now.
-   * @throws {SecurityError} If a file can't be used; the old contents stay in use. But a fault in the
-   * certificate of its tasks does not hold up the worker's own reload: only links of tasks keep the old ones.
+   * @param security Replaces the `Security` given at the start. Default: the same one, with its files read
+   * again.
+   * @throws {SecurityError} If a file is unusable; the old contents then stay in use. If only the certificate
+   * for tasks is unusable, the worker's own certificate is still reloaded.
    */
   reloadSecurity(security?: Security): Promise<void> {
     return this.#worker.reloadSecurity(security);
   }
 
-  /** Leaves the cluster and ends, without waiting for running tasks. Idempotent. */
+  /** Leaves the cluster and closes the worker, without waiting for running tasks. Idempotent. */
   close(): Promise<void> {
     return this.#worker.close();
   }

@@ -1,5 +1,5 @@
 /**
- * The plugins of a worker: those of its program, and those that clients sent.
+ * Manages a worker's plugins: those from its options, and those sent by clients.
  *
  * @module
  */
@@ -23,10 +23,11 @@ export class WorkerPlugins {
 
   readonly #refusal: string | undefined;
 
-  /** Makes an empty set. `refusal`: why it takes no plugins from clients; undefined if it does. */
+  /** Creates an empty set. `refusal` is the reason why client plugins are rejected, if they are. */
   constructor(worker: PluginWorker, source: TransitionSource, refusal: string | undefined, clock: Clock) {
     const logEvent = (topic: string, message: unknown) => {
-      // The scheduler would end the link. A throw would end the worker, too, if this is called by a timer.
+      // The scheduler would disconnect on an invalid topic. Log rather than throw, because a throw inside a
+      // plugin's timer would crash the worker.
       if (isName(topic)) worker.logEvent(topic, copyOf(message));
       else logger.error(`An event of a plugin is left out: its topic must be ${NAME.wanted}`);
     };
@@ -35,7 +36,9 @@ export class WorkerPlugins {
     this.#refusal = refusal;
   }
 
-  /** Sets up plugins of the program, then those from the scheduler, by name. `signal` ends the wait. */
+  /**
+   * Sets up the worker's `own` plugins, then the `shipped` ones from the scheduler. `signal` aborts the wait.
+   */
   async start(
     own: readonly WorkerPlugin[],
     shipped: Readonly<Record<string, Uint8Array>>,
@@ -45,10 +48,10 @@ export class WorkerPlugins {
     passTransitions(this.#source, this.#set);
   }
 
-  /** Adds a plugin that a client sent. Returns what became of it. */
+  /** Adds a plugin that a client sent. Returns the reply for the client. */
   async add(name: string, plugin: Uint8Array): Promise<PluginReply> {
     if (isPickle(plugin)) {
-      // Dask gives the first one to every worker.
+      // Dask's scheduler sends its "shuffle" plugin to every worker, so that one deserves no warning.
       const level = name === "shuffle" ? "debug" : "warning";
       logger[level](`Plugin ${name} is left out: only workers of Python can run it`);
       return { status: "OK" };
@@ -63,22 +66,22 @@ export class WorkerPlugins {
     return replyOf(await this.#set.remove(name));
   }
 
-  /** Whether there are none, and none comes or goes. */
+  /** Whether there are no plugins, and none is being added or removed. */
   get isEmpty(): boolean {
     return this.#set.isEmpty;
   }
 
-  /** Tears all down. */
+  /** Tears down all plugins. */
   async close(): Promise<void> {
     await this.#set.close();
   }
 }
 
-/** A message is sent later, and the plugin may change it meanwhile. */
+/** Clones an event's message, because it is sent later and the plugin may mutate it meanwhile. */
 function copyOf(message: unknown): unknown {
   try {
     return structuredClone(message);
   } catch {
-    return message; // if it can't be sent either, the stream says why
+    return message; // if it cannot be serialized either, the stream logs the error
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Passes the calls of tasks on to their actors, on this worker or on others. A task may call what its client
- * could (`task_links.ts`, `docs/decisions/0143-actors-as-arguments.md`).
+ * Routes actor calls made by tasks to the actor, on this worker or another. A task has the same access as a
+ * client that it opened would have (see `task_links.ts`).
  *
  * @module
  */
@@ -25,43 +25,43 @@ import { checkNet, type ClientLinks } from "./task_links.ts";
 const { actor_execute: EXECUTE } = WORKER_OPERATIONS;
 
 /**
- * Bytes of results after which an answer ends. The thread sends the other calls again when it has read them.
- * Else results would pile up while a task computes.
+ * A reply is cut off after this many bytes of results. The task's thread resends the remaining calls once it
+ * has read them, so that results do not pile up while the task computes.
  */
 const RESULT_BYTES = 4 * 2 ** 20;
 
-/** Parts of {@linkcode ActorRoutes}. */
+/** Dependencies of {@linkcode ActorRoutes}. */
 export interface ActorRoutesParts {
-  /** Time and links. */
+  /** Clock and network. */
   readonly platform: Platform;
-  /** Owns the calls under way. */
+  /** Runs the calls in progress, and aborts them when the worker closes. */
   readonly scope: Scope;
   /** Address of this worker. */
   readonly contact: Address;
-  /** Its actors. */
+  /** The actors on this worker. */
   readonly actors: Pick<Actors, "call">;
-  /** Operations that it refuses. */
+  /** Names of the operations that this worker rejects. */
   readonly blockedHandlers: readonly string[];
-  /** Options of its own links. */
+  /** Options for the worker's own connections. */
   readonly links: LinkOptions;
-  /** Has the certificate of its tasks. */
+  /** Provides the certificate that tasks use. */
   readonly taskLinks: Pick<ClientLinks, "options">;
-  /** Address of its scheduler. */
+  /** Address of the scheduler. */
   readonly scheduler: Address;
-  /** Its own links, by which it asks the scheduler. */
+  /** The worker's own connection pool, for requests to the scheduler. */
   readonly pool: Pick<ConnectionPool, "call">;
 }
 
 type OnPart = (part: ActorReplies) => void;
 
-/** The routes from one worker to actors. */
+/** Routes the actor calls of one worker's tasks. */
 export class ActorRoutes {
   readonly #parts: ActorRoutesParts;
-  /** Links by their certificates. A reload can give tasks others while calls are under way. */
+  /** One pool per TLS context, because a reload can change the tasks' certificate while calls are running. */
   readonly #taskPools = new Map<LinkOptions["context"], ConnectionPool>();
-  /** Workers that the scheduler has named, and that have neither left nor failed since. */
+  /** Workers that the scheduler has confirmed, and that have not left or failed since. */
   readonly #members = new Set<Address>();
-  /** Its tasks, as its server would see them. Undefined without certificates. */
+  /** Authorizes local calls as the worker's server would. Undefined without TLS. */
   readonly #caller: LocalCaller | undefined;
 
   constructor(parts: ActorRoutesParts) {
@@ -101,8 +101,8 @@ export class ActorRoutes {
   }
 
   /**
-   * Whether calls need no link. Those that this worker would refuse go to its server, which logs and counts
-   * that.
+   * Whether a call can bypass the network. Calls that this worker would reject still go through its server,
+   * which logs and counts the rejection.
    */
   async #isDirect(worker: Address): Promise<boolean> {
     const { contact, links, taskLinks, blockedHandlers, platform } = this.#parts;
@@ -120,13 +120,13 @@ export class ActorRoutes {
     signal: AbortSignal,
   ): Promise<void> {
     const { context } = await this.#parts.taskLinks.options();
-    if (!this.#members.has(worker)) { // else each task would wait for a dial to a machine that is gone
+    if (!this.#members.has(worker)) { // ask first, or each task would wait on a dial to a dead host
       const { pool, scheduler } = this.#parts;
       const holders = await pool.call(scheduler, SCHEDULER_OPERATIONS.who_has, { keys: [actor] }, signal);
       if (!Object.values(holders).flat().includes(worker)) return onPart(NONE_BEGUN);
       this.#members.add(worker);
     }
-    this.#parts.scope.signal.throwIfAborted(); // nobody would close a new pool
+    this.#parts.scope.signal.throwIfAborted(); // a pool created after closing would leak
     const request = { actor, calls, result_bytes: RESULT_BYTES };
     onPart(await this.#poolWith(context).call(worker, EXECUTE, request, signal, undefined, onPart));
   }
@@ -141,20 +141,20 @@ export class ActorRoutes {
         expect: "worker",
         platform,
         limit: Infinity, // a limit could deadlock nested calls
-        memory: undefined, // results are moved to their thread, not shared
+        memory: undefined, // results are transferred to the task's thread, not shared
       });
       this.#taskPools.set(context, pool);
     }
     return pool;
   }
 
-  /** A worker has left. Calls that wait for it fail. */
+  /** Fails the pending calls to a worker that has left. */
   remove(worker: Address): void {
     this.#members.delete(worker);
     for (const pool of this.#taskPools.values()) pool.remove(worker);
   }
 
-  /** Ends all links, after the scope was aborted. Idempotent. */
+  /** Closes all connections. Call it after aborting the scope. Idempotent. */
   async close(): Promise<void> {
     this.#caller?.[Symbol.dispose]();
     await Promise.all(this.#taskPools.values().map((pool) => pool.close()));

@@ -1,6 +1,6 @@
 /**
- * The threads of a worker's actors. The first actors have one each. A thread costs 10 to 20 MB and 0.1 s, so
- * further ones share threads (`docs/decisions/0126-many-actors-share-threads.md`).
+ * Assigns a worker's actors to threads. The first actors get a dedicated thread each. A thread costs 10 to 20
+ * MB and 0.1 s to start, so further actors share threads.
  *
  * @module
  */
@@ -17,27 +17,29 @@ import { threadsThatFit } from "../memory/thread_room.ts";
 
 const logger = getLogger("distributed.worker");
 
-/** To start more threads than these would take seconds. */
+/** Default cap on dedicated threads; starting more would take seconds. */
 const OWN_THREADS_MAX = 16;
-/** Actors that share a thread. They are lost together, and have one heap. */
+/** Maximum number of actors per shared thread. They share one heap, and are lost together. */
 export const ACTORS_PER_THREAD = 500;
-/** Actors that a thread makes at once. Each needs memory, and its time-out runs while the others compute. */
+/**
+ * Maximum number of actors that a thread constructs concurrently. Each needs memory, and its timeout keeps
+ * running while the others compute.
+ */
 const MAKINGS_MAX = 16;
-/** Milliseconds for which a shared thread without actors waits for new ones. */
+/** Milliseconds that an empty shared thread is kept for new actors. */
 const IDLE_MS = 1000;
 
 /**
- * Returns how many actors get a thread of their own by default, on a worker with this executor of tasks.
- * `memoryLimit` is in bytes; 0 is none.
+ * Returns the default number of actors that get a dedicated thread, given the worker's task executor.
+ * `memoryLimit` is in bytes; 0 for no limit.
  */
 export function ownThreadsBeside({ nthreads, isSandbox }: Executor, memoryLimit = 0): number {
-  if (isSandbox === true) return Infinity; // processes are chosen to keep things apart
+  if (isSandbox === true) return Infinity; // the process executor is chosen for isolation
   return Math.max(nthreads, Math.min(threadsThatFit(memoryLimit), OWN_THREADS_MAX));
 }
 
-/** Parts of {@linkcode ActorThreads}. */
+/** Dependencies of {@linkcode ActorThreads}. */
 export interface ActorThreadsParts {
-  /** Time. */
   readonly clock: Clock;
   /** Starts the executor of one thread. */
   readonly start: (
@@ -46,28 +48,28 @@ export interface ActorThreadsParts {
       "nthreads" | "tasksPerThread" | "keepsState" | "isIrreplaceable" | "onOutcomes" | "onSecede"
     >,
   ) => Promise<Executor>;
-  /** Number of actors that may have a thread of their own at a time. */
+  /** Maximum number of actors with a dedicated thread. */
   readonly ownThreads: number;
-  /** Called when a request waits for others; `seconds`: how long it ran. */
+  /** Called when a request secedes to wait for other tasks, after running for `seconds`. */
   readonly onSecede: (key: Key, seconds: number) => void;
 }
 
-/** Takes the outcome of a request. */
+/** Receives the outcome of a request. */
 type Taker = (outcome: ExecutionOutcome) => void;
 
-/** One executor for actors, with the requests that it has. */
+/** A single-threaded executor that hosts actors, with its pending requests. */
 export class ActorThread {
-  /** Whether it takes several actors. Then the calls of one run while those of another are awaited. */
+  /** Whether the thread hosts several actors. If so, one actor's calls run while another's are awaiting. */
   readonly isShared: boolean;
-  /** Rejects if it can't be started. */
+  /** Resolves to the executor; rejects if it cannot be started. */
   readonly starting: Promise<Executor>;
   /** The executor, once it has started. */
   executor: Executor | undefined;
   #actors = 0;
-  /** Number of ended actors whose calls may still block it. */
+  /** Number of dropped actors whose calls may still be blocking the thread. */
   #orphaning = 0;
   readonly #takers = new TextMap<Key, Taker>();
-  /** Requests that make actors: those that have their turn, and those that wait for it. */
+  /** Actor constructions that are running (`#making`) and queued (`#toMake`). */
   readonly #making = new TextSet<Key>();
   readonly #toMake = new TextMap<Key, readonly [ExecutionRequest, Taker]>();
   #count = 0;
@@ -80,34 +82,34 @@ export class ActorThread {
       keepsState: true,
       isIrreplaceable: isShared,
       onSecede: (key, seconds) => {
-        this.endTurn(key); // it may wait for one that is made after it
+        this.endTurn(key); // it may be waiting for an actor queued behind it
         onSecede(key, seconds);
       },
       onOutcomes: (outcomes) => outcomes.forEach((outcome) => this.#take(outcome)),
     }).then((executor) => this.executor = executor);
   }
 
-  /** Whether it has requests without an outcome. */
+  /** Whether any request is pending. */
   get hasRequests(): boolean {
     return this.#takers.size > 0;
   }
 
-  /** Whether it has no actors. */
+  /** Whether the thread hosts no actors. */
   get isEmpty(): boolean {
     return this.#actors === 0;
   }
 
-  /** Whether it has room for the actor with this key. */
+  /** Whether the thread can accept an actor with this key. */
   takes(key: Key): boolean {
     return this.#actors < ACTORS_PER_THREAD && this.#orphaning === 0 && !this.#has(key);
   }
 
-  /** Counts one more actor. */
+  /** Increments the actor count. */
   join(): void {
     this.#actors++;
   }
 
-  /** Counts one actor less. */
+  /** Decrements the actor count. */
   leave(): void {
     this.#actors--;
   }
@@ -116,24 +118,27 @@ export class ActorThread {
     return this.#takers.has(key) || this.#toMake.has(key);
   }
 
-  /** Whether the request that makes this actor waits for its turn. */
+  /** Whether the construction of this actor is still queued. */
   isWaiting(key: Key): boolean {
     return this.#toMake.has(key);
   }
 
-  /** Returns a key for a call of an actor. It is seen in the log beside what the method writes. */
+  /** Returns a unique key for a call to an actor. It labels the method's console output in the log. */
   keyOfCall(actor: Key): Key { // hot: per call
     const key = `${actor}#${++this.#count}` as Key;
-    return this.#has(key) ? this.keyOfCall(actor) : key; // another actor may have any name
+    return this.#has(key) ? this.keyOfCall(actor) : key; // an actor's key may collide
   }
 
-  /** Hands requests to the executor, which must have started. `take` gets their outcomes. */
+  /** Sends requests to the executor, which must have started. `take` receives their outcomes. */
   execute(requests: readonly ExecutionRequest[], take: Taker): void {
     for (const { key } of requests) this.#takers.set(key, take);
     this.executor?.execute(requests);
   }
 
-  /** Hands over a request that removes an actor. If that was busy, no new one comes until `done`. */
+  /**
+   * Sends a request that removes an actor. If the actor was busy, the thread accepts no new ones until
+   * `done`.
+   */
   drop(request: ExecutionRequest, wasBusy: boolean, done: () => void): void {
     if (wasBusy) this.#orphaning++;
     this.execute([request], () => {
@@ -142,13 +147,13 @@ export class ActorThread {
     });
   }
 
-  /** Hands over a request that makes an actor, in its turn. That lasts until {@linkcode endTurn}. */
+  /** Queues a request that constructs an actor. It occupies a construction slot until {@linkcode endTurn}. */
   make(request: ExecutionRequest, take: Taker): void {
     this.#toMake.set(request.key, [request, take]);
     this.#beginTurns();
   }
 
-  /** Lets another actor be made in place of this one. If it still waits, it is not made. */
+  /** Frees an actor's construction slot, or cancels its construction if that is still queued. */
   endTurn(key: Key): void {
     this.#toMake.delete(key);
     if (this.#making.delete(key)) this.#beginTurns();
@@ -170,12 +175,12 @@ export class ActorThread {
   }
 }
 
-/** Starts and ends the threads of actors. */
+/** Starts and stops the threads that host actors. */
 export class ActorThreads {
   readonly #parts: ActorThreadsParts;
   readonly #own = new Set<ActorThread>();
   readonly #shared = new Set<ActorThread>();
-  /** Shared threads without actors, each with what ends the timer that closes it. */
+  /** Empty shared threads, each with the function that cancels its close timer. */
   readonly #idle = new Map<ActorThread, () => void>();
   readonly #ending = new Scope({
     onError: (error) => logger.error(`A thread of actors did not close: ${messageOf(error)}`),
@@ -186,10 +191,10 @@ export class ActorThreads {
     this.#parts = parts;
   }
 
-  /** Returns the thread for the actor that a request makes. */
+  /** Assigns a thread to the actor that `request` constructs. */
   join({ key, permissions }: ExecutionRequest): ActorThread {
     const { ownThreads } = this.#parts;
-    // Permissions are those of a whole process.
+    // Permissions apply to a whole process, so an actor with its own permissions cannot share one.
     const isAlone = this.#own.size < ownThreads || permissions !== undefined;
     const thread = isAlone ? this.#start(this.#own) : this.#toShare(key);
     this.#cancelClose(thread);
@@ -212,11 +217,13 @@ export class ActorThreads {
   #start(among: Set<ActorThread>): ActorThread {
     const thread = new ActorThread(this.#parts, among === this.#shared);
     among.add(thread);
-    thread.starting.catch(() => this.#end(thread)); // its actors tell the error
+    thread.starting.catch(() => this.#end(thread)); // its actors report the error
     return thread;
   }
 
-  /** An actor has ended. */
+  /**
+   * Removes an actor from its thread. An empty thread is stopped: immediately, or after a delay if shared.
+   */
   leave(thread: ActorThread): void {
     thread.leave();
     if (!thread.isEmpty) return;
@@ -235,12 +242,12 @@ export class ActorThreads {
     this.#ending.add(() => thread.starting.then((executor) => executor.close(), () => {}));
   }
 
-  /** Has them free what calls have left. */
+  /** Triggers a garbage collection in every actor thread. */
   collectGarbage(): void {
     for (const { executor } of [...this.#own, ...this.#shared]) executor?.collectGarbage();
   }
 
-  /** Ends all threads. Idempotent. */
+  /** Stops all threads. Idempotent. */
   async close(): Promise<void> {
     for (const thread of [...this.#own, ...this.#shared]) this.#end(thread);
     await this.#ending.idle();

@@ -1,6 +1,6 @@
 /**
- * Objects with a state that live on this worker, and whose methods clients call. Their threads
- * (`actor_threads.ts`) run no tasks, so neither their work nor their end affects those.
+ * Hosts actors: stateful objects that live on this worker and whose methods clients call. Their threads
+ * (`actor_threads.ts`) run no tasks, so a busy or crashed actor does not affect tasks.
  *
  * @module
  */
@@ -20,31 +20,32 @@ import type { ExecutionOutcome, ExecutionRequest, Executor, StopReason } from ".
 import { failureOf } from "../executor/reports.ts";
 import { timeoutError } from "../executor/stop_errors.ts";
 
-/** The function that removes an actor from a shared thread. */
+/** ID of the built-in function that removes an actor from a shared thread. */
 const DROP = "drop-actor" as FunctionHash;
 const DROP_BODY = encodeMsgpack({ kind: "actor-drop" });
 
 const LOST: ActorReply = { status: "lost" };
 const UNKNOWN = { kind: "unknown" } as const;
 
-/** Milliseconds that answers wait for the next call to end. */
+/** Milliseconds that finished replies wait for the next call, so that they can be sent together. */
 const PATIENCE_MS = 2;
-/** Bytes of results that are sent as one part of an answer. */
+/** A partial reply is sent once it holds this many bytes of results. */
 const PART_BYTES = 2 ** 20;
 /**
- * Calls in the first series of a request, and in any series. Their outcomes fit the memory of
- * `executor/inside/line.ts`. Time and bytes of a series are limited in `series.ts` beside it.
+ * Number of calls in the first series (a batch run in order) of a request, and maximum in any series. The
+ * outcomes of a full series fit in the thread channel's buffer. The executor also limits the time and bytes
+ * of a series.
  */
 const SERIES_FIRST = 32;
 const SERIES_MAX = 256;
 
-/** Parts of {@linkcode Actors}. */
+/** Dependencies of {@linkcode Actors}. */
 export interface ActorsParts extends ActorThreadsParts {
-  /** Called when an actor was made, or could not be made. */
+  /** Called when an actor's construction has succeeded or failed. */
   readonly onOutcome: (outcome: ExecutionOutcome) => void;
-  /** Called when the thread of an actor has ended, and its state with it. */
+  /** Called when an actor is lost because its thread died. */
   readonly onLost: (key: Key) => void;
-  /** Whether the worker has a result with this key. A lost actor leaves none. */
+  /** Whether the worker stores a result under this key. False for a lost actor. */
   readonly hasResult: (key: Key) => boolean;
 }
 
@@ -53,7 +54,7 @@ export class Actors implements AsyncDisposable {
   readonly #parts: ActorsParts;
   readonly #actors = new TextMap<Key, Actor>();
   readonly #threads: ActorThreads;
-  /** Number of actors so far. */
+  /** Number of actors created so far, for unique IDs. */
   #count = 0;
   #isClosed = false;
 
@@ -62,11 +63,11 @@ export class Actors implements AsyncDisposable {
     this.#threads = new ActorThreads({ ...parts, onSecede: (key, seconds) => this.#secede(key, seconds) });
   }
 
-  /** Makes the actor of a task; `body` has the function that returns it. */
+  /** Constructs the actor of a task. `body` is the serialized function that returns the actor. */
   make(request: ExecutionRequest, body: Uint8Array | undefined): void {
     const { key, runId } = request;
     const thread = this.#threads.join(request);
-    // A neighbour may compute for hours, and no task is to wait for that.
+    // Another actor on this thread may compute for hours, so secede rather than block a task slot.
     if (thread.hasRequests) queueMicrotask(() => this.#secede(key, 0));
     const actor = new Actor(++this.#count, request, thread, (outcome) => {
       if (this.#actors.get(key) !== actor) return;
@@ -81,27 +82,27 @@ export class Actors implements AsyncDisposable {
     });
   }
 
-  /** Gives the place of a task that makes an actor to other tasks. Calls have no such place. */
+  /** Frees the task slot of an actor's construction. Method calls do not occupy task slots. */
   #secede(key: Key, seconds: number): void {
     if (this.#actors.get(key)?.making !== undefined) this.#parts.onSecede(key, seconds);
   }
 
-  /** Seconds since an actor began to be made; `undefined` if none is. */
+  /** Seconds since an actor's construction started; `undefined` if it is not being constructed. */
   runningFor(key: Key): number | undefined {
     const actor = this.#actors.get(key);
     return actor?.making === undefined ? undefined : actor.thread.executor?.runningFor(key);
   }
 
-  /** Asks the making of an actor to end. */
+  /** Asks an actor's construction to stop. */
   interrupt(key: Key, reason: StopReason): void {
     const actor = this.#actors.get(key);
     if (actor?.making === undefined) return;
     actor.stopReason = reason;
-    if (actor.thread.isWaiting(key)) this.abandon(key); // else it would begin in its turn, and not be told
+    if (actor.thread.isWaiting(key)) this.abandon(key); // or it would start later, uninterrupted
     else actor.thread.executor?.interrupt(key, reason);
   }
 
-  /** Gives up on an actor that is being made. Returns whether there is one. */
+  /** Abandons an actor's construction. Returns false if no such actor is being constructed. */
   abandon(key: Key): boolean {
     const actor = this.#actors.get(key);
     if (actor?.making === undefined) return false;
@@ -115,14 +116,14 @@ export class Actors implements AsyncDisposable {
     return true;
   }
 
-  /** Ends an actor that is not needed any more, if there is one. */
+  /** Destroys the actor with this key, if there is one. */
   drop(key: Key): void { // hot: per result
     if (this.#actors.size > 0 && this.#actors.has(key)) this.#end(key);
   }
 
   /**
-   * Calls methods one after the other, and yields what came of them: at the end, and earlier if a call takes
-   * its time. None begins after one that finds the actor lost, and no series after `resultBytes`.
+   * Runs method calls in order, and yields their replies: at the end, and earlier if a call is slow. Stops
+   * after a call that finds the actor lost, and starts no new series once the results exceed `resultBytes`.
    */
   async *call(
     key: Key,
@@ -131,7 +132,7 @@ export class Actors implements AsyncDisposable {
     resultBytes = Infinity,
   ): AsyncGenerator<ActorReplies> {
     const actor = this.#actors.get(key);
-    // A worker that closes ends its actors before it drops their keys.
+    // A closing worker destroys its actors before it drops their keys.
     if (actor === undefined && !this.#isClosed && this.#parts.hasResult(key)) {
       throw new TypeError(`"${key}" is the key of a result, not of an actor: client.actor() makes those`);
     }
@@ -139,21 +140,21 @@ export class Actors implements AsyncDisposable {
     let replies: ActorReply[] = [];
     let bytes = 0;
     let answered = 0;
-    /** Calls that were handed over and are not answered, and the index at which their series began. */
+    /** The submitted calls that are still unanswered, and the index of their series' first call. */
     let series: Call[] = [];
     let first = 0;
     while (answered < calls.length && replies.at(-1)?.status !== "lost") {
       signal.throwIfAborted();
       if (series.length === 0) {
         if (bytes > resultBytes) break;
-        // Calls that a series does not reach are packed in vain, so its length follows that of the last one.
+        // Calls that a series does not reach are serialized in vain, so size each series by the previous one.
         const count = answered === 0 ? SERIES_FIRST : Math.min(2 * (answered - first), SERIES_MAX);
         first = answered;
         series = actor.call(calls.slice(first, first + Math.max(count, 1)));
       }
       const next = orAborted(this.#takeReplies(key, actor, series), signal);
       if (replies.length > 0 && (bytes >= PART_BYTES || !await this.#isSoon(next))) {
-        next.catch(() => {}); // it is looked at below
+        next.catch(() => {}); // awaited below
         yield { replies, hasMore: true };
         replies = [];
         resultBytes -= bytes;
@@ -168,7 +169,7 @@ export class Actors implements AsyncDisposable {
     yield { replies, hasMore: false };
   }
 
-  /** Waits a moment for a call. Returns whether it has ended. */
+  /** Returns whether `call` settles within `PATIENCE_MS`. */
   async #isSoon(call: Promise<unknown>): Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const cancel = this.#parts.clock.timer(PATIENCE_MS, () => resolve(false));
@@ -181,7 +182,7 @@ export class Actors implements AsyncDisposable {
     }
   }
 
-  /** Waits for the first call of a series. Removes the calls that are over, and returns their replies. */
+  /** Waits for the first call of a series, then removes the finished calls and returns their replies. */
   async #takeReplies(key: Key, actor: Actor, series: Call[]): Promise<ActorReply[]> {
     await series[0]?.ended();
     const replies: ActorReply[] = [];
@@ -194,10 +195,10 @@ export class Actors implements AsyncDisposable {
     return replies.length > 0 ? replies : await this.#endSeries(key, actor, series.splice(0));
   }
 
-  /** Returns the replies to the rest of a series, from the first call that did not return. */
+  /** Returns the replies for the rest of a series, starting at the first call that did not succeed. */
   async #endSeries(key: Key, actor: Actor, rest: readonly Call[]): Promise<ActorReply[]> {
     for (const call of rest) await call.ended();
-    // More than one may have begun if outcomes were lost with the actor.
+    // More than one call may have started, if their outcomes were lost with the actor.
     const begun = rest.slice(0, rest.findLastIndex(({ outcome }) => outcome?.kind !== "withdrawn") + 1);
     if (begun.length === 0) return [];
     const outcome = begun[0]?.outcome;
@@ -217,12 +218,12 @@ export class Actors implements AsyncDisposable {
     this.#threads.leave(actor.thread);
   }
 
-  /** Frees what calls have left, as memory is scarce. */
+  /** Triggers a garbage collection in the actor threads; called when memory is low. */
   collectGarbage(): void {
     this.#threads.collectGarbage();
   }
 
-  /** Ends all actors. Idempotent. */
+  /** Destroys all actors. Idempotent. */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const key of this.#actors.keys()) this.#end(key);
@@ -235,13 +236,15 @@ export class Actors implements AsyncDisposable {
   }
 }
 
-/** A call that was handed to the executor of an actor. */
+/** A method call that was submitted to an actor's executor. */
 class Call {
-  /** What came of it. `"withdrawn"`: it did not begin. `"unknown"`: the actor was closed first. */
+  /** The outcome. `"withdrawn"`: the call never started. `"unknown"`: the actor was closed first. */
   outcome: ExecutionOutcome | typeof UNKNOWN | undefined = undefined;
   #wake: (() => void) | undefined = undefined;
 
-  /** Lets one caller wait for the outcome. Most calls have it before they are looked at. */
+  /**
+   * Waits for the outcome; supports one waiter. Returns undefined if it is already known, as it usually is.
+   */
   ended(): Promise<void> | undefined {
     return this.outcome === undefined ? new Promise((resolve) => this.#wake = resolve) : undefined;
   }
@@ -252,18 +255,20 @@ class Call {
   }
 }
 
-/** One actor, and the calls that it has not answered. */
+/** One actor and its pending calls. */
 class Actor {
-  /** Where its object is. */
+  /** The thread that hosts the actor's object. */
   readonly thread: ActorThread;
-  /** Request that makes it, as long as it is not made. */
+  /** The construction request; undefined once it has finished. */
   making: ExecutionRequest | undefined;
-  /** Why that is to end, if it is. */
+  /** Why the construction was interrupted, if it was. */
   stopReason: StopReason | undefined;
   readonly #key: Key;
-  /** Name of the function that makes it. */
+  /** ID of the function that constructs the actor. */
   readonly #maker: FunctionHash;
-  /** Name of that which calls it. The thread knows it by this, as its key may be that of an earlier actor. */
+  /**
+   * ID of the function that calls the actor. The thread identifies the actor by it, as keys can be reused.
+   */
   readonly #caller: FunctionHash;
   readonly #calls = new TextMap<Key, Call>();
   readonly #onMade: (outcome: ExecutionOutcome) => void;
@@ -295,7 +300,7 @@ class Actor {
     });
   }
 
-  /** Hands over calls as a series, or only the first one if its executor runs no series. */
+  /** Submits calls as a series, or only the first call if the executor does not support series. */
   call(calls: readonly TaskArguments[]): Call[] {
     if (this.#isClosed) {
       const call = new Call();
@@ -325,7 +330,7 @@ class Actor {
     this.#calls.delete(outcome.key);
   };
 
-  /** Whether its thread still has it. A thread that ended was replaced by one without it. */
+  /** Whether the actor's object still exists. If its thread died, the replacement thread does not have it. */
   async isAlive(): Promise<boolean> {
     const [call] = this.call([serializeArguments([null])]);
     await call?.ended();
@@ -333,13 +338,14 @@ class Actor {
     return outcome?.kind === "success" && deserializeFrame(outcome.result.frames[0] as Uint8Array) === true;
   }
 
-  /** Ends its calls, and takes no more. */
+  /** Ends the pending calls, and rejects new ones. */
   close(): void {
     this.#isClosed = true;
     this.thread.endTurn(this.#key);
     const { executor, isShared } = this.thread;
     if (executor === undefined) return;
-    // Clients may send again what did not begin. The executor tells that in the next microtask.
+    // Withdraw calls that have not started, so that clients can safely resend them. The executor reports
+    // those in the next microtask.
     if (executor.runsSeries) executor.withdraw([...this.#calls.keys()]);
     if (isShared) this.#drop(executor);
     queueMicrotask(() => {
@@ -348,7 +354,7 @@ class Actor {
     });
   }
 
-  /** Stops what it does in a thread that goes on, and has its object forgotten. */
+  /** Interrupts the actor's work on a shared thread, and removes its object from the thread. */
   #drop(executor: Executor): void {
     const busy = this.making === undefined ? [...this.#calls.keys()] : [this.#key];
     for (const key of busy) executor.interrupt(key, "cancelled");

@@ -1,5 +1,5 @@
 /**
- * Passes what a peer sends on to the thread or process of a task.
+ * Relays bytes from a peer's socket to a task's thread or process, with flow control.
  *
  * @module
  */
@@ -7,29 +7,29 @@
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
 import { Receipts } from "../executor/links.ts";
 
-/** Bytes that may wait for the task. Then no more are read. */
+/** Maximum bytes buffered for the task before reading from the socket pauses. */
 const WAITING_BYTES = 512 * 1024;
 
 /**
- * What comes while a receipt is awaited is joined to the next piece: a socket gives some 50 kB at once, and a
- * message for each would cost more than their bytes.
+ * Relays one stream. Chunks that arrive while an acknowledgement is pending are coalesced: a socket delivers
+ * about 50 kB at a time, and one message per chunk would cost more than the copy.
  */
 export class LinkRelay {
   readonly #send: (bytes: ArrayBuffer) => void;
   readonly #receipts = new Receipts();
   #memory = new Uint8Array(0);
-  /** Bytes that wait at its beginning. */
+  /** Number of buffered bytes at the start of `#memory`. */
   #waiting = 0;
-  /** Resolved when the receipt comes that is due. */
+  /** Resolved when the pending acknowledgement arrives; undefined if none is pending. */
   #taken: PromiseWithResolvers<void> | undefined = undefined;
   #isStopped = false;
 
-  /** @param send Sends a piece. {@linkcode LinkRelay.onTaken} follows if a receipt is due. */
+  /** @param send Sends a chunk to the task, which acknowledges some through {@linkcode LinkRelay.onTaken}. */
   constructor(send: (bytes: ArrayBuffer) => void) {
     this.#send = send;
   }
 
-  /** Passes on all of a stream. Its end, or its error, comes when the bytes before were sent. */
+  /** Relays a stream until it ends. Settles only after all bytes read so far have been sent. */
   async run(stream: Pick<ByteStream, "read">): Promise<void> {
     try {
       for (let chunk = await stream.read(); chunk !== null && !this.#isStopped; chunk = await stream.read()) {
@@ -42,7 +42,7 @@ export class LinkRelay {
     }
   }
 
-  /** The task has taken the last piece. */
+  /** Called when the task acknowledges the last chunk. */
   onTaken(): void {
     this.#taken?.resolve();
     this.#taken = undefined;
@@ -50,7 +50,7 @@ export class LinkRelay {
     this.#waiting = 0;
   }
 
-  /** Sends no more. */
+  /** Stops relaying, and discards buffered bytes. */
   stop(): void {
     this.#isStopped = true;
     this.#waiting = 0;

@@ -1,6 +1,6 @@
 /**
- * Calls functions outside of all tasks (`Client.run`): in a thread that runs no tasks, so that it neither
- * waits for them nor can harm the worker (`docs/decisions/0107-run-keeps-its-thread.md`).
+ * Runs functions for `Client.run` in threads that run no tasks, so that they neither wait for tasks nor can
+ * harm the worker.
  *
  * @module
  */
@@ -16,52 +16,54 @@ import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import type { ExecutionOutcome, Executor, StartExecutor } from "../executor/executor.ts";
 import { threadsThatFit } from "../memory/thread_room.ts";
 
-/** Name under which its `console` writes to the worker's log. */
+/** The key that labels the function's console output in the worker's log. */
 const KEY = "run" as Key;
 
-/** Milliseconds from its start for which a thread takes calls. What they leave in it must not pile up. */
+/** Milliseconds after its start that a thread accepts calls, so that state leaked by calls cannot pile up. */
 const LIFE_MS = 30_000;
 
-/** Milliseconds for which calls wait while all threads are taken and no call ends. */
+/** Milliseconds that queued calls wait, while all threads are busy and none finishes, before they fail. */
 const PATIENCE_MS = 30_000;
 
-/** Milliseconds that a call takes outside of its thread. With less inside, one thread is enough. */
+/** Per-call overhead outside the thread, in ms. If calls are shorter than this, one thread is enough. */
 const CALL_MS = 2;
-/** The mean time of calls counts when so many were timed, and is of about so many of the latest. */
+/** The mean call time is used after `TIMED_MIN` samples, and averages about the last `TIMED_MAX`. */
 const [TIMED_MIN, TIMED_MAX] = [3, 32];
-/** Milliseconds for which a start is put off, and how often in a row while no call ends. */
+/** Delay before starting another thread, in ms, and the maximum number of delays while no call finishes. */
 const [PAUSE_MS, PAUSES] = [40, 5];
 const UNTIMED = { calls: 0, meanMs: 0, pauses: 0 };
 
-/** Which of the calls that wait gets a thread. */
+/** Which queued call gets the next thread. */
 type Turn = "oldest" | "latest";
 
 /**
- * The threads of a worker for `Client.run`. Starting one is slow and costs some 20 MiB, so one idle thread is
- * kept. If none is idle, calls wait, and new threads start one at a time until no call is left, or the
- * worker has as many as its memory allows. None starts while the calls that end are short.
+ * A worker's thread pool for `Client.run`. Starting a thread is slow and costs about 20 MiB, so one idle
+ * thread is kept. If none is idle, calls queue, and threads start one at a time until the queue is empty or
+ * the memory limit allows no more. No thread is started while calls are finishing quickly.
  */
 export class RunThreads {
   readonly #startExecutor: StartExecutor;
   readonly #clock: Pick<Clock, "now" | "timer">;
-  /** Owns the starts and ends of threads. */
+  /** Runs the starting and stopping of threads. */
   readonly #scope = new Scope();
-  /** Calls without a thread, the oldest first. */
+  /** Calls waiting for a thread, oldest first. */
   readonly #waiting = new Set<PromiseWithResolvers<RunThread>>();
   readonly #maxThreads: number;
-  /** Number of threads that have started, and not ended. */
+  /** Number of running threads. */
   #threads = 0;
   #isStarting = false;
-  /** Calls for which others waited: their number, their mean time, and the pauses since the last one. */
+  /**
+   * Count and mean duration of calls that finished while others were queued, and the delays since the last.
+   */
   #timed = UNTIMED;
-  /** Ends the timer after which the calls that wait are refused. */
+  /** Cancels the timer that fails the queued calls. */
   #cancelRefusal: (() => void) | undefined;
   #kept: { readonly thread: RunThread; readonly cancelEnd: () => void } | undefined;
 
   /**
-   * Starts no thread yet.
+   * Creates an empty pool.
    *
-   * @param memoryLimit Bytes that the worker may use; 0 for no limit.
+   * @param memoryLimit The worker's memory limit in bytes; 0 for no limit.
    */
   constructor(startExecutor: StartExecutor, clock: Pick<Clock, "now" | "timer">, memoryLimit = 0) {
     this.#startExecutor = startExecutor;
@@ -72,7 +74,7 @@ export class RunThreads {
   /**
    * Calls a function and returns its result or error.
    *
-   * @param signal Gives up, and ends the thread.
+   * @param signal Aborts the call, and stops its thread.
    */
   async run(request: Run, signal: AbortSignal): Promise<RunReply> {
     if (!isBody(request.body)) {
@@ -92,7 +94,7 @@ export class RunThreads {
     }
   }
 
-  /** Ends the idle thread, and refuses calls that have none. A busy one ends when its call does. */
+  /** Stops the idle thread, and rejects queued calls. A busy thread stops when its call finishes. */
   async close(): Promise<void> {
     this.#endKept();
     await this.#scope.close();
@@ -108,7 +110,7 @@ export class RunThreads {
     return call.promise.finally(stop);
   }
 
-  /** Starts threads for the calls that wait. If there may be no more, it limits their wait. */
+  /** Starts threads for queued calls or, at the thread limit, starts the timeout for their wait. */
   #serveWaiting(): void {
     if (this.#isStarting || this.#waiting.size === 0) return;
     if (this.#scope.signal.aborted) return this.#refuseWaiting("the worker is closing");
@@ -137,8 +139,8 @@ export class RunThreads {
       }
       try {
         const thread = await RunThread.start(this.#startExecutor, this.#clock.now());
-        // The latest call comes first, or a short one would wait for one start per slow call before it.
-        // But the last thread goes to the oldest, or new calls could keep it waiting for ever.
+        // Serve the newest call first, or a short call would wait for one thread start per slow call ahead of
+        // it. But give the last allowed thread to the oldest call, or new calls could starve it.
         const turn = ++this.#threads < this.#maxThreads ? "latest" : "oldest";
         if (!this.#passOn(thread, turn)) await this.#end(thread);
       } catch (error) {
@@ -156,7 +158,7 @@ export class RunThreads {
     this.#timed = { calls: count, meanMs: meanMs + (ms - meanMs) / count, pauses: 0 };
   }
 
-  /** Whether calls keep ending, and are too short to be faster with another thread. */
+  /** Whether calls keep finishing, and are too short to benefit from another thread. */
   #areThreadsEnough(): boolean {
     const { calls, meanMs, pauses } = this.#timed;
     return calls >= TIMED_MIN && pauses < PAUSES && meanMs < CALL_MS * this.#threads;
@@ -187,7 +189,7 @@ export class RunThreads {
     return call;
   }
 
-  /** Returns whether the call was waiting. */
+  /** Removes a call from the queue. Returns whether it was queued. */
   #removeWaiting(call: PromiseWithResolvers<RunThread>): boolean {
     const wasWaiting = this.#waiting.delete(call);
     if (this.#waiting.size === 0) this.#stopRefusalTimer();
@@ -207,12 +209,12 @@ export class RunThreads {
     return kept?.thread;
   }
 
-  /** Returns the milliseconds for which a thread still takes calls. */
+  /** Returns the milliseconds for which a thread will still accept calls. */
   #lifeLeft(thread: RunThread): number {
     return thread.startedAt + LIFE_MS - this.#clock.now();
   }
 
-  /** Gives a thread to a call that waits, or keeps it for the next. Returns false if it is not needed. */
+  /** Gives a thread to a queued call, or keeps it as the idle thread. Returns false if it is not needed. */
   #passOn(thread: RunThread, which: Turn): boolean {
     const call = this.#takeWaiting(which);
     call?.resolve(thread);
@@ -235,13 +237,13 @@ export class RunThreads {
 
 /** An executor with one thread, for one call at a time. */
 class RunThread {
-  /** In milliseconds. */
+  /** Start time in milliseconds, by the monotonic clock. */
   readonly startedAt: number;
-  /** Milliseconds that its last call took inside of it; undefined for the first, which is always slow. */
+  /** Duration of the last call inside the thread, in ms; not set by the first call, which is always slow. */
   lastCallMs: number | undefined;
   readonly #executor: Executor;
   #onOutcome: (outcome: ExecutionOutcome | undefined) => void = () => {};
-  /** The last function. It stays compiled, as calls that follow each other often have the same. */
+  /** Hash of the last function. It stays compiled, because consecutive calls often use the same one. */
   #functionHash: FunctionHash | undefined;
   #calls = 0;
 
@@ -264,7 +266,7 @@ class RunThread {
     const [functionHash, runId] = [this.#loadFunction(body), ++this.#calls];
     this.#executor.execute([{ key: KEY, runId, functionHash, args, references: [], dependencies: [] }]);
     const outcome = await promise;
-    this.#onOutcome = () => {}; // or the result would be kept with the thread
+    this.#onOutcome = () => {}; // or the idle thread would retain the result
     if (outcome?.kind !== "success" && outcome?.kind !== "failure") {
       throw new Error("The function was withdrawn before it ended");
     }
@@ -277,7 +279,7 @@ class RunThread {
     const hash = createHash("sha256").update(body).digest("hex") as FunctionHash;
     if (hash === this.#functionHash) return hash;
     if (this.#functionHash !== undefined) this.#executor.removeFunctions([this.#functionHash]);
-    this.#executor.addFunction(hash, body.slice()); // a view would keep the whole request
+    this.#executor.addFunction(hash, body.slice()); // a view would retain the whole request
     return this.#functionHash = hash;
   }
 
@@ -286,7 +288,7 @@ class RunThread {
   }
 }
 
-/** Whether a thread could find a function in it; to start one takes long. */
+/** Whether `body` looks like a serialized function. Checked first, because starting a thread is slow. */
 function isBody(body: Uint8Array): boolean {
   try {
     const fields = decodeMsgpack(body);

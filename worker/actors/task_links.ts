@@ -1,6 +1,6 @@
 /**
- * Links that a worker opens for its tasks, which have clients of their own: it dials with its certificate,
- * and passes bytes on (`docs/decisions/0061-clients-in-tasks.md`).
+ * Proxies connections for tasks that use a client: the worker dials with its own credentials, and relays
+ * bytes between the socket and the task's thread or process.
  *
  * @module
  */
@@ -24,22 +24,22 @@ import type { ByteStream } from "../../comm/transport/byte_stream.ts";
 import { freePiece, type LinkMessage, type LinkServer, Receipts } from "../executor/links.ts";
 import { LinkRelay } from "./link_relay.ts";
 
-/** Milliseconds within which a peer has to take a link. */
+/** Connect timeout, in milliseconds. */
 const DIAL_MS = 10_000;
 const NOWHERE = { hostname: "", port: 0 };
 
-/** A link that a task asked for. */
+/** A connection proxied for a task. */
 interface Passage {
   readonly gone: AbortController;
   stream?: ByteStream;
-  /** Resolved when the link is up. */
+  /** Resolved when the connection is established. */
   readonly dialled: PromiseWithResolvers<void>;
   readonly relay: LinkRelay;
-  /** Counts what the task sends. */
+  /** Counts the bytes that the task sends, to decide when to acknowledge them. */
   readonly receipts: Receipts;
 }
 
-/** The links of the tasks in one thread or process. */
+/** Proxies the connections of the tasks in one thread or process. */
 export class TaskLinkServer implements LinkServer {
   readonly #links: () => Promise<LinkOptions>;
   readonly #answer: (message: LinkMessage) => void;
@@ -47,9 +47,9 @@ export class TaskLinkServer implements LinkServer {
   readonly #passages = new Map<number, Passage>();
 
   /**
-   * @param links Options with which it dials; read when the first link is asked for.
-   * @param answer Sends messages to the thread or process.
-   * @param permissions What the tasks may do. Default: what the worker may.
+   * @param links Returns the options to dial with; not called until a task opens a connection.
+   * @param answer Sends a message to the thread or process.
+   * @param permissions The tasks' permissions. Default: whatever the worker may reach.
    */
   constructor(
     links: () => Promise<LinkOptions>,
@@ -65,7 +65,7 @@ export class TaskLinkServer implements LinkServer {
   handle(message: LinkMessage): void {
     const { id } = message;
     if (message.kind === "open") {
-      const before = this.#passages.get(id); // tasks can write such messages themselves
+      const before = this.#passages.get(id); // a task can forge an `open` with an ID in use
       if (before !== undefined) this.#end(id, before, false);
       const passage: Passage = {
         gone: new AbortController(),
@@ -78,7 +78,7 @@ export class TaskLinkServer implements LinkServer {
       return;
     }
     const passage = this.#passages.get(id);
-    if (passage === undefined) return; // it ended meanwhile
+    if (passage === undefined) return; // already closed
     if (message.kind === "bytes") void this.#write(id, passage, message.bytes);
     else if (message.kind === "taken") passage.relay.onTaken();
     else if (message.kind === "end") this.#end(id, passage, message.error === null);
@@ -95,7 +95,8 @@ export class TaskLinkServer implements LinkServer {
       checkNet(address, this.#permissions);
       const signal = AbortSignal.any([passage.gone.signal, AbortSignal.timeout(DIAL_MS)]);
       if (expect === "machine") {
-        // Without TLS: a peer that is busy would not answer, and any other would take the end for a refusal.
+        // Probe with plain TCP: a busy peer would not answer a TLS handshake, and an idle one would mistake
+        // our disconnect for a rejection.
         await knock(address as Address, signal, (await this.#links()).route);
         return this.#answer({ kind: "opened", id, local: NOWHERE, remote: NOWHERE });
       }
@@ -116,13 +117,13 @@ export class TaskLinkServer implements LinkServer {
   async #write(id: number, passage: Passage, bytes: ArrayBuffer): Promise<void> {
     const getsReceipt = passage.receipts.count(bytes.byteLength);
     try {
-      // No needless wait: the end of the link may follow in this turn.
+      // Await only if necessary, because the task may close the connection in this same event-loop turn.
       if (passage.stream === undefined) await passage.dialled.promise;
       await passage.stream?.write([new Uint8Array(bytes)]);
       freePiece(bytes);
       if (getsReceipt) this.#answer({ kind: "taken", id });
     } catch {
-      // The reading half tells why.
+      // The read loop in `#open` reports the error.
     }
   }
 
@@ -130,12 +131,14 @@ export class TaskLinkServer implements LinkServer {
     this.#passages.delete(id);
     passage.gone.abort();
     passage.relay.stop();
-    if (isOrderly) passage.stream?.close().catch(() => {}); // nobody is left to tell
+    if (isOrderly) passage.stream?.close().catch(() => {}); // the task no longer listens for errors
     else passage.stream?.abort();
   }
 }
 
-/** Throws if tasks may not reach `address`: they get no further by way of the worker than on their own. */
+/**
+ * Throws if tasks lack net permission for `address`, so that the worker's proxy cannot bypass their sandbox.
+ */
 export function checkNet(address: string, permissions: Permissions): void {
   if (permissions.net === true) return;
   const { host, port } = addressHostPort(address);
@@ -147,20 +150,20 @@ export function checkNet(address: string, permissions: Permissions): void {
 }
 
 /**
- * Options with which links of tasks are dialled: with the client's certificate of a record, if it has one,
- * else with the worker's own. They are kept up to date as the worker's are.
+ * Provides the options for connections that tasks open: with the client certificate if one is configured,
+ * else with the worker's own. Certificates are refreshed in the same way as the worker's.
  */
 export class ClientLinks implements AsyncDisposable {
   #config: Config;
   readonly #own: LinkOptions;
   #security: Security | undefined;
-  /** Undefined until a task needs them. */
+  /** The options in use; undefined until a task needs them. */
   #chosen: LinkOptions | undefined;
   #credentials: Credentials | undefined;
   #closed = false;
   #loading: Promise<unknown> = Promise.resolve();
 
-  /** @param own Options of the worker's links. */
+  /** @param own Options for the worker's own connections. */
   constructor(security: Security | undefined, config: Config, own: LinkOptions) {
     this.#security = security;
     this.#config = config;
@@ -169,10 +172,10 @@ export class ClientLinks implements AsyncDisposable {
   }
 
   /**
-   * Returns the options. Files of the client's certificate are read when the first task wants a link.
+   * Returns the connection options. The client certificate is read when a task first opens a connection.
    *
-   * @throws {SecurityError} If a file can't be used, or the certificate is not that of a client by the rules:
-   * tasks would speak as the worker.
+   * @throws {SecurityError} If a file is unusable, or the authorization rules do not give the certificate the
+   * client role, so that tasks would act as the worker.
    */
   async options(): Promise<LinkOptions> {
     const links = this.#chosen ?? await this.#loadInTurn(); // hot: per request to an actor
@@ -190,21 +193,21 @@ export class ClientLinks implements AsyncDisposable {
     return withConfigured(this.#security, this.#config).tlsClientCert !== undefined;
   }
 
-  /** A reload may have given tasks a certificate, in place of the worker's. */
+  /** Stops falling back to the worker's certificate, because a reload may have added one for tasks. */
   #forgetOwn(): void {
     if (this.#chosen === this.#own) this.#chosen = undefined;
   }
 
   #loadInTurn(): Promise<LinkOptions> {
     const loaded = this.#loading.then(() => this.#load());
-    this.#loading = loaded.catch(() => {}); // whoever asked sees it
+    this.#loading = loaded.catch(() => {}); // the caller gets the error from `loaded`
     return loaded;
   }
 
   async #load(): Promise<LinkOptions> {
     if (this.#chosen !== undefined) return this.#chosen;
     if (this.#own.context === undefined) return this.#chosen = this.#own;
-    this.#config = freshConfig(this.#config); // it may have changed since the start
+    this.#config = freshConfig(this.#config); // it may have changed since start-up
     if (!this.#hasClient) return this.#chosen = this.#own;
     const { schedulerSni, route } = this.#own;
     const own = await linkOptions(this.#security, "client", this.#config);
@@ -224,7 +227,7 @@ export class ClientLinks implements AsyncDisposable {
     this.#chosen = this.#credentials = undefined;
   }
 
-  /** Stops checking files. */
+  /** Stops watching the certificate files. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed = true;
     if (this.#own.context !== undefined) await lastRead(this.#loading);

@@ -1,6 +1,6 @@
 /**
- * Dispatches the scheduler's messages on a worker's stream: those about tasks and data go to the state
- * machine, in batches; function bodies go to the threads; the rest goes to the worker.
+ * Dispatches the messages that a worker receives on its scheduler stream: task and data commands go to the
+ * state machine in batches, function bodies to the executor, and the rest to the worker's shell.
  *
  * @module
  */
@@ -12,27 +12,27 @@ import type { Executor } from "../executor/executor.ts";
 import type { Stimulus } from "../state/stimulus.ts";
 import type { TaskSpans } from "./task_spans.ts";
 
-/** Carries out commands. */
+/** The methods of the driver that commands are dispatched to. */
 export interface Commanded {
-  /** Keeps function bodies. */
+  /** Stores function bodies. */
   readonly executor: Pick<Executor, "addFunction" | "removeFunctions">;
-  /** Makes the spans of tasks, if they are wanted. */
+  /** Creates tracing spans for tasks; undefined if tracing is off. */
   readonly spans?: Pick<TaskSpans, "came"> | undefined;
-  /** Handles stimuli. */
+  /** Passes stimuli to the state machine. */
   handle(stimuli: readonly Stimulus[]): void;
   /** Stores results that the scheduler sent. */
   keepResults(command: KeepResults): void;
-  /** Returns an id for a stimulus that the shell causes. */
+  /** Returns an ID for a stimulus that originates in this worker. */
   stimulusId(cause: string): string;
 }
 
-/** Commands that the worker carries out itself. */
+/** Callbacks for the commands that the worker's shell handles. */
 export interface CommandEffects {
   /** Called when the scheduler tells the worker to close. */
   readonly onClose: (reason: string) => void;
-  /** The scheduler wants another status, and to be told what it is then. */
+  /** Called when the scheduler requests a status change. The worker must report its resulting status. */
   readonly onStatus: (status: WorkerStatus) => void;
-  /** A client wants to know what tasks write to their console, or none does any more. */
+  /** Called when forwarding of the tasks' console output is switched on or off. */
   readonly onConsole: (isWanted: boolean) => void;
   /** Called when a peer has left the cluster. */
   readonly onPeerGone: (peer: Address) => void;
@@ -48,7 +48,7 @@ export class Commands {
     this.#effects = effects;
   }
 
-  /** Handles one batch. Throws {@linkcode MessageError} for a message that can't be read. */
+  /** Handles one batch of messages. Throws {@linkcode MessageError} if one is malformed. */
   readonly receive = (messages: readonly RawMessage[]): void => {
     const batch = messages.map(parseWorkerCommand);
     const { spans } = this.#performer;
@@ -83,7 +83,7 @@ export class Commands {
           for (const [hash, body] of command.functions) this.#performer.executor.addFunction(hash, body);
           break;
         case "free-functions":
-          flush(); // tasks before it may still name them
+          flush(); // earlier tasks in this batch may still use these functions
           this.#performer.executor.removeFunctions(command.functions);
           break;
         case "tell-console":
@@ -98,7 +98,7 @@ export class Commands {
           this.#effects.onClose(command.reason);
           break;
         case "close-stream":
-          break; // the stream's reader ends
+          break; // handled by the stream's reader
         default:
           unreachable(command);
       }

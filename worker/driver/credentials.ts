@@ -1,6 +1,6 @@
 /**
- * The certificates of a worker. They outlive its registrations, so that they are also kept up to date while
- * it looks for a scheduler.
+ * A worker's TLS credentials. They outlive each registration, so that certificates are also refreshed while
+ * the worker reconnects.
  *
  * @module
  */
@@ -14,13 +14,13 @@ import type { Security } from "../../security/security.ts";
 import type { WorkerOptions } from "./options.ts";
 import { ClientLinks } from "../actors/task_links.ts";
 
-/** What a worker shows on its own links, and on those of its tasks. */
+/** The credentials for a worker's own connections, and for connections that its tasks open. */
 export class WorkerCredentials implements AsyncDisposable {
-  /** Options of its own links. */
+  /** Options for the worker's own connections. */
   readonly links: LinkOptions;
-  /** Keeps their certificates up to date. */
+  /** Keeps the worker's own certificates up to date. */
   readonly own: Credentials;
-  /** Options of the links of its tasks. */
+  /** Options for connections that tasks open. */
   readonly ofTasks: ClientLinks;
 
   private constructor(links: LinkOptions, ofTasks: ClientLinks) {
@@ -29,7 +29,11 @@ export class WorkerCredentials implements AsyncDisposable {
     this.ofTasks = ofTasks;
   }
 
-  /** @throws {SecurityError | ConfigError} If the record, a setting, or a file can't be used. */
+  /**
+   * Loads the credentials that `options` name.
+   *
+   * @throws {SecurityError | ConfigError} If `security`, a setting or a file is invalid.
+   */
   static async load(options: WorkerOptions): Promise<WorkerCredentials> {
     const { security, schedulerSni, config = currentConfig() } = options;
     const links = {
@@ -46,7 +50,7 @@ export class WorkerCredentials implements AsyncDisposable {
     await this.ofTasks.reload(security);
   }
 
-  /** Stops checking files. */
+  /** Stops watching the certificate files. */
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([this.own.close(), this.ofTasks[Symbol.asyncDispose]()]);
   }

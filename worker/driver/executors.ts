@@ -1,6 +1,6 @@
 /**
- * Where a worker runs its tasks: the options for it, and what follows from them. Only the executor that is
- * chosen is loaded, and a nanny loads none.
+ * Selects and configures the executor (threads or processes) from a worker's options. Only the selected
+ * executor's code is loaded, and a nanny loads neither.
  *
  * @module
  */
@@ -21,35 +21,35 @@ import {
 } from "../../protocol/messages/types/permissions.ts";
 import type { Sampling, StartExecutor } from "../executor/executor.ts";
 
-/** Where tasks run, and what they may do there. */
+/** Options that select where tasks run, and with which permissions. */
 export interface ExecutorChoice {
   /**
-   * Where tasks run: in `"threads"` of the worker, or in `"processes"` of their own, which needs
-   * `--allow-run=deno`. A process can always be ended, takes no other task with it, and can have fewer
-   * permissions than the worker. Default: `distributed.worker.executor`, `"threads"`.
+   * Where tasks run: in `"threads"` of the worker, or in separate `"processes"`, which needs
+   * `--allow-run=deno`. A process can always be killed, its crash affects no other task, and it can have
+   * fewer permissions than the worker. Default: `distributed.worker.executor`, `"threads"`.
    */
   executor?: "threads" | "processes";
   /**
-   * What tasks may do, as Deno's permissions: `"none"`, a text such as `"read=/data,net=example.com"`, or an
-   * object such as `{ read: ["/data"], net: true }`. Needs processes. Default:
-   * `distributed.worker.task-permissions`, else what the worker itself may do without limits.
+   * The Deno permissions of tasks: `"none"`, a string such as `"read=/data,net=example.com"`, or an object
+   * such as `{ read: ["/data"], net: true }`. Requires `executor: "processes"`. Default:
+   * `distributed.worker.task-permissions`, else the permissions that the worker holds without restriction.
    */
   taskPermissions?: TaskPermissions;
   /**
-   * Number of tasks after which a process is replaced by a new one. With 1, no task finds anything that
-   * another one left. Needs processes. Default: `distributed.worker.tasks-per-process`, no limit.
+   * Number of tasks after which a task process is replaced. With 1, no task sees state left by another.
+   * Requires `executor: "processes"`. Default: `distributed.worker.tasks-per-process`, no limit.
    */
   tasksPerProcess?: number;
 }
 
-/** What {@linkcode ExecutorChoice} must be. */
+/** Validators for {@linkcode ExecutorChoice}. */
 export const EXECUTOR_OPTIONS: Kinds<ExecutorChoice> = {
   executor: oneOf("threads", "processes"),
   taskPermissions: PERMISSIONS,
   tasksPerProcess: whole(1),
 };
 
-/** Returns those of `options` that say where tasks run. */
+/** Picks the {@linkcode ExecutorChoice} fields out of a larger options object. */
 export function executorWishes(
   { executor, taskPermissions, tasksPerProcess }: ExecutorChoice,
 ): ExecutorChoice {
@@ -63,9 +63,9 @@ export function executorWishes(
 const WORKER = "distributed.worker";
 
 /**
- * Returns the limits of tasks that only processes can keep.
+ * Returns the task limits that only the process executor can enforce.
  *
- * @throws {TypeError} If there are some, and tasks are to run in threads.
+ * @throws {TypeError} If such a limit is set but tasks run in threads.
  */
 export function processLimitsOf(
   wishes: ExecutorChoice,
@@ -84,11 +84,12 @@ export function processLimitsOf(
 }
 
 /**
- * Returns what starts the executor that is wanted.
+ * Returns the start function of the selected executor.
  *
- * @throws {DistributedError} With code `"NO_PROCESSES"`, if processes can't be had; `"BUNDLED"` in a bundle.
- * @throws {TypeError} If threads are to do what only processes can.
- * @throws {ConfigError} If a setting can't be used.
+ * @throws {DistributedError} With code `"NO_PROCESSES"` if processes cannot be spawned; `"BUNDLED"` in a
+ * bundle.
+ * @throws {TypeError} If an option requires processes but tasks run in threads.
+ * @throws {ConfigError} If a setting is invalid.
  */
 export async function chooseExecutor(wishes: ExecutorChoice, config: Config): Promise<StartExecutor> {
   needsPackageFiles("A worker");
@@ -96,7 +97,7 @@ export async function chooseExecutor(wishes: ExecutorChoice, config: Config): Pr
   const sampling = samplingOf(config);
   if (executorKindOf(wishes, config) === "processes") {
     if (sampling !== undefined) throw noProfiler("looks at threads alone, and tasks run in processes");
-    const command = await denoCommand(); // now, and not when a scheduler is found
+    const command = await denoCommand(); // fail now rather than after a scheduler is found
     const { ProcessExecutor } = await import("../executor/processes/process_executor.ts");
     return (options) => ProcessExecutor.start({ ...options, command, ...limits });
   }
@@ -107,7 +108,7 @@ export async function chooseExecutor(wishes: ExecutorChoice, config: Config): Pr
     : (options) => ThreadExecutor.start({ ...options, sampling });
 }
 
-/** Each thread loads this package. Without the permission it would end at once, and so would the next one. */
+/** Checks read access to this package, which each thread loads. Without it, threads would crash in a loop. */
 function checkReadable(): void {
   if (mayLoadPackage()) return;
   const path = fileURLToPath(PACKAGE).replace(/\/$/, "");
@@ -121,12 +122,12 @@ function noProfiler(reason: string): DistributedError {
   );
 }
 
-/** Whether a worker notes how long functions run. */
+/** Whether the worker profiles the run time of task functions. */
 export function hasProfile(config: Config): boolean {
   return config.boolean(`${WORKER}.profile.enabled`) ?? true;
 }
 
-/** Returns how threads look at their stacks; undefined if they don't, which is the default. */
+/** Returns the stack-sampling settings; undefined if sampling is off, which is the default. */
 function samplingOf(config: Config): Sampling | undefined {
   const name = `${WORKER}.profile`;
   if (!hasProfile(config) || config.boolean(`${name}.low-level`) !== true) return undefined;
@@ -140,8 +141,8 @@ function samplingOf(config: Config): Sampling | undefined {
 }
 
 /**
- * Returns why a worker or its nanny takes no plugins from clients: they would have more permissions than the
- * tasks of these clients. Else `undefined`.
+ * Returns the reason why a worker or nanny rejects plugins from clients, or `undefined` if it accepts them.
+ * They are rejected if tasks are sandboxed, because a plugin would run with the worker's full permissions.
  */
 export function pluginRefusal(wishes: ExecutorChoice, config: Config): string | undefined {
   if (permissionsOf(wishes, config) === undefined) return undefined;
@@ -149,9 +150,9 @@ export function pluginRefusal(wishes: ExecutorChoice, config: Config): string | 
     "operator can add plugins by --preload";
 }
 
-/** Returns the flags of Deno that the process of a worker needs for its executor. */
+/** Returns the Deno flags that a worker process needs for its executor. */
 export async function executorFlags(wishes: ExecutorChoice, config: Config): Promise<string[]> {
-  processLimitsOf(wishes, config); // refuses before a process is started for nothing
+  processLimitsOf(wishes, config); // validates the options before a process is spawned
   return executorKindOf(wishes, config) === "processes" ? [`--allow-run=${await denoCommand()}`] : [];
 }
 
@@ -159,7 +160,7 @@ async function denoCommand(): Promise<string> {
   return await (await import("../executor/processes/launch.ts")).denoCommand();
 }
 
-/** Returns where tasks run. */
+/** Returns whether tasks run in threads or in processes. */
 export function executorKindOf({ executor }: ExecutorChoice, config: Config): "threads" | "processes" {
   return executor ?? config.oneOf(`${WORKER}.executor`, ["threads", "processes"]) ?? "threads";
 }

@@ -16,9 +16,9 @@ import { fillPlaces, placeAt } from "../executor/guest/loading/references.ts";
 
 const logger = getLogger("distributed.worker");
 
-/** Characters of the arguments that are shown. */
+/** Maximum number of characters of a task's arguments in the log. */
 const ARGUMENTS_MAX = 1000;
-/** Larger arguments are not decoded. Their typed arrays don't count: these are copied at the most. */
+/** Larger arguments are not decoded. Typed arrays have a separate, higher limit, as they are only copied. */
 const BYTES_MAX = 100_000;
 const BUFFER_BYTES_MAX = 16_000_000;
 
@@ -26,7 +26,7 @@ const BUFFER_BYTES_MAX = 16_000_000;
 export interface FailedTask {
   /** The function and its arguments. */
   readonly runSpec: RunSpec;
-  /** Number of this run, from 1. */
+  /** Attempt number, starting at 1. */
   readonly attempt: number;
 }
 
@@ -58,10 +58,10 @@ export function logFailure(
   logger.warning(lines.join("\n"), { key, attempt });
 }
 
-/** Names of functions by their bodies. The profile asks for one after each task of a millisecond. */
+/** Caches function names by body. The profiler looks one up after every task that takes 1 ms or more. */
 const names = new WeakMap<Uint8Array, string>();
 
-/** Returns the name of a function. */
+/** Returns the name of a serialized function, or `"unknown"`. */
 export function describeFunction(body: Uint8Array | undefined): string {
   if (body === undefined) return "unknown";
   let name = names.get(body);
@@ -78,7 +78,7 @@ function isFused(body: Uint8Array | undefined): boolean {
   return isRecord(fields) && fields["kind"] === "fused";
 }
 
-/** Returns undefined for what can't be decoded. */
+/** Decodes MessagePack; returns undefined if the bytes are invalid. */
 function readable(bytes: Uint8Array): unknown {
   try {
     return decodeMsgpack(bytes);
@@ -100,7 +100,9 @@ function argumentsText(spec: NativeSpec, hasSteps: boolean): string {
   return parts.join(", ");
 }
 
-/** Shows null in place of each result: the number that stands there would look like an argument. */
+/**
+ * Formats a task's arguments. Inputs show as null, because their numeric placeholders would be misleading.
+ */
 function describeArguments([, args, references, carried]: NativeSpec, hasSteps: boolean): string {
   const [body, all] = args instanceof Uint8Array ? [args, args.length] : [args.frames[0], args.nbytes];
   if ((body?.length ?? 0) > BYTES_MAX || all > BUFFER_BYTES_MAX) return `(${all} bytes)`;
@@ -112,7 +114,7 @@ function describeArguments([, args, references, carried]: NativeSpec, hasSteps: 
     const lists = hasSteps ? [values[0], ...decodeSteps(values[1]).map(argumentsOfStep)] : [values];
     return lists.map((list) => JSON.stringify(list, (_, value) => forJson(value, seen))).join(", then ");
   } catch {
-    return "(unreadable)"; // that may be why the task failed
+    return "(unreadable)"; // which may be why the task failed
   }
 }
 
@@ -122,7 +124,9 @@ function argumentsOfStep([, encoded, places]: FusedStep): unknown[] {
   return values;
 }
 
-/** Returns what JSON shows for a value. Each object is shown once, so the work is bounded by the bytes. */
+/**
+ * A `JSON.stringify` replacer. It expands each object only once, so the work is bounded by the input size.
+ */
 function forJson(value: unknown, seen: Set<unknown>): unknown {
   if (typeof value === "bigint") return `${value}n`;
   if (typeof value === "string") return value.slice(0, ARGUMENTS_MAX);
@@ -131,11 +135,12 @@ function forJson(value: unknown, seen: Set<unknown>): unknown {
   if (seen.has(value)) return "(as before)";
   seen.add(value);
   if (value instanceof RegExp) return String(value).slice(0, ARGUMENTS_MAX);
-  if (value instanceof Error) return { name: value.name, message: value.message }; // they need not be texts
+  // Return an object, because `name` and `message` need not be strings.
+  if (value instanceof Error) return { name: value.name, message: value.message };
   if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) {
     return `(${typenameOf(value)} of ${value.byteLength} bytes)`;
   }
   if (value instanceof Map || value instanceof Set) return { [typenameOf(value)]: [...value] };
-  // A sparse array can be long, and yet have few bytes.
+  // Show a sparse array as an object: its length can be huge although it has few elements.
   return Array.isArray(value) && Object.keys(value).length !== value.length ? { ...value } : value;
 }

@@ -1,6 +1,6 @@
 /**
- * For what a worker's time and bytes were spent, by Dask's names (`distributed/metrics.py`,
- * `ContextMeter`). The scheduler is told with each heartbeat.
+ * Dask's fine performance metrics: a worker's time and bytes, broken down by activity and task prefix
+ * (`ContextMeter` in `distributed/metrics.py`). Each heartbeat reports them to the scheduler.
  *
  * @module
  */
@@ -12,14 +12,14 @@ import type { Digests } from "../../protocol/messages/types/performance.ts";
 import { keyText } from "../../protocol/msgpack/keys.ts";
 import type { ExecutionFailure, ExecutionSuccess } from "../executor/executor.ts";
 
-/** Prefixes that are told apart in a heartbeat: the scheduler takes 1000 sums. */
+/** Maximum number of task prefixes per heartbeat. Each has 6 metrics, and the scheduler accepts 1000. */
 const PREFIXES_MAX = 160;
-/** Stands for the others. */
+/** The label for all prefixes beyond `PREFIXES_MAX`. */
 const OTHERS = "(others)";
-/** A last word with a digit is no part of a key's prefix. Tokens and numbers are such words. */
+/** A key's last word is not part of its prefix if it contains a digit, as hashes and indices do. */
 const DIGIT = /\d/g;
 
-/** Seconds of the tasks of a prefix. */
+/** Seconds spent on the tasks of one prefix, by activity. */
 interface Tally {
   readonly prefix: string;
   read: number;
@@ -30,16 +30,16 @@ interface Tally {
   failed: number;
 }
 
-/** What was measured since the last heartbeat. */
+/** Accumulates the metrics between two heartbeats. */
 export class FineMetrics {
   readonly #tallies = new TextMap<string, Tally>();
-  /** The same by key, or by what similar keys begin with: to find a prefix takes long. */
+  /** Caches tallies by key, or by the common start of similar keys, because computing a prefix is slow. */
   readonly #byKey = new TextMap<string, Tally>();
-  /** The last entry of `#byKey` that was used. Comparing a new text is much faster than hashing it. */
+  /** The most recently used entry of `#byKey`. Comparing a new string is much faster than hashing it. */
   #last: { readonly head: string; readonly tally: Tally } | undefined = undefined;
   #gathered = { seconds: 0, nbytes: 0 };
 
-  /** Counts a run. */
+  /** Records one run of a task. */
   ran(outcome: ExecutionSuccess | ExecutionFailure): void { // hot: per task
     const tally = this.#tallyOf(outcome.key);
     if (outcome.kind === "failure") {
@@ -73,18 +73,18 @@ export class FineMetrics {
     return tally;
   }
 
-  /** Counts results that came from another worker. */
+  /** Records a transfer from another worker. */
   gathered(seconds: number, nbytes: number): void {
     this.#gathered.seconds += seconds;
     this.#gathered.nbytes += nbytes;
   }
 
-  /** Counts inputs of a task that had to be read from disk first. */
+  /** Records the time spent reading a task's spilled inputs from disk. */
   read(key: Key, seconds: number): void {
     this.#tallyOf(key).read += seconds;
   }
 
-  /** Returns what was measured since the last call. */
+  /** Returns the metrics since the last call, and resets them. */
   take(): Digests {
     const taken: [labels: readonly string[], sum: number][] = [];
     const add = (value: number, ...labels: readonly string[]) => {

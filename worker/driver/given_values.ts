@@ -1,6 +1,7 @@
 /**
- * Finds scattered values of which the scheduler may never hear. Who gives a value tells the scheduler when
- * all workers have answered. If the giver gives up or dies before that, nobody would free the value.
+ * Detects orphaned scattered values. A client reports a scattered value to the scheduler only after all
+ * workers have acknowledged it. If the client gives up or dies before that, nothing would ever free the
+ * value.
  *
  * @module
  */
@@ -11,26 +12,25 @@ import { TextMap } from "../../internal/collections/text_map.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
 import type { Store } from "../memory/store.ts";
 
-/** Milliseconds between two looks. A giver whose link has ended has at least this long to tell. */
+/** Milliseconds between scans. A disconnected client has at least this long to report its values. */
 const LOOK_MS = 60_000;
 
-/** What {@linkcode GivenValues} needs from its worker. */
+/** Dependencies of {@linkcode GivenValues}. */
 export interface GivenParts {
-  /** Time. */
   readonly clock: Pick<Clock, "every">;
-  /** Keeps the values. */
+  /** The store that holds the values. */
   readonly store: Pick<Store, "has">;
-  /** Asks the scheduler to free those of the values that it does not know this worker to hold. */
+  /** Asks the scheduler to free any of `keys` that it has no record of on this worker. */
   readonly check: (keys: readonly Key[]) => void;
 }
 
-/** The link by which a value came. */
+/** The connection on which a value was scattered. */
 export type Giver = Pick<Comm, "closed">;
 
-/** Values that a worker was given, until their links have ended. */
+/** Tracks scattered values until their connections close, then has the scheduler check them. */
 export class GivenValues {
   readonly #parts: GivenParts;
-  /** Null if the link had ended at the last look. */
+  /** The connection of each value; null if it was already closed at the last scan. */
   readonly #givers = new TextMap<Key, Giver | null>();
   #stopLooks: (() => void) | undefined = undefined;
 
@@ -38,13 +38,13 @@ export class GivenValues {
     this.#parts = parts;
   }
 
-  /** Notes by which link a value came. */
+  /** Records the connection on which a value arrived. */
   add(key: Key, giver: Giver): void {
     this.#givers.set(key, giver);
     this.#stopLooks ??= this.#parts.clock.every(LOOK_MS, () => this.#look());
   }
 
-  /** Forgets all values, and ends the timer. */
+  /** Forgets all values, and stops the timer. */
   clear(): void {
     this.#givers.clear();
     this.#stopLooks?.();

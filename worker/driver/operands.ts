@@ -1,6 +1,6 @@
 /**
- * Results that tasks take as inputs. They are taken from the store when the executor gets the task, and held
- * until the task ends.
+ * Pins the inputs of tasks in memory. Inputs are taken from the store when a task is sent to the executor,
+ * and released when the task finishes.
  *
  * @module
  */
@@ -18,23 +18,24 @@ export type Values = Held["values"];
 
 const NONE: Values = [];
 
-/** Inputs of the tasks that the executor has, or gets when the inputs are in memory. */
+/** Holds the inputs of the tasks that are in the executor, or that are waiting for a disk read. */
 export class Operands {
   readonly #store: Store;
   readonly #scope: Scope;
   readonly #held = new KeyTable<Key, Held>();
-  /** Tasks whose inputs are being read. */
+  /** Tasks whose inputs are being read from disk. */
   readonly #awaited = new TextMap<Key, Execute>();
 
-  /** Takes inputs from `store`. `scope` owns the reads, and gets their errors. */
+  /** Takes inputs from `store`. Disk reads run in `scope`, which receives their errors. */
   constructor(store: Store, scope: Scope) {
     this.#store = store;
     this.#scope = scope;
   }
 
   /**
-   * Returns the inputs of a task. If they have to be read first, it returns undefined and passes them to
-   * `onRead` later, or undefined if one was lost; unless the task is withdrawn before.
+   * Returns the inputs of a task if they are all in memory. Otherwise returns undefined, reads them from
+   * disk, and calls `onRead` with them, or with undefined if one was lost. `onRead` is not called if the task
+   * is withdrawn first.
    */
   take(execute: Execute, onRead: (values: Values | undefined) => void): Values | undefined { // hot: per task
     if (execute.dependencies.length === 0) return NONE;
@@ -58,7 +59,7 @@ export class Operands {
     onRead(undefined);
   }
 
-  /** Releases inputs that no task has seen. */
+  /** Releases inputs that were never passed to a task. */
   #giveBack(held: Held): void {
     for (const [, value] of held.values) this.#store.recycler?.noteDone(value);
     held[Symbol.dispose]();
@@ -74,14 +75,14 @@ export class Operands {
     return held.values;
   }
 
-  /** Stops waiting for the inputs of a task. Returns the instruction that waited, if any. */
+  /** Stops waiting for a task's inputs. Returns its `execute` instruction if it was waiting. */
   withdraw(key: Key): Execute | undefined {
     const execute = this.#awaited.get(key);
     this.#awaited.delete(key);
     return execute;
   }
 
-  /** The task has ended. */
+  /** Releases the inputs of a finished task. */
   release(key: Key): void { // hot: per task
     const held = this.#held.get(key);
     if (held === undefined) return;

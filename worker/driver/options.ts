@@ -36,18 +36,18 @@ import type { MemorySettings } from "../memory/worker_memory.ts";
 import type { WorkerStateOptions } from "../state/worker_state.ts";
 
 /**
- * Milliseconds to move results where something waits for the end, such as a signal's sender. Dask gives its
- * nannies as much (`distributed/cli/dask_worker.py`).
+ * Milliseconds allowed for moving results to other workers when something is waiting for the exit, such as
+ * the sender of a signal. Dask gives its nannies the same time (`distributed/cli/dask_worker.py`).
  */
 export const MOVING_MS = 10_000;
 
-/** Number of threads of a worker. */
+/** Validator for `nthreads`. */
 export const THREADS: Kind = whole(1, NTHREADS_MAX);
 
-/** Asynchronous tasks that overlap in a thread; each can have its inputs in memory. */
+/** Validator for `tasksPerThread`. Bounded, because each concurrent task holds its inputs in memory. */
 const TASKS_PER_THREAD: Kind = whole(1, 1000);
 
-/** How much memory a worker may use. */
+/** Validator for `memoryLimit`. */
 export const MEMORY_LIMIT: Kind = {
   wanted: 'a number of bytes, or a text such as "4GiB", "0.5" or "auto"',
   accepts: isMemoryLimit,
@@ -57,16 +57,16 @@ function isMemoryLimit(value: unknown): boolean {
   return value === "auto" || bytesOf(value) >= 0;
 }
 
-/** With much less of a heap, a thread can't start. */
+/** Minimum heap size. A thread cannot start with much less. */
 const HEAP_BYTES_MIN = 2 ** 24;
 
-/** How large the JavaScript heap of a thread may get. */
+/** Validator for `threadHeap`. */
 export const THREAD_HEAP: Kind = {
   wanted: 'a number of bytes, or a text such as "4GiB", of at least 16 MiB',
   accepts: (value) => bytesOf(value) >= HEAP_BYTES_MIN,
 };
 
-/** Bytes as a number or a text; NaN if it is none. */
+/** Parses a byte count from a number or a string; NaN if it is invalid. */
 function bytesOf(value: unknown): number {
   if (typeof value === "number") return value;
   if (typeof value !== "string") return NaN;
@@ -77,7 +77,7 @@ function bytesOf(value: unknown): number {
   }
 }
 
-/** What {@linkcode WorkerOptions} must be. */
+/** Validators for {@linkcode WorkerOptions}. */
 export const WORKER_OPTIONS: Kinds<WorkerOptions> = {
   ...EXECUTOR_OPTIONS,
   ...HTTP_OPTIONS,
@@ -111,26 +111,27 @@ export const WORKER_OPTIONS: Kinds<WorkerOptions> = {
 
 /** Options of {@linkcode Worker.start}. Options that are not set are taken from `config`. */
 export interface WorkerOptions extends ExecutorChoice, HttpOptions {
-  /** Tasks at once. Default: the number of cores. */
+  /** Number of threads that run tasks. Default: the number of cores. */
   nthreads?: number;
   /**
-   * Asynchronous tasks that a thread runs at the same time: while one waits, for example for `fetch`, the
-   * next one begins. A function that computes without waiting still has its thread to itself. Default:
+   * Maximum number of async tasks that a thread runs concurrently: while one awaits, for example `fetch`, the
+   * next one starts. A synchronous function still has its thread to itself. Default:
    * `distributed.worker.tasks-per-thread`, 1.
    */
   tasksPerThread?: number;
   /**
-   * JavaScript heap that each thread, or process of tasks, may use: bytes, or a text such as `"4GiB"`. A task
-   * that fills it fails. The contents of typed arrays are not part of it. Default:
-   * `distributed.worker.thread-heap`, 2 GiB.
+   * JavaScript heap limit of each task thread or process: bytes, or a string such as `"4GiB"`. A task that
+   * exceeds it fails. The contents of typed arrays do not count. Default: `distributed.worker.thread-heap`, 2
+   * GiB.
    */
   threadHeap?: number | string;
   /**
-   * Whether functions that are sent as source get a check in each loop, so that they can be stopped. Without
-   * them, loops run a little faster. Default: `distributed.worker.loop-checks`, true.
+   * Whether a cancellation check is inserted into each loop of functions that are sent as source, so that
+   * they can be stopped. Without the checks, loops run slightly faster. Default:
+   * `distributed.worker.loop-checks`, true.
    */
   loopChecks?: boolean;
-  /** Unique in the cluster. Default: the worker's address. */
+  /** The worker's name, which must be unique in the cluster. Default: the worker's address. */
   name?: string;
   /**
    * Host name or IP address to listen on; can also have a scheme and a port, as in `tls://[::1]:9000`.
@@ -141,72 +142,73 @@ export interface WorkerOptions extends ExecutorChoice, HttpOptions {
   port?: number | readonly [from: number, to: number];
   /** Scheme of the worker's address. Default: the scheduler's. */
   protocol?: "tcp" | "tls" | "inproc";
-  /** Limits on links, handshakes and messages of peers. Default for each: `distributed.comm.limits`. */
+  /** Limits on peers' connections, handshakes and messages. Default for each: `distributed.comm.limits`. */
   limits?: LinkLimits;
   /** Address to listen on, such as `tls://0.0.0.0:9000`, in place of `host`, `port` and `protocol`. */
   listenAddress?: string;
   /**
    * Address that peers and the scheduler connect to, such as `tls://worker-1.example:443`, if it differs from
-   * the one to listen on. A host name is resolved here. Needs `listenAddress`. Default: the address that the
-   * worker listens on.
+   * the listen address. The worker resolves a host name itself. Requires `listenAddress`. Default: the listen
+   * address.
    */
   contactAddress?: string;
   /**
-   * File with the scheduler's address, written by a scheduler; used instead of an address. Waits until the
-   * file is there, and reads it again while there is no answer at the address.
+   * File in which a scheduler has written its address; used instead of an address. The worker waits until the
+   * file exists, and rereads it for as long as the address does not answer.
    */
   schedulerFile?: string;
   /**
-   * Name that the worker sends in the TLS handshake with its scheduler (SNI), for a proxy that routes by it.
-   * It is compared with nothing: the cluster's CA is the trust. Default: the name in its address, if any.
+   * Server name (SNI) that the worker sends in the TLS handshake with its scheduler, for proxies that route
+   * by it. It is not checked against the certificate, because trust comes from the cluster's CA. Default: the
+   * host name in the scheduler's address, if any.
    */
   schedulerSni?: string;
   /** Certificates and policy. Default for each field: `Security.fromConfig(config)`. */
   security?: Security;
   /**
-   * Time to wait for a scheduler, at the start (default: no limit), and again after the link to it broke
-   * (default: 30 s): milliseconds, or a text such as `"60s"`.
+   * Time to wait for a scheduler, at start-up (default: no limit) and after losing the connection (default:
+   * 30 s): milliseconds, or a string such as `"60s"`.
    */
   deathTimeout?: number | string;
   /**
-   * Memory that the worker may use: bytes, a text such as `"4GiB"`, a part of the machine's memory such as
-   * `0.5`, `0` for no limit, or `"auto"`: as large a part of the machine's memory as of its cores, where
-   * permissions allow to see it. When memory becomes scarce, the worker writes results to disk, then begins
-   * no more tasks; see the `distributed.worker.memory` settings. Workers of one process share their limits.
-   * In a container, its limit counts as the machine's memory. Default: `"auto"`.
+   * The worker's memory limit: bytes, a string such as `"4GiB"`, a fraction of the machine's memory such as
+   * `0.5`, `0` for no limit, or `"auto"`. With `"auto"`, the worker gets the same share of the machine's
+   * memory as of its cores, if permissions allow reading the memory size. Near the limit, the worker spills
+   * results to disk, then pauses; see the `distributed.worker.memory` settings. Workers in one process pool
+   * their limits. In a container, the container's limit counts as the machine's memory. Default: `"auto"`.
    */
   memoryLimit?: number | string;
   /**
-   * Folder to which results are written when memory becomes scarce. Default: the setting
-   * `temporary-directory`, else the system's temporary folder, with an `--allow-write` that names no path.
+   * Directory to which results are spilled when memory is low. Default: the setting `temporary-directory`,
+   * else the system's temporary directory if `--allow-write` is unrestricted.
    */
   localDirectory?: string;
   /**
-   * Abstract resources of this worker, such as `{ GPU: 2 }`. Tasks that need some run only as long as enough
-   * is free. Default: the setting `distributed.worker.resources`, none.
+   * Abstract resources of this worker, such as `{ GPU: 2 }`. A task that requires resources starts only when
+   * enough of them are free. Default: the setting `distributed.worker.resources`, none.
    */
   resources?: Readonly<Record<string, number>>;
   /**
-   * Time after which the worker moves its results to other workers and ends: milliseconds, or a text such as
-   * `"1h"`; 0: no limit. Default: the setting `distributed.worker.lifetime.duration`, no limit.
+   * Time after which the worker moves its results to other workers and closes: milliseconds, or a string such
+   * as `"1h"`; 0 for no limit. Default: the setting `distributed.worker.lifetime.duration`, no limit.
    */
   lifetime?: number | string;
   /**
-   * Maximum time by which the worker ends sooner or later than `lifetime`, at random, so that not all workers
-   * end at once. Default: the setting `distributed.worker.lifetime.stagger`, 0.
+   * Maximum random deviation from `lifetime`, in either direction, so that workers do not all close at once.
+   * Default: the setting `distributed.worker.lifetime.stagger`, 0.
    */
   lifetimeStagger?: number | string;
   /** Plugins, which are set up each time that the worker registers with a scheduler. */
   plugins?: readonly WorkerPlugin[];
   /**
-   * Paths or URLs of modules to load at the start. If they export functions `daskSetup(worker, argv)` and
-   * `daskTeardown(worker, argv)`, these are called as those of a plugin. Default: the setting
+   * Paths or URLs of modules to load at start-up. Their exports `daskSetup(worker, argv)` and
+   * `daskTeardown(worker, argv)`, if any, are called like a plugin's setup and teardown. Default: the setting
    * `distributed.worker.preload`.
    */
   preload?: readonly string[];
-  /** The `argv` of these functions. Default: the setting `distributed.worker.preload-argv`. */
+  /** The `argv` passed to preload modules. Default: the setting `distributed.worker.preload-argv`. */
   preloadArgv?: readonly string[];
-  /** When it is aborted, the start is given up. */
+  /** Aborts the start-up. */
   signal?: AbortSignal;
   /**
    * Whether the worker checks its state after every change; slow, for tests. Default:
@@ -219,31 +221,31 @@ export interface WorkerOptions extends ExecutorChoice, HttpOptions {
 
 /** {@linkcode WorkerOptions} with all defaults filled in. */
 export interface WorkerSettings {
-  /** Maximum number of peers that get data at the same time. */
+  /** Maximum number of concurrent outgoing transfers. */
   readonly transfersMax: number;
   /** Bytes of JavaScript heap that each thread may use. */
   readonly threadHeap: number;
-  /** Asynchronous tasks that overlap in a thread. */
+  /** Maximum number of concurrent async tasks per thread. */
   readonly tasksPerThread: number;
-  /** Number of actors that get a thread of their own; undefined if it is not set. */
+  /** Maximum number of actors that get a dedicated thread; undefined if not configured. */
   readonly actorThreads: number | undefined;
-  /** Whether loops of functions get checks. */
+  /** Whether cancellation checks are inserted into the loops of task functions. */
   readonly loopChecks: boolean;
-  /** Seconds that a task has to end by itself after it was told to. */
+  /** Seconds that a cancelled task has to stop by itself before its thread is abandoned. */
   readonly cancelGrace: number;
-  /** Why plugins of clients are refused; undefined if they are not. */
+  /** The reason why client plugins are rejected; undefined if they are allowed. */
   readonly pluginRefusal: string | undefined;
   /** Whether the log shows the arguments of failed tasks. */
   readonly showsArguments: boolean;
-  /** Whether it is noted how long functions run. */
+  /** Whether the run time of task functions is profiled. */
   readonly hasProfile: boolean;
-  /** Bytes per second that are expected of transfers before any is measured. */
+  /** Initial bandwidth estimate, in bytes per second. */
   readonly bandwidth: number;
-  /** Operations that are refused. */
+  /** Names of the operations that the worker rejects. */
   readonly blockedHandlers: readonly string[];
-  /** Limit on memory, and what happens near it. */
+  /** The memory limit, and the thresholds for spilling, pausing and terminating. */
   readonly memory: MemorySettings;
-  /** Limits on peers. */
+  /** Limits on peers' connections, handshakes and messages. */
   readonly limits: FullLinkLimits;
   /** Options of the state machine. */
   readonly state: Omit<WorkerStateOptions, "address" | "nthreads">;
@@ -309,7 +311,7 @@ function memorySettings({ memoryLimit, localDirectory }: WorkerOptions, config: 
     terminate: part("terminate"),
     transfer: part("transfer"),
     maxSpill,
-    // With a maximum, room on disk matters more than time.
+    // With a `max-spill` limit, disk space matters more than speed, so "auto" is not adaptive.
     spillCompression: config.get(compression) === "auto" && maxSpill === Infinity
       ? "auto"
       : compressionFrom(config, compression),
@@ -317,7 +319,7 @@ function memorySettings({ memoryLimit, localDirectory }: WorkerOptions, config: 
   };
 }
 
-/** Returns the options that all executors of a worker have, whether of tasks, actors or `Client.run`. */
+/** Returns the options shared by all of a worker's executors: those for tasks, actors and `Client.run`. */
 export function executorSettings(settings: WorkerSettings): Partial<ExecutorOptions> {
   return {
     loopChecks: settings.loopChecks,

@@ -1,6 +1,6 @@
 /**
- * The acting half of a worker's shell: it passes stimuli to the state machine and carries out its
- * instructions. The result of each instruction is another stimulus.
+ * The driver of the worker's state machine: it feeds stimuli to the machine and carries out the instructions
+ * that come back. The result of an instruction becomes the next stimulus.
  *
  * @module
  */
@@ -46,47 +46,46 @@ import { TimeProfile } from "./time_profile.ts";
 
 const logger = getLogger("distributed.worker");
 
-/** Why a task can't have permissions of its own. */
+/** The error message for a task that requests its own permissions on a worker without a sandbox. */
 const NO_SANDBOX =
   "it is to have permissions of its own, and this worker runs tasks in threads, which share the " +
   "worker's. Start workers with --executor processes for it";
 
-/** Asks peers for results. */
+/** Fetches results from other workers. */
 export interface PeerData {
-  /** Returns those of the results that `worker` sends, unless it is busy. */
+  /** Returns the requested results that `worker` has, or `"busy"`. */
   getData(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<Results | "busy">;
 }
 
-/** Parts of a {@linkcode Performer}. */
+/** Dependencies of a {@linkcode Performer}. */
 export interface PerformerParts {
-  /** Time. */
   readonly clock: Clock;
   /** The state machine. */
   readonly state: WorkerState;
-  /** Keeps results. */
+  /** Stores results. */
   readonly store: Store;
   /** Fetches results from peers. */
   readonly peers: PeerData;
-  /** Owns the transfers. */
+  /** Runs transfers and disk reads, and aborts them when the worker closes. */
   readonly scope: Scope;
   /** Sends messages to the scheduler. */
   readonly stream: { send(message: SchedulerMessage | CheckData, mayWait: boolean): void; hurry(): void };
-  /** Returns the seconds that the scheduler's clock is ahead; they are added to times for it. Default: 0. */
+  /** Returns the seconds by which the scheduler's clock is ahead, to adjust reported times. Default: 0. */
   readonly schedulerDelay?: () => number;
   /** Runs tasks. Its outcomes go to {@linkcode Performer.onOutcomes}. */
   readonly executor: Executor;
-  /** Has the actors. Their outcomes go there, too. */
+  /** Hosts the actors. The outcomes of their constructors also go to {@linkcode Performer.onOutcomes}. */
   readonly actors: Pick<Actors, "make" | "runningFor" | "interrupt" | "abandon" | "drop">;
   /**
-   * Reads tasks that came through Dask's own scheduler; throws if they are for workers of Python. Default:
-   * all are.
+   * Decodes a task that arrived through Dask's Python scheduler, and throws if it is a Python task. If
+   * absent, all opaque tasks are rejected.
    */
   readonly readTask?: ((spec: OpaqueSpec) => NativeSpec) | undefined;
-  /** Makes the spans of tasks, if they are wanted. */
+  /** Creates tracing spans for tasks; undefined if tracing is off. */
   readonly spans?: TaskSpans | undefined;
-  /** What it logs and measures. */
+  /** Settings for logging and measurements. */
   readonly settings: Pick<WorkerSettings, "showsArguments" | "hasProfile" | "bandwidth">;
-  /** Called with a bug: the state machine threw. */
+  /** Called if the state machine throws, which is a bug. */
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -95,29 +94,29 @@ export class Performer {
   /** Runs tasks. */
   readonly executor: Executor;
   readonly #parts: PerformerParts;
-  /** The functions of tasks from Dask's own scheduler, which come packed. */
+  /** Function hashes of tasks from Dask's Python scheduler, keyed by their opaque run spec. */
   readonly #packedFunctions = new WeakMap<object, NativeSpec[0]>();
   readonly #operands: Operands;
   readonly #recycler: Recycler | undefined;
   readonly #given: GivenValues;
   /**
-   * The machine's time when the clock is 0. The machine counts seconds since the epoch, and its time never
-   * goes back.
+   * The Unix time, in seconds, at which the monotonic clock read 0. Adding the two gives the state machine an
+   * epoch time that never goes backwards.
    */
   readonly #epoch: number;
-  /** Time of the machine's next deadline, for which a timer is set. */
+  /** The state machine's next deadline, for which a timer is set. */
   #deadline = Infinity;
   #cancelTimer: (() => void) | undefined;
   #isClosed = false;
   #stimulusCount = 0;
   #onTransition: ((entry: StoryEntry<string>) => void) | undefined;
-  /** Number of runs of tasks that failed. */
+  /** Number of task runs that have failed. */
   failedRuns = 0;
-  /** Bytes per second at which inputs come from other workers. */
+  /** Estimated bandwidth of transfers from other workers, in bytes per second. */
   bandwidth: number;
-  /** For what time and bytes were spent. */
+  /** Time and bytes spent, by activity and task prefix. */
   readonly fine: FineMetrics = new FineMetrics();
-  /** How long functions ran, by the scheduler's clock. */
+  /** Run times of task functions, on the scheduler's clock. */
   readonly #profile: TimeProfile = new TimeProfile();
 
   constructor(parts: PerformerParts) {
@@ -135,7 +134,7 @@ export class Performer {
     this.#epoch = parts.clock.time() - parts.clock.now() / 1000;
   }
 
-  /** Makes the spans of tasks; undefined if they are not wanted. */
+  /** Creates tracing spans for tasks; undefined if tracing is off. */
   get spans(): TaskSpans | undefined {
     return this.#parts.spans;
   }
@@ -159,7 +158,7 @@ export class Performer {
 
   /** Calls `onTransition`, which must not throw, with each transition from now on. */
   watchTransitions(onTransition: (entry: StoryEntry<string>) => void): void {
-    if (this.#onTransition === undefined) this.#parts.state.takeNews(); // it begins to collect them
+    if (this.#onTransition === undefined) this.#parts.state.takeNews(); // the first call enables collection
     this.#onTransition = onTransition;
   }
 
@@ -167,12 +166,12 @@ export class Performer {
     for (const entry of this.#parts.state.takeNews()) if (entry.event === TRANSITION) tell(entry);
   }
 
-  /** Returns the seconds since the executor got each wanted task. */
+  /** Maps each running task that is not cancelled to the seconds since it was sent to the executor. */
   executing(): Record<Key, number> {
     return this.#parts.state.executing(this.now());
   }
 
-  /** The machine's time: seconds since the epoch. */
+  /** The state machine's time, in seconds since the epoch. */
   now(): number {
     return this.#epoch + this.#parts.clock.now() / 1000;
   }
@@ -189,7 +188,7 @@ export class Performer {
     });
   }
 
-  /** Returns an id for a stimulus that this shell causes. */
+  /** Returns an ID for a stimulus that originates in this worker. */
   stimulusId(cause: string): string {
     return `${cause}-${++this.#stimulusCount}`;
   }
@@ -202,7 +201,7 @@ export class Performer {
     this.#given.clear();
   }
 
-  /** Carries out instructions. Returns the stimuli of those that ended at once. */
+  /** Carries out instructions. Returns the stimuli for those that completed synchronously. */
   #perform(instructions: readonly Instruction[]): readonly Stimulus[] {
     const { state } = this.#parts;
     const requests: ExecutionRequest[] = [];
@@ -241,7 +240,7 @@ export class Performer {
           this.#parts.actors.drop(instruction.key);
           break;
         default:
-          // The scheduler need not hear at once of a task whose worker goes on with the next one.
+          // `task-finished` may be delayed for batching if the worker has another task to run.
           this.#parts.stream.send(
             instruction,
             instruction.op === "task-finished" && state.goesOnAfter(instruction.key),
@@ -253,7 +252,7 @@ export class Performer {
     return ended;
   }
 
-  /** Returns the failure of a task that this worker can't run. */
+  /** Returns the failure stimulus for a task that this worker cannot run. */
   #refused({ key, run_id }: Execute, cause: unknown): Stimulus {
     const error = new TypeError(`Cannot run task "${key}": ${messageOf(cause)}`);
     return {
@@ -272,8 +271,8 @@ export class Performer {
   }
 
   /**
-   * Adds a request for the executor, at once or when the inputs are in memory; if the task is not for this
-   * worker, its failure.
+   * Appends the task to `requests`, or submits it later if its inputs must be read from disk. If this worker
+   * cannot run the task, appends its failure to `ended` instead.
    */
   #execute(execute: Execute, requests: ExecutionRequest[], ended: Stimulus[]): void { // hot: per task
     let spec: NativeSpec;
@@ -284,7 +283,7 @@ export class Performer {
       return;
     }
     const traceparent = this.#parts.spans?.begin(execute);
-    const start = execute.dependencies.length === 0 ? 0 : this.now(); // only inputs can take time
+    const start = execute.dependencies.length === 0 ? 0 : this.now(); // only reading inputs can take time
     const values = this.#operands.take(execute, (read) => {
       this.fine.read(execute.key, this.now() - start);
       if (this.#isClosed) return;
@@ -329,17 +328,17 @@ export class Performer {
   }
 
   /**
-   * Stores values that a client sent. Returns the bytes of those that were accepted, and the number of keys
-   * that were freed before.
+   * Stores values that a client scattered. Returns the size of each accepted value, and the state machine's
+   * count of keys freed so far.
    *
-   * @param giver The link that brought them, if they are to be checked after its end.
+   * @param giver The sender's connection, if the values should be checked for orphans after it closes.
    */
   takeData(
     data: ReadonlyMap<Key, Serialized>,
     giver?: Giver,
   ): { nbytes: Record<string, number>; frees: number } {
     const { store, stream } = this.#parts;
-    stream.hurry(); // word that an equal value was freed must not come after the news of this one
+    stream.hurry(); // a delayed "freed" report for the same key must reach the scheduler first
     const sizes = new TextMap<Key, number>();
     for (const [key, value] of data) {
       sizes.set(key, value.nbytes);
@@ -355,7 +354,7 @@ export class Performer {
     return { nbytes: taken, frees: this.#parts.state.frees };
   }
 
-  /** Stores results that the scheduler sent, and tells it of each whether it was taken. */
+  /** Stores results that the scheduler sent, and reports for each one whether it was accepted. */
   keepResults({ results, stimulus_id }: KeepResults): void {
     const { nbytes } = this.takeData(new TextMap(results.map(([key, frame]) => [key, fromInline(frame)])));
     const keys: Key[] = [];
@@ -366,7 +365,7 @@ export class Performer {
     if (keys.length > 0) this.#parts.stream.send({ op: "add-keys", keys, stimulus_id }, false);
   }
 
-  /** Drops a result that is no longer good. The scheduler is told. */
+  /** Drops a result that has become unusable, and reports the loss to the scheduler. */
   lose(key: Key): void {
     this.handle([{ op: "result-lost", key, stimulus_id: this.stimulusId("lost") }]);
   }
@@ -390,7 +389,7 @@ export class Performer {
     this.handle(stimuli);
   }
 
-  /** A task waits for others, and gives its slot to them. */
+  /** Called when a task secedes: it waits for other tasks, and frees its slot for them. */
   onSecede(key: Key, seconds: number): void {
     this.handle([{ op: "secede", key, compute_duration: seconds, stimulus_id: this.stimulusId("secede") }]);
   }
@@ -463,7 +462,7 @@ export class Performer {
     };
   }
 
-  /** Returns how long functions ran between two times of the scheduler's clock. */
+  /** Returns the profile for a time range on the scheduler's clock. */
   profile(asked: Profiled): Profile {
     const delay = this.#parts.schedulerDelay?.() ?? 0;
     const here = (time: number | null) => time === null ? null : time - delay;
@@ -522,7 +521,7 @@ export class Performer {
   #keep(results: Results): Map<Key, number> {
     const kept = new TextMap<Key, number>();
     for (const [key, value] of results) {
-      // A client may have given the value meanwhile.
+      // A client may have scattered the same key in the meantime.
       if (!this.#parts.store.has(key)) this.#parts.store.set(key, keepable(value));
       kept.set(key, value.nbytes);
     }
@@ -549,7 +548,7 @@ function requestOf(
 
 const pickledNames = new Map<string, Uint8Array>();
 
-/** Returns the pickle of a type's name. There are few different ones. */
+/** Returns a type name as a pickle. Cached, since there are few distinct names. */
 function pickledName(typename: string): Uint8Array {
   let pickled = pickledNames.get(typename);
   if (pickled === undefined) {

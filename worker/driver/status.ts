@@ -1,15 +1,17 @@
 /**
- * Whether a worker begins tasks. The scheduler may tell it to stop, and so may a lack of memory.
+ * Tracks whether a worker is running or paused. Both the scheduler and low memory can pause it.
  *
  * @module
  */
 
 import type { WorkerStatus } from "../../protocol/messages/types/common.ts";
 
-/** The status of a running worker: what the scheduler wants, unless memory is scarce. */
+/**
+ * A worker's status: the one that the scheduler requested, except that low memory pauses a running worker.
+ */
 export class Status {
   readonly #onChange: (status: WorkerStatus) => void;
-  /** What the scheduler wants. */
+  /** The status that the scheduler requested. */
   #wished: WorkerStatus = "running";
   #isShort = false;
 
@@ -18,19 +20,19 @@ export class Status {
     this.#onChange = onChange;
   }
 
-  /** Why no tasks begin; undefined if they do. */
+  /** The reason why the worker is paused; undefined if it is running. */
   get pause(): string | undefined {
     if (this.#wished !== "running") return "paused by the scheduler";
     return this.#isShort ? "paused, because memory is scarce" : undefined;
   }
 
-  /** The scheduler wants a status. It is told what became of that. */
+  /** Applies the scheduler's request, and always reports the resulting status. */
   setWished(status: WorkerStatus): void {
     this.#wished = status;
     this.#onChange(status === "running" && this.#isShort ? "paused" : status);
   }
 
-  /** Memory became scarce, or there is enough again. Counts only while the scheduler wants tasks to begin. */
+  /** Sets whether memory is low. This changes the status only if the scheduler requested `running`. */
   setShort(isShort: boolean): void {
     if (isShort === this.#isShort) return;
     this.#isShort = isShort;

@@ -1,5 +1,6 @@
 /**
- * What a worker's process and machine did lately (`distributed/system_monitor.py`).
+ * Samples the CPU, memory, network and disk usage of a worker's process and host
+ * (`distributed/system_monitor.py`).
  *
  * @module
  */
@@ -10,10 +11,10 @@ import type { Clock } from "../../internal/async/clock.ts";
 import type { MonitorInfo } from "../../protocol/messages/requests/worker_operations.ts";
 import type { ProcessUsage } from "../executor/executor.ts";
 
-/** Bytes of a sector in `/proc/diskstats`, whatever the disk has. */
+/** Sector size in `/proc/diskstats`, regardless of the disk's real sector size. */
 const SECTOR = 512;
 
-/** Sums that grow while a machine runs, by the names of their rates. */
+/** Cumulative host counters, keyed by the name of the rate that is derived from each. */
 export type Counters = Readonly<Record<string, number>>;
 
 /** Settings of a monitor (`distributed.admin.system-monitor`). */
@@ -22,13 +23,13 @@ export interface MonitorSettings {
   readonly interval: number;
   /** Number of samples that are kept. */
   readonly logLength: number;
-  /** Whether it reads what the machine's disks do. */
+  /** Whether to sample the host's disk I/O. */
   readonly disk: boolean;
-  /** Whether it reads what the machine's cores do. */
+  /** Whether to sample the host's CPU times. */
   readonly hostCpu: boolean;
 }
 
-/** Reads the settings. */
+/** Reads the monitor's settings from the configuration. */
 export function monitorSettings(config: Config): MonitorSettings {
   const name = "distributed.admin.system-monitor";
   return {
@@ -39,13 +40,13 @@ export function monitorSettings(config: Config): MonitorSettings {
   };
 }
 
-/** Takes samples until it is disposed of. */
+/** Takes periodic samples until it is disposed of. */
 export class SystemMonitor implements Disposable {
   readonly #clock: Clock;
   readonly #settings: MonitorSettings;
   readonly #usage: () => ProcessUsage;
   readonly #counters: () => Counters;
-  /** The latest samples by name, the oldest first. */
+  /** Recent samples of each quantity, oldest first. */
   readonly #quantities = new Map<string, number[]>();
   readonly #stop: () => void;
   #count = 0;
@@ -54,10 +55,10 @@ export class SystemMonitor implements Disposable {
   #lastCounters: Counters;
 
   /**
-   * Begins with a first sample.
+   * Takes a first sample, and starts the timer.
    *
-   * @param usage Returns what the worker uses.
-   * @param counters Returns what the machine did. Default: what permissions allow to see.
+   * @param usage Returns the worker's memory and CPU usage.
+   * @param counters Returns the host's counters. Default: all that permissions allow reading.
    */
   constructor(
     clock: Clock,
@@ -98,7 +99,7 @@ export class SystemMonitor implements Disposable {
     try {
       return this.#counters();
     } catch {
-      return this.#lastCounters; // a preload has given up a permission, or no file can be opened just now
+      return this.#lastCounters; // a preload revoked a permission, or file descriptors ran out
     }
   }
 
@@ -109,7 +110,7 @@ export class SystemMonitor implements Disposable {
     this.#quantities.set(name, values);
   }
 
-  /** Returns the latest rates of the machine, as heartbeats have them: by name, such as `host_cpu`. */
+  /** Returns the host's latest rates in heartbeat format, grouped by names such as `host_cpu`. */
   hostMetrics(): Record<string, Record<string, number>> {
     const metrics: Record<string, Record<string, number>> = {};
     for (const [name, values] of this.#quantities) {
@@ -119,7 +120,7 @@ export class SystemMonitor implements Disposable {
     return metrics;
   }
 
-  /** Returns the last sample, or all since number `start`. */
+  /** Returns the last sample if `recent` is set, else all samples from index `start`. */
   info({ recent, start }: { readonly recent: boolean; readonly start: number }): MonitorInfo {
     const isNew = start < this.#count;
     const range_query = Object.fromEntries(
@@ -131,13 +132,15 @@ export class SystemMonitor implements Disposable {
     return { range_query, count: this.#count, last_time: this.#lastTime / 1000 };
   }
 
-  /** Takes no more samples. */
+  /** Stops sampling. */
   [Symbol.dispose](): void {
     this.#stop();
   }
 }
 
-/** Returns what reads counters, as far as it may: Deno shows those of disks only with `--allow-all`. */
+/**
+ * Returns a function that reads all accessible counters. Deno exposes disk counters only with `--allow-all`.
+ */
 function hostCounters({ disk, hostCpu }: MonitorSettings): () => Counters {
   const wanted = [
     () => networkCounters(readSystemFile("/proc/net/dev")),
@@ -148,7 +151,7 @@ function hostCounters({ disk, hostCpu }: MonitorSettings): () => Counters {
     try {
       return Object.keys(read()).length > 0;
     } catch {
-      return false; // another system, or no permission
+      return false; // not Linux, or no permission
     }
   });
   return () => Object.assign({}, ...readable.map((read) => read()));
@@ -160,7 +163,7 @@ function readSystemFile(path: string): string {
     : "";
 }
 
-/** Reads `/proc/net/dev`. */
+/** Parses `/proc/net/dev`. */
 export function networkCounters(text: string): Counters {
   const rows = text.split("\n").slice(2).filter((line) => line.includes(":")).map((line) => {
     return line.slice(line.indexOf(":") + 1).trim().split(/\s+/).map(Number);
@@ -168,7 +171,7 @@ export function networkCounters(text: string): Counters {
   return bothWays("host_net_io", rows, 0, 8, 1);
 }
 
-/** Reads `/proc/diskstats`. What partitions did counts for their disk, too, so they are left out. */
+/** Parses `/proc/diskstats`. Partitions are skipped, because their I/O is included in their disk's. */
 export function diskCounters(text: string): Counters {
   const rows = text.split("\n").map((line) => line.trim().split(/\s+/)).filter((row) => row.length > 9);
   const names = new Set(rows.map((row) => row[2] ?? ""));
@@ -192,7 +195,7 @@ function bothWays(
   return { [`${name}.read_bps`]: sum(read), [`${name}.write_bps`]: sum(write) };
 }
 
-/** Seconds of all cores by what they did. */
+/** Returns the CPU seconds of all cores together, by mode. */
 function coreCounters(): Counters {
   if (Deno.permissions.querySync({ name: "sys", kind: "cpus" }).state !== "granted") return {};
   const times = cpus().map((core) => core.times);

@@ -1,6 +1,6 @@
 /**
- * Spans of tasks on a worker: from the message of the scheduler to the outcome. What is not the run, which
- * has a span of its own, is transfer of inputs and waiting for a thread.
+ * Tracing spans for tasks on a worker, from the scheduler's `compute-task` message to the outcome. The run
+ * itself has a child span; the remaining time is spent fetching inputs and waiting for a thread.
  *
  * @module
  */
@@ -17,13 +17,13 @@ import { arrivalOf, withArrival } from "../../runtime/telemetry/traceparent.ts";
 import { markFailed, type OpenSpan, Tracing } from "../../runtime/telemetry/tracing.ts";
 import type { Execute } from "../state/instruction.ts";
 
-/** Makes the spans of one worker. */
+/** Creates the task spans of one worker. */
 export class TaskSpans {
   readonly #tracing: Tracing;
   readonly #clock: Clock;
   readonly #worker: Address;
   readonly #runs = Durations.open("dask_worker_task_run_seconds", "Time that functions ran");
-  /** Those of tasks that the executor has. */
+  /** Open spans of the tasks that are in the executor. */
   readonly #open = new TextMap<Key, OpenSpan>();
 
   private constructor(tracing: Tracing, clock: Clock, worker: Address) {
@@ -32,18 +32,21 @@ export class TaskSpans {
     this.#worker = worker;
   }
 
-  /** Returns undefined if no spans are wanted. */
+  /** Returns a new instance, or undefined if tracing is off. */
   static open(clock: Clock, worker: Address): TaskSpans | undefined {
     const tracing = Tracing.open();
     return tracing === undefined ? undefined : new TaskSpans(tracing, clock, worker);
   }
 
-  /** Notes when a task came. */
+  /** Adds the arrival time to a task's annotations. */
   came(command: ComputeTask): ComputeTask {
     return { ...command, annotations: withArrival(command.annotations, this.#clock.time() * 1000) };
   }
 
-  /** The executor gets a task. Returns the identity of its span, or of the one above if none is recorded. */
+  /**
+   * Starts a task's span when it is sent to the executor. Returns the span's `traceparent`, or the parent's
+   * if the span is not recorded.
+   */
   begin({ key, run_id, attempt, annotations }: Execute): string {
     const startTime = arrivalOf(annotations);
     const open = this.#tracing.continue(annotations["traceparent"], keySplit(keyText(key)), {
@@ -61,18 +64,18 @@ export class TaskSpans {
     return open.traceparent;
   }
 
-  /** Calls `run` so that what it logs belongs to a task. */
+  /** Calls `run` in the context of a task's span, so that its log records are attached to the span. */
   within<T>(key: Key, run: () => T): T {
     const open = this.#open.get(key);
     return open === undefined ? run() : this.#tracing.within(open, run);
   }
 
-  /** A task has run from `start` to `stop`, in seconds. */
+  /** Records the duration of a run. `start` and `stop` are in seconds. */
   ran(key: Key, start: number, stop: number): void {
     this.#runs?.add(keySplit(keyText(key)), stop - start);
   }
 
-  /** A task has ended; `error`: the text of its error, if it failed. */
+  /** Ends a task's span. `error` is the error message if the task failed. */
   end(key: Key, error?: string): void {
     const open = this.#open.get(key);
     if (open === undefined) return;
@@ -81,7 +84,7 @@ export class TaskSpans {
     open.span.end();
   }
 
-  /** A task that had not begun was taken back. */
+  /** Ends the span of a task that was withdrawn before it started. */
   withdraw(key: Key): void {
     this.#open.get(key)?.span.addEvent("withdrawn");
     this.end(key);

@@ -1,26 +1,26 @@
 /**
- * How long functions ran (`distributed/profile.py`): for each second a count of hundredths of a second by
- * function, as Dask's workers count samples of their stacks. Deno can't look into the stack of another
- * thread, so a function has nothing below it.
+ * A run-time profile of task functions, in the format of `distributed/profile.py`. Dask counts stack samples;
+ * this profile converts each run's duration into the equivalent number of 10 ms samples. Deno cannot inspect
+ * another thread's stack, so functions have no child frames.
  *
  * @module
  */
 
 import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
 
-/** Seconds that a sample stands for (`distributed.worker.profile.interval`). */
+/** Seconds that one sample represents (`distributed.worker.profile.interval`). */
 const SAMPLE_SECONDS = 0.01;
-/** Shorter runs are not counted: a sample would hardly ever meet them. */
+/** Shorter runs are ignored: a sampling profiler would rarely catch them. */
 const SECONDS_MIN = 0.001;
-/** Number of seconds that are remembered. */
+/** Number of one-second buckets that are kept. */
 const HISTORY_MAX = 3600;
 
-/** The runs of a worker's tasks. */
+/** Accumulates the run times of a worker's tasks. */
 export class TimeProfile {
-  /** Samples by function, by the second in which the run ended. */
+  /** Sample counts per function, bucketed by the second in which the run finished. */
   readonly #seconds = new Map<number, Map<string, number>>();
 
-  /** Notes a run. `name` is called only if it counts. */
+  /** Records a run. `name` is called only if the run is long enough to count. */
   add(start: number, stop: number, name: () => string): void { // hot: per task
     if (stop - start < SECONDS_MIN) return;
     const second = Math.floor(stop);
@@ -34,7 +34,7 @@ export class TimeProfile {
     counts.set(fn, (counts.get(fn) ?? 0) + (stop - start) / SAMPLE_SECONDS);
   }
 
-  /** Returns the tree of calls between two times. */
+  /** Returns the call tree for a time range. */
   tree({ start, stop, key }: Profiled): Profile {
     const sums = new Map<string, number>();
     for (const [second, counts] of this.#seconds) {

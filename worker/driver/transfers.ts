@@ -1,5 +1,5 @@
 /**
- * Counts the peers that are getting data.
+ * Counts a worker's outgoing transfers, and limits how many workers fetch the same large result at once.
  *
  * @module
  */
@@ -10,14 +10,14 @@ import { SLOWEST_RATE } from "../../comm/rpc/pace.ts";
 
 /** Milliseconds within which a peer has to confirm a small transfer. */
 const TRANSFER_MS = 10_000;
-/** Results of this size take longer to send than a worker pauses when it is turned away. */
+/** A result of this size takes longer to send than a worker waits after a "busy" reply. */
 export const LARGE_BYTES = 64 * 2 ** 20;
-/** Workers that get the same large result at once. */
+/** Maximum number of workers that fetch the same large result at once. */
 const READERS_MAX = 2;
-/** Bytes per millisecond. A reader that takes fewer keeps no others waiting: it leaves the network free. */
+/** Minimum rate, in bytes per millisecond. A slower reader loses its slot, as it leaves the network idle. */
 const READER_RATE = 10_000;
 
-/** Counts transfers. One that takes too long no longer counts, because its peer is silent. */
+/** Counts outgoing transfers. An overdue transfer stops counting, because its peer is unresponsive. */
 export class Transfers {
   readonly #clock: Clock;
   /** Number of workers that are getting each large result. */
@@ -27,17 +27,16 @@ export class Transfers {
   #totalCount = 0;
   #totalBytes = 0;
 
-  /** No transfer is under way. */
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Number of transfers that are under way. */
+  /** Number of transfers in progress. */
   get count(): number {
     return this.#count;
   }
 
-  /** Bytes of the transfers that are under way. */
+  /** Total bytes of the transfers in progress. */
   get openBytes(): number {
     return this.#openBytes;
   }
@@ -52,7 +51,7 @@ export class Transfers {
     return this.#totalBytes;
   }
 
-  /** Counts a transfer of `nbytes` bytes until the result is disposed of, or the transfer takes too long. */
+  /** Counts a transfer of `nbytes` until the returned handle is disposed of, or the transfer is overdue. */
   begin(nbytes: number): Disposable {
     this.#count++;
     this.#openBytes += nbytes;
@@ -64,15 +63,15 @@ export class Transfers {
     });
   }
 
-  /** Whether a worker that asks for this result has to wait for those that are getting it. */
+  /** Whether all reader slots for a large result are in use. */
   isTaken(key: Key): boolean { // hot: per result
     return this.#readers.size > 0 && (this.#readers.get(key) ?? 0) >= READERS_MAX;
   }
 
   /**
-   * Counts a worker that gets a large result, until the place is disposed of. Returns null if it has to wait.
-   * A few have the result sooner than many would, and the others then get it from them
-   * (`docs/decisions/0129-large-results-spread-as-a-tree.md`).
+   * Reserves a reader slot for a large result until the returned handle is disposed of. Returns null if none
+   * is free. A few readers finish sooner than many would, and can then serve the others, so the result
+   * spreads as a tree.
    */
   admit(key: Key, nbytes: number): Disposable | null {
     if (this.isTaken(key)) return null;
@@ -86,7 +85,7 @@ export class Transfers {
     else this.#readers.delete(key);
   }
 
-  /** Calls `end` once: when the result is disposed of, or after `milliseconds`. */
+  /** Calls `end` once: when the returned handle is disposed of, or after `milliseconds`. */
   #atMost(milliseconds: number, end: () => void): Disposable {
     let isOver = false;
     const finish = () => {

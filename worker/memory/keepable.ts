@@ -1,8 +1,9 @@
 /**
- * Copies a received result out of its message, so that the message can be freed.
+ * Copies a received result out of its message's buffers, so that the message can be garbage-collected.
  *
- * The small frames of a message share blocks of up to 1 MiB, and so do the bytes in headers. A result that is
- * kept would keep its block, without being counted for it. A result on disk would, too: its header stays.
+ * The small frames of a message, and the bytes in its headers, are views into shared blocks of up to 1 MiB. A
+ * stored result would keep its whole block alive without that memory being counted. So would a spilled
+ * result, because its header stays in memory.
  *
  * @module
  */
@@ -14,22 +15,23 @@ import { BIG_FRAME_BYTES } from "../../protocol/framing/frames.ts";
 import { rejoined } from "../../protocol/framing/payload.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 
-/** Bytes of others that a result may keep in memory. */
+/** Maximum number of unrelated bytes that a stored result may keep alive. */
 const BLOCK_BYTES = 1024;
 const slab = new Slab(BLOCK_BYTES);
 
-/** Returns a result that came in a message, without a hold on the message, and in one piece for threads. */
+/** Returns a received result that no longer references its message, with shards joined for use by threads. */
 export function keepable(received: Serialized): Serialized { // hot: per result
   const payload = apart(rejoined(received));
   const { header, frames } = payload;
-  const isConstant = Object.isFrozen(header); // not from a message
+  const isConstant = Object.isFrozen(header); // a shared constant, not decoded from a message
   if (isConstant && !frames.some(keepsOthers)) return payload;
   return new Serialized(isConstant ? header : copied(header), copied(frames));
 }
 
 /**
- * A link takes a column of exactly 64 MiB for a shard, and reads the next one into the same buffer. Threads
- * share only frames that fill their buffers, so each gets its own here. Else each task would copy both.
+ * Gives each large frame its own buffer. A connection mistakes a column of exactly 64 MiB for a shard, and
+ * reads the next column into the same buffer. Threads can only share frames that fill their whole buffer, so
+ * every task would otherwise copy both.
  */
 function apart(payload: Serialized): Serialized {
   const { header, frames } = payload;
@@ -47,7 +49,7 @@ function keepsOthers({ byteLength, buffer }: Uint8Array): boolean {
   return byteLength < BIG_FRAME_BYTES && buffer.byteLength - byteLength > BLOCK_BYTES;
 }
 
-/** Returns frames, a header, or a part of one, with copies of the bytes that keep others. */
+/** Deep-copies frames or a header, replacing each byte view that keeps a larger buffer alive with a copy. */
 function copied<T>(value: T): T {
   if (value instanceof Uint8Array) return keepsOthers(value) ? slab.copy(value, value.length) as T : value;
   if (Array.isArray(value)) return value.map(copied) as T;

@@ -1,5 +1,5 @@
 /**
- * Watches the memory of this process for one worker.
+ * Polls the process's memory usage for one worker, and reacts by spilling, collecting garbage and pausing.
  *
  * @module
  */
@@ -14,85 +14,87 @@ import { ReadGate } from "./read_gate.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
-/** Looks after which a paused worker that can free nothing more goes on. */
+/** Number of checks after which a paused worker with nothing left to free resumes. */
 const PATIENCE = 30;
-/** Looks without any change after which a worker is idle. */
+/** Number of checks without any change after which a worker counts as idle. */
 const SETTLING_LOOKS = 30;
-/** An idle worker collects garbage once in this many looks. At each look it would take a third of a core. */
+/** Checks between garbage collections on an idle worker. One per check would use a third of a core. */
 const QUIET_LOOKS = 100;
-/** Maximum number of looks for which a collection of garbage is put off. */
+/** Maximum number of checks by which a garbage collection is deferred. */
 const MAX_DELAY_LOOKS = 10;
-/** It is not put off if garbage takes this part of the room that is left until the worker's end. */
+/** A collection is not deferred once garbage takes this fraction of the headroom below `terminate`. */
 const GARBAGE_SHARE = 1 / 3;
-/** Growth, as a part of the limit, that counts as no change. */
+/** Growth below this fraction of the limit counts as no change. */
 const QUIET_GROWTH = 0.01;
-/** New results, as a part of the limit, after which the memory is read before the next look is due. */
+/** New results totalling this fraction of the limit trigger an early memory check. */
 const UNSEEN_SHARE = 0.02;
 
-/** The results that a worker has in memory. */
+/** Summary of the results that a worker has in memory. */
 export interface ResultsInMemory {
-  /** Their bytes. */
+  /** Total size in bytes. */
   readonly nbytes: number;
-  /** Whether some may leave it while the worker is paused. */
+  /** Whether any of them can still be spilled or freed while the worker is paused. */
   readonly mayLeave: boolean;
 }
 
-/** What a {@linkcode MemoryGuard} is made with. */
+/** Dependencies and settings of a {@linkcode MemoryGuard}. */
 export interface MemoryGuardParts {
-  /** Time. */
   readonly clock: Clock;
-  /** Bytes that the worker may use. */
+  /** The worker's memory limit, in bytes. */
   readonly limit: number;
-  /** When something is to be done. */
+  /** The fractions of the limit at which to spill, pause and terminate. */
   readonly thresholds: MemoryThresholds;
-  /** Milliseconds between two looks. */
+  /** Milliseconds between checks. */
   readonly intervalMs: number;
-  /** Bytes that the process uses. */
+  /** Returns the process's memory usage, in bytes. */
   readonly used: () => number;
-  /** Bytes that `collect` would free: dropped results of all workers of this thread, and own spares. */
+  /**
+   * Returns the bytes that `collect` would free: results dropped by any worker on this thread, plus this
+   * worker's spare buffers.
+   */
   readonly dropped: () => number;
-  /** Has the garbage of this thread collected. */
+  /** Triggers a garbage collection on this thread. */
   readonly collect: (isPaused: boolean) => void;
-  /** Writes results to disk; absent if there is none. */
+  /** Spills `nbytes` of results to disk; undefined if spilling is off. */
   readonly evict: ((nbytes: number) => void) | undefined;
-  /** Whether tasks run. */
+  /** Whether any task is running. */
   readonly isBusy: () => boolean;
-  /** What is in memory now. */
+  /** Describes the results currently in memory. */
   readonly results: () => ResultsInMemory;
-  /** Frees memory elsewhere. */
+  /** Called when memory is low, to free memory in other threads. */
   readonly onScarce: () => void;
-  /** Gives memory that is free back to the system. For that the process may grow by `room` bytes. */
+  /** Returns free heap memory to the OS. The process may grow by `room` bytes while doing so. */
   readonly trim: (room: number) => void;
-  /** Stops beginning tasks, or goes on. */
+  /** Called to pause or resume the worker. */
   readonly onPause: (isPaused: boolean) => void;
 }
 
-/** Looks at the memory again and again, until it is disposed. */
+/** Checks memory usage periodically until it is disposed of. */
 export class MemoryGuard implements Disposable {
-  /** Has reads from disk wait while memory is so scarce that the worker pauses. */
+  /** Holds back disk reads while memory usage is at the pause threshold. */
   readonly reads: ReadGate;
   readonly #parts: MemoryGuardParts;
   readonly #stops: readonly (() => void)[];
-  /** Bytes until a nanny ends the process; undefined if there is no reason to trim. */
+  /** Headroom in bytes before the nanny kills the process; undefined if no trimming is needed. */
   #trimRoom: number | undefined = undefined;
   #isPaused = false;
-  /** Looks since nothing was left that could be freed. */
+  /** Consecutive checks at which the worker was paused with nothing left to free. */
   #idleLooks = 0;
   /**
-   * Bytes that the process went on using then. Most of them are free for new results: the system's allocator
-   * keeps what JavaScript gives back. So there is no use in waiting for them.
+   * Memory usage at the time when nothing was left to free. Most of it is reusable for new results, because
+   * the system allocator retains what JavaScript frees, so waiting for it to drop is pointless.
    */
   #stuck = 0;
-  /** Bytes at the last look, and whether they had grown until then. */
+  /** Memory usage at the last check, and whether it was growing. */
   #last = { share: Infinity, wasGrowing: false };
-  /** The sizes when the worker was last active, and the looks since. */
+  /** Memory usage and result bytes when the worker was last active, and the number of checks since. */
   #quiet = { share: 0, results: 0, looks: 0 };
-  /** Looks since it last had garbage collected. */
+  /** Number of checks since the last garbage collection. */
   #looksSinceCollection = Infinity;
-  /** Bytes of new results since `noteResults` last read the memory. */
+  /** Bytes of new results since `noteResults` last read the memory usage. */
   #unseen = 0;
 
-  /** Begins to look. */
+  /** Starts the periodic checks. */
   constructor(parts: MemoryGuardParts) {
     this.#parts = parts;
     this.reads = new ReadGate((reading) => !this.#wouldPauseWith(reading), parts.intervalMs);
@@ -103,7 +105,7 @@ export class MemoryGuard implements Disposable {
     ];
   }
 
-  /** Notes bytes of new results, and pauses at once if that is due: threads can make a GB a second each. */
+  /** Records new results, and pauses before the next check if needed: each thread can produce 1 GB/s. */
   noteResults(nbytes: number): void { // hot: per batch
     const { limit } = this.#parts;
     if (this.#isPaused || (this.#unseen += nbytes) < limit * UNSEEN_SHARE) return;
@@ -116,7 +118,7 @@ export class MemoryGuard implements Disposable {
     return reliefFor(this.#share() + moreBytes, limit, thresholds, this.#stuck).isPaused;
   }
 
-  /** Returns this worker's part of bytes of the whole process, by default of those that it uses. */
+  /** Returns this worker's share of `nbytes`, in proportion to the limits of all workers in the process. */
   #share(nbytes = this.#parts.used()): number {
     return nbytes * this.#parts.limit / (processMemoryLimit[0] as number);
   }
@@ -126,9 +128,10 @@ export class MemoryGuard implements Disposable {
     const share = this.#share();
     const isHigh = share > limit * thresholds.pause;
     if (isHigh) this.#countIdleLook(share);
-    else this.#stuck = Math.min(this.#stuck, share); // not 0, or a short dip would cost another pause
+    else this.#stuck = Math.min(this.#stuck, share); // not 0, or a brief dip would cause another pause
     const relief = reliefFor(share, limit, thresholds, this.#stuck, this.#growthTo(share));
-    // What was dropped goes with the next collection. In a pause there is no time to wait and see.
+    // Dropped results are freed by the next collection, so spill that much less, unless the worker is
+    // pausing.
     const excess = relief.isPaused ? relief.evict : relief.evict - Math.floor(this.#share(dropped()));
     if (excess > 0) evict?.(excess);
     const isScarce = relief.evict > 0 || relief.isPaused;
@@ -151,19 +154,19 @@ export class MemoryGuard implements Disposable {
     onPause(relief.isPaused);
   }
 
-  /** Returns the bytes by which memory has grown since the last look; 0 for a single jump. */
+  /** Returns the memory growth since the last check, in bytes; 0 for an isolated jump. */
   #growthTo(share: number): number {
     const { share: before, wasGrowing } = this.#last;
     const growth = Math.max(share - before, 0);
-    // A pause does not end the trend: it only interrupts it.
+    // A pause only interrupts a growth trend, so keep the trend.
     const isGrowing = growth > this.#parts.limit * QUIET_GROWTH || (wasGrowing && this.#isPaused);
     this.#last = { share, wasGrowing: isGrowing };
     return wasGrowing ? growth : 0;
   }
 
   /**
-   * Whether garbage can wait for that of further results that go to disk. A collection costs the same,
-   * however much it frees (`docs/decisions/0109-fewer-collections.md`).
+   * Whether a garbage collection can be deferred until more results are spilled. A collection costs the same
+   * regardless of how much it frees.
    */
   #mayDelayCollection(share: number): boolean {
     const { limit, thresholds, evict, results, dropped } = this.#parts;
@@ -183,7 +186,7 @@ export class MemoryGuard implements Disposable {
     else if (++this.#idleLooks >= PATIENCE) this.#stuck = share;
   }
 
-  /** Counts a look at scarce memory. Returns whether garbage is to be collected. */
+  /** Records a check at which memory is low. Returns whether to collect garbage. */
   #countScarceLook(share: number): boolean {
     const { limit, isBusy, results } = this.#parts;
     const { nbytes } = results();
@@ -194,7 +197,7 @@ export class MemoryGuard implements Disposable {
     return looks < SETTLING_LOOKS || looks % QUIET_LOOKS === 0;
   }
 
-  /** Looks no more. */
+  /** Stops the checks, and releases all waiting reads. */
   [Symbol.dispose](): void {
     for (const stop of this.#stops) stop();
     this.reads[Symbol.dispose]();

@@ -1,5 +1,6 @@
 /**
- * How much memory a worker may use (`distributed/worker_memory.py`, `parse_memory_limit`).
+ * Computes a worker's memory limit from its `memoryLimit` option (`parse_memory_limit` in
+ * `distributed/worker_memory.py`).
  *
  * @module
  */
@@ -7,20 +8,20 @@
 import process from "node:process";
 import { parseBytes } from "../../internal/units.ts";
 
-/** What the machine has; absent without the permission to see it. */
+/** The host's memory and cores. */
 export interface MachineMemory {
-  /** Bytes; in a container, or a service with a limit, only those. */
+  /** Total bytes, capped by any cgroup limit; undefined without permission to read it. */
   readonly total: number | undefined;
   /** Number of cores. */
   readonly cores: number;
 }
 
 /**
- * Bytes that a worker with `nthreads` threads may use; 0 for no limit. `limit` is a number of bytes or a text
- * with a unit, a part of the machine's memory up to 1.0, or `"auto"`: as large a part of the memory as of the
- * cores. Without a known total, `"auto"` is no limit.
+ * Returns the memory limit in bytes for a worker with `nthreads` threads; 0 for no limit. `limit` is a number
+ * of bytes, a string with a unit, a fraction of the host's memory up to 1.0, or `"auto"`: the same share of
+ * the memory as of the cores. If the total is unknown, `"auto"` means no limit.
  *
- * @throws {RangeError} If it can't be read, or is a part of an unknown total.
+ * @throws {RangeError} If `limit` cannot be parsed, or is a fraction of an unknown total.
  */
 export function parseMemoryLimit(
   limit: number | string,
@@ -28,7 +29,7 @@ export function parseMemoryLimit(
   { total, cores }: MachineMemory,
 ): number {
   if (limit === "auto") return total === undefined ? 0 : Math.floor(total * Math.min(1, nthreads / cores));
-  const number = Number(limit); // "0.5", too
+  const number = Number(limit); // also parses strings such as "0.5"
   const isPart = number > 0 && number <= 1;
   if (isPart && total === undefined) {
     throw new RangeError(
@@ -40,11 +41,11 @@ export function parseMemoryLimit(
   return Math.min(bytes, total ?? Infinity);
 }
 
-/** Looks at the machine, as far as permissions go. Never asks for one. */
+/** Reads the host's memory size and core count, as far as permissions allow. Never prompts for one. */
 export async function machineMemory(): Promise<MachineMemory> {
   const { state } = await Deno.permissions.query({ name: "sys", kind: "systemMemoryInfo" });
   const cores = navigator.hardwareConcurrency;
   if (state !== "granted") return { total: undefined, cores };
-  const allowed = process.constrainedMemory() || Infinity; // of Linux's control group; 0 for no limit
+  const allowed = process.constrainedMemory() || Infinity; // the Linux cgroup limit; 0 if there is none
   return { total: Math.min(Deno.systemMemoryInfo().total, allowed), cores };
 }

@@ -1,52 +1,53 @@
 /**
- * What a worker does when memory becomes scarce (`distributed/worker_memory.py`, `WorkerMemoryManager`).
+ * The policy for memory pressure: how much to spill, and when to pause (`WorkerMemoryManager` in
+ * `distributed/worker_memory.py`).
  *
  * @module
  */
 
-/** Parts of the memory limit; `Infinity` turns a measure off. */
+/** Thresholds as fractions of the memory limit; `Infinity` disables one. */
 export interface MemoryThresholds {
-  /** Results beyond this part are written to disk. */
+  /** Results are spilled to disk while their total size exceeds this fraction. */
   readonly target: number;
-  /** If the process uses more than this part, results are written to disk until it uses `target`. */
+  /** When process memory exceeds this fraction, results are spilled until it drops to `target`. */
   readonly spill: number;
-  /** If the process uses more than this part, no task begins. */
+  /** When process memory exceeds this fraction, the worker starts no new tasks. */
   readonly pause: number;
-  /** If the process uses more than this part, the worker's nanny ends it. `Infinity`, too, if it has none. */
+  /** When process memory exceeds this fraction, the nanny kills the worker. `Infinity` without a nanny. */
   readonly terminate: number;
 }
 
-/** What to do now. */
+/** The response to the current memory usage. */
 export interface Relief {
-  /** Bytes of results that should leave memory. */
+  /** Bytes of results to spill. */
   readonly evict: number;
-  /** Whether no task may begin. */
+  /** Whether the worker must not start new tasks. */
   readonly isPaused: boolean;
 }
 
 /**
- * Part of the limit that is fetched in one transfer, or read from disk for one. It is small: a transfer goes
- * on in a pause, and its bytes are copied, and stay a while as garbage.
+ * Maximum size of one transfer, or of the disk reads for one, as a fraction of the memory limit. It is small
+ * because transfers continue during a pause, and their bytes are copied and linger as garbage.
  */
 export const TRANSFER_SHARE = 0.01;
 
-/** Number of looks for which memory keeps growing before a pause takes effect. */
+/** Number of checks for which memory keeps growing before a pause takes effect. */
 const STOPPING_LOOKS = 3;
 
-/** Part of the limit by which memory may grow beyond what can't be freed, before the worker pauses again. */
+/** Fraction of the limit by which usage may exceed the unfreeable memory before the worker pauses again. */
 const ROOM = 0.05;
 /**
- * Part of the limit beyond which a worker stays paused that no nanny ends. It is large, as the worker would
- * wait for ever: what it can't free is mostly memory that the system's allocator keeps, and uses for new
- * results.
+ * Multiple of the limit above which a worker without a nanny stays paused. It is generous because such a
+ * worker would otherwise wait forever, and unfreeable memory is mostly retained by the system allocator,
+ * which reuses it for new results.
  */
 const LAST = 2;
 
 /**
- * Returns what to do if a process uses `used` of the `limit` bytes that it may.
+ * Decides how much to spill and whether to pause, when a process uses `used` of its `limit` bytes.
  *
- * @param stuck Bytes that it went on using when there was nothing left to free; 0 if that is not known.
- * @param growth Bytes that it is expected to grow by until the next look.
+ * @param stuck Bytes that were still in use when nothing was left to free; 0 if unknown.
+ * @param growth Expected growth in bytes until the next check.
  */
 export function reliefFor(
   used: number,
@@ -59,7 +60,7 @@ export function reliefFor(
   const wanted = limit * Math.min(target, spill);
   const most = Math.max(limit * pause, Math.min(stuck + limit * ROOM, limit * Math.min(terminate, LAST)));
   const isScarce = used > limit * spill;
-  // A pause takes effect late: tasks that have begun end, and writing to disk makes garbage.
+  // A pause takes effect late: running tasks still finish, and spilling produces garbage.
   const isUrgent = isScarce && pause < Infinity && used + STOPPING_LOOKS * growth > limit * terminate;
   return { evict: isScarce ? Math.ceil(used - wanted) : 0, isPaused: used > most || isUrgent };
 }

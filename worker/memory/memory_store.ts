@@ -1,5 +1,5 @@
 /**
- * A store with one tier: memory.
+ * A result store that never spills to disk.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { Recycler } from "./recycler.ts";
 import type { Held, Store, StoredBytes } from "./store.ts";
 
-/** Keeps results in memory, and answers at once. */
+/** Keeps all results in memory, so every method is synchronous. */
 export class MemoryStore implements Store {
   /** See {@linkcode Store.recycler}. */
   readonly recycler: Recycler | undefined;
@@ -83,12 +83,11 @@ export class MemoryStore implements Store {
   }
 }
 
-/** Results that stay in memory as long as somebody refers to them, so that nothing is to be let go. */
+/** A {@linkcode Held} for results that the reference alone keeps in memory, so disposal has nothing to do. */
 export class HeldInMemory implements Held {
   /** See {@linkcode Held.values}. */
   readonly values: readonly (readonly [Key, Serialized])[];
 
-  /** Holds results by referring to them. */
   constructor(values: readonly (readonly [Key, Serialized])[]) {
     this.values = values;
   }

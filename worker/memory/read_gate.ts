@@ -1,41 +1,41 @@
 /**
- * Has reads from disk wait for memory. They fill it faster than a worker looks at it, and the results that
- * make room for them stay as garbage for a while. A pause does not stop them: tasks were handed out ahead,
- * and peers go on asking.
+ * Throttles reads of spilled results while memory is low. Reads can fill memory faster than the worker polls
+ * it, and the results evicted to make room linger as garbage. Pausing does not stop reads: prefetched tasks
+ * and peers' requests still need their data.
  *
  * @module
  */
 
 import { Fifo } from "../../internal/collections/fifo.ts";
 
-/** Looks without room after which reads go on anyway: what waits for them may be holding the memory. */
+/** Checks without free memory after which reads proceed anyway: their callers may be holding that memory. */
 const PATIENCE = 20;
-/** They are fewer if they would take longer: a worker that must end has seconds to hand results over. */
+/** Upper bound on that delay, in ms: a closing worker has only seconds to move its results. */
 const PATIENCE_MS = 2000;
-/** Bytes that may be read for each call of `hasRoom`: a call takes as long as a short read. */
+/** Bytes that may be read per call of `hasRoom`, which costs as much as a small read. */
 const BYTES_PER_ANSWER = 2 ** 20;
 
-/** Lets reads begin in their order, while there is room. */
+/** Admits disk reads in FIFO order while there is enough memory. */
 export class ReadGate implements Disposable {
   readonly #hasRoom: (reading: number) => boolean;
   readonly #patience: number;
   readonly #waiting = new Fifo<{ readonly nbytes: number; readonly begin: () => void }>();
-  /** Bytes of the reads that have begun, and not ended. */
+  /** Total bytes of the reads in progress. */
   #reading = 0;
   #looksWithoutRoom = 0;
-  /** Bytes that may still begin without another call of `hasRoom`. */
+  /** Bytes that may still be admitted without another call of `hasRoom`. */
   #allowed = 0;
 
   /**
-   * @param hasRoom Whether there is memory left when so many bytes have been read.
-   * @param intervalMs Milliseconds between two looks.
+   * @param hasRoom Whether there would be enough memory after reading `reading` more bytes.
+   * @param intervalMs Milliseconds between memory checks.
    */
   constructor(hasRoom: (reading: number) => boolean, intervalMs: number) {
     this.#patience = Math.min(PATIENCE, Math.floor(PATIENCE_MS / intervalMs));
     this.#hasRoom = hasRoom;
   }
 
-  /** Calls `read` at once, with a promise that tells when it may take `nbytes` bytes of memory. */
+  /** Calls `read` immediately, with a promise that resolves when it may allocate `nbytes` bytes. */
   async pass<T>(nbytes: number, read: (room: Promise<void>) => Promise<T>): Promise<T> {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#waiting.push({ nbytes, begin: resolve });
@@ -48,7 +48,7 @@ export class ReadGate implements Disposable {
     }
   }
 
-  /** Called at intervals, after something was done to make room. */
+  /** Re-evaluates the waiting reads. Called after each periodic memory check. */
   look(): void {
     this.#looksWithoutRoom = this.#hasRoom(0) ? 0 : this.#looksWithoutRoom + 1;
     this.#allowed = 0;
@@ -68,7 +68,7 @@ export class ReadGate implements Disposable {
     }
   }
 
-  /** Lets all reads begin, now and later. Call it after the last look. */
+  /** Admits all current and future reads. Call it after the last memory check. */
   [Symbol.dispose](): void {
     this.#looksWithoutRoom = Infinity;
     this.#admit();

@@ -1,6 +1,6 @@
 /**
- * Outlasts faults of the system, such as too many open files, when results are read from disk: a scattered
- * value can't be computed again.
+ * Retries reads of spilled results after transient system errors, such as too many open files. Giving up
+ * loses the result, and a scattered value cannot be recomputed.
  *
  * @module
  */
@@ -12,26 +12,26 @@ import { mayPass } from "../../internal/runtime.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
-/** Milliseconds until a read is tried again, … */
+/** Milliseconds between retries. */
 const AGAIN_MS = 500;
-/** … and for which reads may fail. */
+/** Milliseconds of continuous failure after which reads give up. */
 const PATIENCE_MS = 30_000;
 
-/** Tries reads again. All of them share the time, so that a dead disk is waited for once. */
+/** Retries failed reads. All reads share one time budget, so that a dead disk is waited for only once. */
 export class ReadRetries {
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
-  /** Times of the first and the last of the reads that failed in a row. */
+  /** Times of the first and last failure in the current run of failures. */
   #first = -Infinity;
   #last = -Infinity;
 
-  /** @param signal Ends all waits. */
+  /** @param signal Aborts all waits between retries. */
   constructor(clock: Clock, signal: AbortSignal) {
     this.#clock = clock;
     this.#signal = signal;
   }
 
-  /** Calls `read` until it succeeds. Throws a fault that stays, or any once the result is not wanted. */
+  /** Calls `read` until it succeeds. Throws if the error persists, or the result is no longer wanted. */
   async run<T>(read: () => Promise<T>, isWanted: () => boolean): Promise<T> {
     for (let waited = 0;; waited += AGAIN_MS) {
       try {
@@ -39,7 +39,7 @@ export class ReadRetries {
         this.#last = -Infinity;
         return value;
       } catch (error) {
-        // `waited`: others may succeed meanwhile, and so begin the shared time anew.
+        // Also limit `waited`, because other reads may succeed meanwhile and reset the shared budget.
         if (!mayPass(error) || this.#noteFault() >= PATIENCE_MS || waited >= PATIENCE_MS) throw error;
         if (waited === 0 && this.#first === this.#last) {
           logger.warning(`${messageOf(error)}. Trying again for ${PATIENCE_MS / 1000} s`);
@@ -50,7 +50,7 @@ export class ReadRetries {
     }
   }
 
-  /** Returns for how many milliseconds reads have failed. */
+  /** Records a failure. Returns how long reads have been failing, in milliseconds. */
   #noteFault(): number {
     const now = this.#clock.now();
     if (now - this.#last > PATIENCE_MS) this.#first = now;

@@ -1,10 +1,10 @@
 /**
- * Gives the memory of results that were released or written to disk to tasks and to reads, for new results.
+ * Reuses the buffers of freed or spilled results for new results and for disk reads.
  *
- * Whoever still read that memory would get wrong numbers. So each reader of a result is counted. It is taken
- * off only if it is known to have kept nothing: a finished write, a task that never began, or one that
- * returned at its first attempt. Such a task had a copy, or its function is on the allow-list of
- * `internal/syntax/plain_reads.ts`. All other results become garbage.
+ * Anything still reading a reused buffer would see corrupt data, so the readers of each result are counted. A
+ * reader is discounted only if it provably kept no reference: a finished disk write, a task that never
+ * started, or a task that returned on its first attempt and either had a copy or has a function on the
+ * allow-list of `internal/syntax/plain_reads.ts`. All other results are left to the garbage collector.
  *
  * @module
  */
@@ -18,52 +18,52 @@ import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts"
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { SpareBuffers } from "./spare_buffers.ts";
 
-/** Maximum number of functions of which sizes of results are remembered. */
+/** Maximum number of functions whose result sizes are remembered. */
 const FUNCTIONS_MAX = 256;
 
 type Inputs = readonly (readonly [Key, Serialized])[];
 
-/** A task that the executor has. */
+/** A task that is in the executor. */
 interface Run {
   readonly hash: FunctionHash;
   readonly inputs: Inputs;
-  /** Sizes of the buffers that it got. */
+  /** Sizes of the spare buffers that the task was given. */
   readonly spareSizes: readonly number[];
 }
 
-/** Knows who may read the large results of one store. */
+/** Tracks the readers of one store's large results, and recycles buffers that have none. */
 export class Recycler {
   readonly #spares: SpareBuffers;
-  /** Results that have their memory to themselves, each with the number of those who may still read it. */
+  /** Reader counts of the results that own their buffers exclusively. */
   readonly #readers = new WeakMap<Serialized, number>();
-  /** Sizes of the large frames of each function's last result, if it had some. */
+  /** Sizes of the large frames in each function's last result, if it had any. */
   readonly #sizes = new Map<FunctionHash, readonly number[]>();
   readonly #runs = new KeyTable<Key, Run>();
-  /** Bytes of buffers that further tasks may get. */
+  /** Remaining budget, in bytes, for spare buffers lent to tasks. */
   #room: number;
 
-  /** Keeps at most `mostBytes` of released results, and has about as much with tasks. */
+  /** Pools at most `mostBytes` of spare buffers, and lends about as much again to running tasks. */
   constructor(clock: Pick<Clock, "timer">, mostBytes: number) {
     this.#spares = new SpareBuffers(clock, mostBytes);
     this.#room = mostBytes;
   }
 
-  /** Bytes of the buffers that {@linkcode Recycler.clear} would give up. */
+  /** Total size of the spare buffers that {@linkcode Recycler.clear} would drop. */
   get spareBytes(): number {
     return this.#spares.nbytes;
   }
 
-  /** The store hands a result to anybody: a task, a link or the disk. */
+  /** Counts a new reader of a result: a task, a transfer or a disk write. */
   noteReader(value: Serialized): void { // hot: per input
     this.#count(value, 1);
   }
 
-  /** One who got a result reads it no more, and has handed it to nobody. */
+  /** Discounts a reader that has finished with a result and passed no reference on. */
   noteDone(value: Serialized): void {
     this.#count(value, -1);
   }
 
-  /** Returns shared memory for a frame that is read from disk. It may have bytes of an earlier result. */
+  /** Returns shared memory for a frame that is read from disk. It may contain bytes of an earlier result. */
   memoryFor(nbytes: number): Uint8Array {
     const spare = nbytes < RECYCLED_BYTES_MIN ? undefined : this.#spares.take(nbytes);
     if (spare === undefined) return sharedMemory(nbytes);
@@ -72,12 +72,12 @@ export class Recycler {
     return sharedMemory(newSize([spare], nbytes)).subarray(0, nbytes);
   }
 
-  /** A result was read from disk into memory of its own, for so many who have waited for it. */
+  /** Tracks a result that was read from disk into its own buffers, with `readers` waiting for it. */
   noteReadBack(value: Serialized, readers: number): void {
     if (value.nbytes >= RECYCLED_BYTES_MIN) this.#readers.set(value, readers);
   }
 
-  /** A result has left the store's memory. */
+  /** Called when a result leaves the store's memory. Pools its buffers if it has no readers. */
   release(value: Serialized): void { // hot: per task
     if (value.nbytes < RECYCLED_BYTES_MIN || this.#readers.get(value) !== 0) return noteDropped(value.nbytes);
     this.#readers.delete(value);
@@ -87,7 +87,7 @@ export class Recycler {
     }
   }
 
-  /** Notes a result of a function, whose next one may be alike. */
+  /** Remembers the frame sizes of a function's result, to predict those of its next one. */
   learn(hash: FunctionHash, result: Serialized): void {
     const sizes = largeFrames(result).map(({ length }) => length);
     if (sizes.length === 0) return void this.#sizes.delete(hash);
@@ -95,7 +95,10 @@ export class Recycler {
     this.#sizes.set(hash, sizes);
   }
 
-  /** A task goes to the executor. Returns buffers for its result; undefined if nothing of it is large. */
+  /**
+   * Called when a task is sent to the executor. Returns spare buffers for its result; undefined if neither
+   * its inputs nor its expected result are large.
+   */
   begin(key: Key, hash: FunctionHash, inputs: Inputs): Uint8Array[] | undefined { // hot: per task
     const sizes = this.#sizes.size === 0 ? undefined : this.#sizes.get(hash);
     if (sizes === undefined && !inputs.some(isLarge)) return undefined;
@@ -107,9 +110,10 @@ export class Recycler {
   }
 
   /**
-   * A task has left the executor, in whichever way.
+   * Called when a task leaves the executor, with any outcome.
    *
-   * @param result Only if neither it nor anything else that the task left refers to memory of other results.
+   * @param result The task's result, but only if neither it nor any other state that the task left behind
+   * references the memory of other results.
    */
   end(key: Key, result: Serialized | undefined): void { // hot: per task
     const run = this.#runs.size === 0 ? undefined : this.#runs.get(key);
@@ -131,12 +135,12 @@ export class Recycler {
     else this.#sizes.delete(run.hash);
   }
 
-  /** Leaves the spare buffers to the next collection of garbage. */
+  /** Drops the spare buffers, so that the next garbage collection frees them. */
   clear(): void {
     this.#spares.clear();
   }
 
-  /** Also forgets the tasks that the executor had when it was closed. */
+  /** Drops the spare buffers, and forgets the tasks that were still in the executor. */
   close(): void {
     this.clear();
     this.#runs.clear();

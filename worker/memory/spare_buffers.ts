@@ -1,5 +1,5 @@
 /**
- * Buffers of released results, which wait a moment for a new result of about their size.
+ * A short-lived pool of buffers from freed results, for reuse by new results of similar size.
  *
  * @module
  */
@@ -9,34 +9,34 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { noteDropped } from "../../internal/v8/shared_memory.ts";
 import { sum } from "../../internal/sum.ts";
 
-/** Milliseconds for which a buffer is kept at least. It is dropped before twice that. */
+/** Minimum time that a buffer stays in the pool, in ms. It expires within twice this time. */
 const KEPT_MS = 500;
 /** Maximum number of buffers. */
 const COUNT_MAX = 256;
 
-/** Buffers that nobody reads. What it does not keep or hand out, it notes as garbage. */
+/** A pool of unused buffers. Buffers that it rejects or expires are counted as garbage. */
 export class SpareBuffers {
   readonly #clock: Pick<Clock, "timer">;
   readonly #mostBytes: number;
-  /** The oldest first. */
+  /** Oldest first. */
   readonly #buffers: Uint8Array[] = [];
   #nbytes = 0;
-  /** Number of the first of them that were there when the timer was set. */
+  /** Number of buffers, from the front, that expire when the timer fires. */
   #old = 0;
   #cancelTimer: (() => void) | undefined;
 
-  /** Keeps at most `mostBytes`. */
+  /** Creates a pool that holds at most `mostBytes`. */
   constructor(clock: Pick<Clock, "timer">, mostBytes: number) {
     this.#clock = clock;
     this.#mostBytes = mostBytes;
   }
 
-  /** Bytes of all that it keeps. */
+  /** Total size of the pooled buffers. */
   get nbytes(): number {
     return this.#nbytes;
   }
 
-  /** Keeps a buffer, if there is room. */
+  /** Adds a buffer, unless the pool is full. */
   add(buffer: Uint8Array): void {
     const isFull = this.#buffers.length === COUNT_MAX || this.#nbytes + buffer.length > this.#mostBytes;
     if (isFull) return noteDropped(buffer.length);
@@ -46,8 +46,8 @@ export class SpareBuffers {
   }
 
   /**
-   * Removes and returns a buffer for a result of about this size, if there is one. It may be a little too
-   * small. That tells the taker that sizes vary, so it makes one with room to spare in its place.
+   * Removes and returns a buffer of about `nbytes`, if there is one. It may be slightly too small: that
+   * signals that sizes vary, so the caller replaces it with an oversized buffer.
    */
   take(nbytes: number): Uint8Array | undefined {
     const best = bestFit(this.#buffers, nbytes);
@@ -59,12 +59,12 @@ export class SpareBuffers {
     return buffer;
   }
 
-  /** Drops all buffers, and leaves no timer. */
+  /** Drops all buffers, and cancels the timer. */
   clear(): void {
     this.#dropOldest(Infinity);
   }
 
-  /** Drops some now, and has the others dropped later. */
+  /** Drops the oldest `count` buffers, and schedules the expiry of the rest. */
   #dropOldest(count: number): void {
     const nbytes = sum(this.#buffers.splice(0, count), ({ length }) => length);
     this.#nbytes -= nbytes;

@@ -1,5 +1,5 @@
 /**
- * Decides what is compressed on its way to disk (`docs/decisions/0159-compression-where-it-pays.md`).
+ * Decides which slices of a result are compressed when it is spilled to disk.
  *
  * @module
  */
@@ -7,15 +7,17 @@
 import { COMPRESS_MIN_BYTES, type Compression, maybeCompress } from "../../protocol/framing/compression.ts";
 import { lz4CompressToScratch, lz4Sequences } from "../../protocol/framing/lz4.ts";
 
-/** `"lz4"` is for all that shrinks enough, as in Dask. `"auto"` leaves out what takes long. */
+/**
+ * `"lz4"` compresses everything that shrinks enough, as in Dask. `"auto"` skips data that compresses slowly.
+ */
 export type SpillCompression = Compression | "auto";
 
-/** Bytes in the middle of a slice by which it is judged. Fewer than `COMPRESS_MIN_BYTES`. */
+/** Size of the sample taken from the middle of a slice. Must be less than `COMPRESS_MIN_BYTES`. */
 const PROBE_BYTES = 8192;
-/** LZ4 takes its time for each sequence. With fewer bytes saved by each, even a slow disk is quicker. */
+/** Minimum bytes saved per LZ4 sequence. Below this, even a slow disk is faster than compressing. */
 const SAVED_BYTES_MIN = 8;
 
-/** Returns the compressed slice; undefined if it is to be written as it is. */
+/** Returns the compressed slice, or undefined if it should be written uncompressed. */
 export function compressForDisk(slice: Uint8Array, compression: SpillCompression): Uint8Array | undefined {
   if (compression !== "auto") return maybeCompress(slice, compression);
   return slice.length >= COMPRESS_MIN_BYTES && shrinksQuickly(slice)

@@ -1,5 +1,5 @@
 /**
- * Results on disk, in a folder of this worker alone (`distributed/spill.py`).
+ * Writes and reads spill files, in a directory private to this worker (`distributed/spill.py`).
  *
  * @module
  */
@@ -18,50 +18,52 @@ import { makeWorkFolder, type WorkFolder } from "./work_space.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
-/** Bytes that are written, read and summed at once, so that others have their turn in between. */
+/** Bytes written, read or checksummed in one step, so that the event loop can run in between. */
 const SLICE = 4 << 20;
-/** Bytes that are compressed at once, which takes a few milliseconds. */
+/** Bytes compressed in one step, which takes a few milliseconds. */
 const COMPRESSED_SLICE = 1 << 20;
 
-/** Bytes that small results are gathered to before they are written. */
+/** Size of the write buffer that coalesces small slices. */
 const GATHERED = 1 << 20;
-/** To copy more bytes takes longer than a write of their own. */
+/** Larger slices bypass the write buffer, because copying them costs more than a separate write. */
 const GATHERED_SLICE_MAX = GATHERED / 2;
 
-/** How a result is read. */
+/** Options for reading a spilled result. */
 export interface ReadOptions {
-  /** It takes no memory before this has settled. */
+  /** The read allocates no memory until this promise settles. */
   readonly room?: Promise<void> | undefined;
-  /** Gives the shared memory for large frames. Default: it is new. */
+  /** Allocates the shared memory for large frames. Default: new memory. */
   readonly memory?: { memoryFor(nbytes: number): Uint8Array } | undefined;
 }
 
 /** A result on disk. */
 export interface Spilled {
-  /** Bytes of its frames. */
+  /** Total uncompressed size of the result's frames. */
   readonly nbytes: number;
   /**
-   * Reads it.
+   * Reads the result into memory.
    *
-   * @throws {Error} If the file can't be read, or was changed.
+   * @throws {Error} If the file cannot be read, or fails its checksum.
    */
   read(options?: ReadOptions): Promise<Serialized>;
-  /** Gives up its place. Whoever reads it gets it nevertheless. */
+  /** Releases the result's space on disk. Reads in progress still complete. */
   free(): void;
 }
 
-/** Where a result is in its file. The file has nothing but the slices of frames. */
+/** The location of a result in its file. Files contain only frame slices, with no metadata. */
 interface Extent {
   readonly offset: number;
   /** CRC-32 of all frames. */
   readonly sum: number;
-  /** Bytes of each slice on disk. One that is shorter than in memory is compressed. Undefined if none is. */
+  /**
+   * On-disk size of each slice; a slice that is smaller than in memory is compressed. Undefined if none is.
+   */
   readonly sizes: readonly number[] | undefined;
 }
 
-/** Writes results to files, several to one. A file is removed with its last result. */
+/** Writes batches of results, one file per batch. A file is deleted when its last result is freed. */
 export class SpillFolder implements AsyncDisposable {
-  /** Its path. */
+  /** Path of the directory. */
   readonly path: string;
   readonly #folder: WorkFolder;
   #compression: SpillCompression;
@@ -85,7 +87,7 @@ export class SpillFolder implements AsyncDisposable {
     return new SpillFolder(await makeWorkFolder(parent), compression);
   }
 
-  /** Bytes of all files. */
+  /** Total size of all files, in bytes. */
   get nbytes(): number {
     return this.#nbytes;
   }
@@ -111,13 +113,13 @@ export class SpillFolder implements AsyncDisposable {
           if (!buffer.add(bytes)) await buffer.write(bytes);
           if (compression !== null) await pauseIfBusy("go on");
         }
-        // Copied, as a list that grew by `push` keeps unused room.
+        // Copy `sizes`, because an array grown by `push` retains spare capacity.
         extents.push({ offset, sum, sizes: end - offset < nbytes ? sizes.slice() : undefined });
       }
       await buffer.write();
     } catch (error) {
       if (this.#compression === "auto") this.#compression = "lz4"; // the disk may be full
-      await Deno.remove(path).catch(() => {}); // what matters is why it could not be written
+      await Deno.remove(path).catch(() => {}); // the write error is the one to report
       throw error;
     }
     this.#nbytes += end;
@@ -125,7 +127,7 @@ export class SpillFolder implements AsyncDisposable {
     return values.map((value, i) => new SpilledResult(file, value, extents[i] as Extent));
   }
 
-  /** Apart from `write`, whose variables its callback would keep. */
+  /** A separate method, so that the callback does not capture the local variables of `write`. */
   #fileOf(path: string, results: number, nbytes: number): SpillFile {
     return new SpillFile(path, results, () => this.#remove(path, nbytes));
   }
@@ -138,7 +140,7 @@ export class SpillFolder implements AsyncDisposable {
     this.#removals.add(removal);
   }
 
-  /** Removes the folder with all that is in it. */
+  /** Deletes the directory and its contents. */
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#removals);
     await this.#folder[Symbol.asyncDispose]();
@@ -151,7 +153,7 @@ function* slicesOf(frames: readonly Uint8Array[], size: number): Generator<Uint8
   }
 }
 
-/** Gathers small slices, as each write takes the time of many of them. */
+/** Coalesces small slices, because each write call has a high fixed cost. */
 class WriteBuffer {
   readonly #file: Deno.FsFile;
   #bytes: Uint8Array | undefined;
@@ -161,7 +163,7 @@ class WriteBuffer {
     this.#file = file;
   }
 
-  /** Takes a copy of a slice, if it is small, and there is room for it. */
+  /** Copies a small slice into the buffer. Returns false if it is too large or does not fit. */
   add(slice: Uint8Array): boolean {
     if (slice.byteLength > Math.min(GATHERED - this.#used, GATHERED_SLICE_MAX)) return false;
     (this.#bytes ??= new Uint8Array(GATHERED)).set(slice, this.#used);
@@ -169,7 +171,7 @@ class WriteBuffer {
     return true;
   }
 
-  /** Writes what was gathered, and `slice` after that. */
+  /** Flushes the buffer, then buffers or writes `slice`. */
   async write(slice?: Uint8Array): Promise<void> {
     if (this.#bytes !== undefined) await writeAll(this.#file, this.#bytes.subarray(0, this.#used));
     this.#used = 0;
@@ -181,11 +183,11 @@ async function writeAll(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
   for (let done = 0; done < bytes.byteLength;) done += await file.write(bytes.subarray(done));
 }
 
-/** A result in a file. There can be very many, so a small one is only one object. */
+/** A result in a spill file. There can be very many, so a small result needs only this one object. */
 class SpilledResult implements Spilled, Extent {
   readonly #file: SpillFile;
   readonly #header: SerializedHeader;
-  /** Bytes of each frame, if there are several. */
+  /** Length of each frame; undefined if there is only one. */
   readonly #lengths: readonly number[] | undefined;
   readonly nbytes: number;
   readonly offset: number;
@@ -204,7 +206,7 @@ class SpilledResult implements Spilled, Extent {
 
   read({ room, memory = { memoryFor: sharedMemory } }: ReadOptions = {}): Promise<Serialized> {
     return this.#file.read(room, async (file) => {
-      // Shared, or each task that takes it would need a copy.
+      // Large frames use shared memory, so that tasks can read them without a copy.
       const frames = (this.#lengths ?? [this.nbytes])
         .map((length) => length >= BIG_FRAME_BYTES ? memory.memoryFor(length) : new Uint8Array(length));
       await readFrames(file, this, frames);
@@ -217,16 +219,16 @@ class SpilledResult implements Spilled, Extent {
   }
 }
 
-/** A file with several results. */
+/** A reference-counted spill file. */
 class SpillFile {
   readonly #path: string;
   readonly #onUnused: () => void;
-  /** Number of results that are needed, and of those that are being read. */
+  /** Reference count: live results plus reads in progress. */
   #uses: number;
-  /** Number of reads that wait or go on, and the last of them. */
+  /** Number of queued or running reads. `#last` is the tail of their queue. */
   #reads = 0;
   #last: Promise<unknown> = Promise.resolve();
-  /** Open while there are reads. */
+  /** The file handle, open only while there are reads. */
   #handle: Deno.FsFile | undefined;
 
   constructor(path: string, results: number, onUnused: () => void) {
@@ -239,12 +241,12 @@ class SpillFile {
     if (--this.#uses === 0) this.#onUnused();
   }
 
-  /** Reads go one after the other, by one handle, which is closed behind the last of them. */
+  /** Queues a read. Reads run sequentially on one handle, which is closed after the last one. */
   async read<T>(room: Promise<void> | undefined, from: (file: Deno.FsFile) => Promise<T>): Promise<T> {
     this.#uses++;
     this.#reads++;
     const reading = this.#last.then(() => room).then(() => this.#read(from));
-    this.#last = reading.then(() => {}, () => {}); // without the bytes, which would stay as long as the file
+    this.#last = reading.then(() => {}, () => {}); // discard the value, or the file object would retain it
     try {
       return await reading;
     } catch (error) {
@@ -256,7 +258,7 @@ class SpillFile {
 
   async #read<T>(from: (file: Deno.FsFile) => Promise<T>): Promise<T> {
     try {
-      // What the system has in memory is there at once, so that reads would keep all else waiting.
+      // Reads from the page cache complete immediately, so yield to avoid starving the event loop.
       await pauseIfBusy("go on");
       return await from(this.#handle ??= await Deno.open(this.#path));
     } finally {
@@ -268,9 +270,9 @@ class SpillFile {
   }
 }
 
-/** Overwrites frames that have the lengths of those in the file. */
+/** Reads a result into `frames`, which must have the original lengths, and verifies its checksum. */
 async function readFrames(file: Deno.FsFile, extent: Extent, frames: readonly Uint8Array[]): Promise<void> {
-  file.seekSync(extent.offset, Deno.SeekMode.Start); // it does not wait for the disk
+  file.seekSync(extent.offset, Deno.SeekMode.Start); // seeking does no disk I/O
   const sizes = extent.sizes?.values();
   let sum = 0;
   for (const slice of slicesOf(frames, sizes === undefined ? SLICE : COMPRESSED_SLICE)) {

@@ -1,5 +1,5 @@
 /**
- * A store with two tiers: memory, and disk for what was not used lately (`distributed/spill.py`).
+ * A result store that spills the least recently used results to disk (`distributed/spill.py`).
  *
  * @module
  */
@@ -24,66 +24,65 @@ import type { Held, Store, StoredBytes, Traffic } from "./store.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
-/** Results with fewer bytes stay in memory: a note about where they are would be as large. */
+/** Smaller results are never spilled: the record of their location would take as much memory. */
 const SMALLEST = 256;
 
-/** Bytes of results that share a file. */
+/** Target size of a spill file, in bytes. */
 const PACK = 32 << 20;
 
 /** Maximum number of results in a file. */
 const PACK_RESULTS = 1000;
 
-/** Milliseconds until writing is tried again after it failed. */
+/** Milliseconds before spilling is retried after a write error. */
 const RETRY_MS = 10_000;
 
-/** Bytes of an upload for each millisecond that its answer may be delayed: small ones are hardly held up. */
+/** The reply to an upload may be delayed by 1 ms per this many bytes, so small uploads hardly wait. */
 const UPLOAD_BYTES_PER_MS = 4000;
-/** Maximum milliseconds of that delay, well below the time that a client gives a worker to answer. */
+/** Maximum delay of an upload's reply, in ms; well below the client's timeout. */
 const UPLOAD_DELAY_MS_MAX = 2000;
 
-/** What a {@linkcode SpillingStore} is made with. */
+/** Dependencies and settings of a {@linkcode SpillingStore}. */
 export interface SpillingStoreParts {
-  /** Where results go. Opened for the first one. */
+  /** Creates the spill directory; called on the first spill. */
   readonly openFolder: () => Promise<SpillFolder>;
-  /** Bytes of results that stay in memory. */
+  /** Results are spilled while more than this many bytes are in memory. */
   readonly target: number;
   /** Maximum number of bytes on disk. */
   readonly maxSpill: number;
-  /** Returns the gate at which reads wait for memory, if there is one. */
+  /** Returns the gate that throttles disk reads, if there is one. */
   readonly gate?: () => ReadGate | undefined;
   /** See {@linkcode Store.recycler}. */
   readonly recycler?: Recycler;
-  /** Owns the writing. */
+  /** Runs the background writes, and aborts them on close. */
   readonly scope: Scope;
-  /** Time. */
   readonly clock: Clock;
-  /** Called with a result that can't be read from disk any more. The store has dropped it. */
+  /** Called with the key of a spilled result that is unreadable. The store has already dropped it. */
   readonly onLost: (key: Key) => void;
 }
 
 /** A result that is being read from disk. */
 interface Reading {
-  /** Undefined if it is lost. */
+  /** Resolves to undefined if the result is lost. */
   readonly result: Promise<Serialized | undefined>;
-  /** How often it was asked for. */
+  /** Number of callers waiting for this read. */
   takers: number;
 }
 
-/** Keeps results in memory up to a number of bytes, and the others on disk. */
+/** Keeps results in memory up to a target size, and spills the rest to disk. */
 export class SpillingStore implements Store {
   /** See {@linkcode Store.recycler}. */
   readonly recycler: Recycler | undefined;
   readonly #parts: SpillingStoreParts;
   readonly #retries: ReadRetries;
-  /** Results that are too small for the disk. */
+  /** Results that are too small to spill. */
   readonly #small = new KeyTable<Key, Serialized>();
-  /** The other results in memory, the least recently used first. */
+  /** The other results in memory, least recently used first. */
   readonly #large = new KeyTable<Key, Serialized>();
-  /** Results on disk. Those that were read again are in memory as well. */
+  /** Results on disk. Those that were read back are also in memory. */
   readonly #spilled = new KeyTable<Key, Spilled>();
-  /** Results that are in both places. */
+  /** Results that are both on disk and in memory. */
   readonly #readBack = new KeyTable<Key, Serialized>();
-  /** Results that are being read. */
+  /** Disk reads in progress. */
   readonly #reading = new TextMap<Key, Reading>();
   /** See {@linkcode Store.traffic}. */
   readonly traffic: { readonly written: Traffic; readonly read: Traffic } = {
@@ -92,10 +91,10 @@ export class SpillingStore implements Store {
   };
   #memory = 0;
   #disk = 0;
-  /** Bytes that are to leave memory although there are no more than `target`. */
+  /** Bytes still to be spilled on request of `evict`, even if memory is below `target`. */
   #excess = 0;
   #isWriting = false;
-  /** Each ends the delay of an upload. */
+  /** Callbacks that release the delayed replies to uploads. */
   readonly #delayed = new Set<() => void>();
   #folder: SpillFolder | undefined;
   #retryAt = -Infinity;
@@ -107,12 +106,12 @@ export class SpillingStore implements Store {
     this.#retries = new ReadRetries(parts.clock, parts.scope.signal);
   }
 
-  /** See {@linkcode Store.nbytes}. What is in both places counts as memory. */
+  /** See {@linkcode Store.nbytes}. A result that is in both tiers counts only as memory. */
   get nbytes(): StoredBytes {
     return { memory: this.#memory, disk: this.#disk };
   }
 
-  /** Whether there are results in memory that are large enough for the disk. */
+  /** Whether any result in memory is large enough to be spilled. */
   get mayEvict(): boolean {
     return this.#large.size > 0;
   }
@@ -167,7 +166,7 @@ export class SpillingStore implements Store {
     });
   }
 
-  /** Bytes that have yet to leave memory. */
+  /** Bytes that remain to be spilled. */
   get #backlog(): number {
     return Math.max(this.#memory - this.#parts.target, this.#excess);
   }
@@ -212,10 +211,10 @@ export class SpillingStore implements Store {
     return isWhole ? new HeldInMemory(found as Held["values"]) : readAll(found);
   }
 
-  /** Returns a large result that is in memory, and notes that it was used. */
+  /** Returns a large in-memory result, and marks it as recently used. */
   #use(key: Key): Serialized | undefined {
     const value = this.#large.get(key);
-    // The order matters only if some have to leave soon.
+    // Update the LRU order only when memory is over half the target, so that spilling is near.
     if (value !== undefined && 2 * this.#memory > this.#parts.target) {
       this.#large.delete(key);
       this.#large.set(key, value);
@@ -223,7 +222,7 @@ export class SpillingStore implements Store {
     return value;
   }
 
-  /** Reads a result from disk, if that still has it; one that is asked for twice is read once. */
+  /** Reads a spilled result; undefined if the key is not on disk. Concurrent reads of a key are merged. */
   #read(key: Key): Promise<Serialized | undefined> | undefined {
     const spilled = this.#spilled.get(key);
     if (spilled === undefined) return undefined;
@@ -235,12 +234,12 @@ export class SpillingStore implements Store {
     const begun = this.#parts.clock.now();
     const readWith = (room?: Promise<void>) => spilled.read({ room, memory: this.recycler });
     const read = () => this.#parts.gate?.()?.pass(spilled.nbytes, readWith) ?? readWith();
-    const isKept = () => this.#spilled.get(key) === spilled; // else its file may be gone
+    const isKept = () => this.#spilled.get(key) === spilled; // once deleted, its file may be gone
     const result = this.#retries.run(read, isKept).then((value) => {
       this.#count(this.traffic.read, [value], begun);
       if (this.#reading.get(key) !== reading) return value; // deleted meanwhile
       this.#reading.delete(key);
-      this.recycler?.noteReadBack(value, reading.takers); // before it can leave again
+      this.recycler?.noteReadBack(value, reading.takers); // before it can be evicted again
       this.#large.set(key, value);
       this.#readBack.set(key, value);
       this.#memory += value.nbytes;
@@ -262,26 +261,24 @@ export class SpillingStore implements Store {
     this.#parts.onLost(key);
   }
 
-  /** Removes everything from the disk. Call it when nothing is written any more. Idempotent. */
+  /** Deletes the spill directory. Call it only when no write is in progress. Idempotent. */
   async [Symbol.asyncDispose](): Promise<void> {
     const folder = this.#folder;
     this.#folder = undefined;
     await folder?.[Symbol.asyncDispose]();
   }
 
-  /**
-   * Writes the results that were not used for longest to disk: those above the target, and at least `nbytes`.
-   */
+  /** Starts spilling the least recently used results: everything above the target, and at least `nbytes`. */
   evict(nbytes: number): void {
-    // Results that come later owe nothing: there may be room by then.
+    // Cap the request at what is in memory now: there may be room again when later results arrive.
     this.#excess = Math.max(this.#excess, Math.min(nbytes, this.#memory));
     if (this.#isWriting) return;
     if (this.#parts.clock.now() < this.#retryAt) return this.#dropWritten();
-    this.#isWriting = true; // before: with nothing to write, it ends at once
+    this.#isWriting = true; // set first, because `#write` returns synchronously if it has no work
     if (!this.#parts.scope.add((signal) => this.#write(signal))) this.#isWriting = false;
   }
 
-  /** While nothing can be written, those results can still leave that were read from the disk. */
+  /** While writes are failing, frees memory by dropping results that already have a copy on disk. */
   #dropWritten(): void {
     for (const [key, value] of this.#readBack) {
       if (this.#memory <= this.#parts.target && this.#excess === 0) break;
@@ -310,10 +307,10 @@ export class SpillingStore implements Store {
   }
 
   /**
-   * Returns results to write; drops those that are on disk already. One that the disk has no room for does
-   * not keep others in memory.
+   * Selects the least recently used results for the next spill file, and drops from memory those that are
+   * already on disk. Skips results that would exceed `max-spill`.
    *
-   * @throws {Error} If there is room for none.
+   * @throws {Error} If `max-spill` leaves room for none of them.
    */
   #oldest(nbytes: number): (readonly [Key, Serialized])[] {
     const batch: (readonly [Key, Serialized])[] = [];
@@ -365,7 +362,7 @@ export class SpillingStore implements Store {
       if (this.#folder !== undefined) return await this.#folder.write(values);
     } catch (error) {
       if (!(error instanceof Deno.errors.NotFound)) throw error;
-      await this[Symbol.asyncDispose](); // somebody removed it, such as a cleaner of temporary files
+      await this[Symbol.asyncDispose](); // the directory was deleted, e.g. by a temp-file cleaner
     }
     this.#folder = await this.#parts.openFolder();
     return await this.#folder.write(values);
@@ -377,7 +374,7 @@ export class SpillingStore implements Store {
     traffic.seconds += (this.#parts.clock.now() - begun) / 1000;
   }
 
-  /** A result is on disk, and leaves memory. */
+  /** Drops the in-memory copy of a result that is on disk. */
   #drop(key: Key, value: Serialized): void {
     assert(this.#spilled.has(key), "A result leaves memory, and is not on disk");
     this.#large.delete(key);
@@ -386,7 +383,7 @@ export class SpillingStore implements Store {
     this.#disk += value.nbytes;
   }
 
-  /** Counts a result that has left memory, for the disk or for good. Either makes room. */
+  /** Accounts for a result that left memory, whether it was spilled or deleted. */
   #noteLeft(value: Serialized): void { // hot: per task
     const { nbytes } = value;
     this.#memory -= nbytes;
@@ -397,7 +394,7 @@ export class SpillingStore implements Store {
   }
 }
 
-/** A result, or what becomes one. */
+/** A key with its result, or with the pending read of it. */
 type Found = readonly [Key, Serialized | Promise<Serialized | undefined>];
 
 async function readAll(found: readonly Found[]): Promise<Held> {

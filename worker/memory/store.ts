@@ -1,5 +1,5 @@
 /**
- * Results that a worker holds: frames by key, in memory or in a slower tier.
+ * The interface of a worker's result store: serialized results by key, in memory or on disk.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import type { Key } from "../../protocol/messages/types/common.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { Recycler } from "./recycler.ts";
 
-/** Bytes of results by the tier that they are in. */
+/** Total size of results in each tier, in bytes. */
 export interface StoredBytes {
   /** In memory. */
   readonly memory: number;
@@ -16,13 +16,13 @@ export interface StoredBytes {
   readonly disk: number;
 }
 
-/** What went to disk, or came from there, since the worker started. */
+/** Cumulative disk writes or reads since the worker started. */
 export interface Traffic {
   /** Bytes of results. */
   bytes: number;
   /** Number of results. */
   count: number;
-  /** Seconds that it took. */
+  /** Total duration in seconds. */
   seconds: number;
 }
 
@@ -32,32 +32,32 @@ export interface Held extends Disposable {
   readonly values: readonly (readonly [Key, Serialized])[];
 }
 
-/** Keeps results. Keys are added and removed at once; only reading a value can take time. */
+/** Stores results. Adding and removing are synchronous; only reading a value can be asynchronous. */
 export interface Store {
   /** Bytes of all results. */
   readonly nbytes: StoredBytes;
-  /** What was written to disk, and read again; absent if there is none. */
+  /** Cumulative disk writes and reads; absent if the store does not spill. */
   readonly traffic?: { readonly written: Readonly<Traffic>; readonly read: Readonly<Traffic> };
-  /** Is told of each result that is handed out, or leaves memory; absent if no memory is used again. */
+  /** Notified of each result that is handed out or leaves memory; absent if buffers are not reused. */
   readonly recycler?: Recycler | undefined;
   /** Number of results. */
   readonly size: number;
   /** Keys of all results. */
   keys(): Iterable<Key>;
-  /** Bytes that have to be read before some results can be taken; absent if all are in memory. */
+  /** Returns the bytes that taking `keys` would read from disk; absent if the store does not spill. */
   unread?(keys: readonly Key[]): number;
   /** Whether the store has the result of `key`, in any tier. */
   has(key: Key): boolean;
-  /** Keeps a result; replaces an older one. */
+  /** Stores a result, replacing any older one with the same key. */
   set(key: Key, value: Serialized): void;
   /**
-   * Returns what the answer to an upload of `nbytes` should wait for, if much has yet to go to disk.
-   * The wait is short, and never rejects.
+   * Backpressure for uploads: if spilling is far behind, returns a promise that the reply to an upload of
+   * `nbytes` should wait for. The wait is short, and never rejects.
    */
   catchUp?(nbytes: number): Promise<void> | undefined;
-  /** Removes a result, if the store has it. Earlier answers of {@linkcode Store.take} keep it. */
+  /** Removes a result, if present. Handles from earlier {@linkcode Store.take} calls stay valid. */
   delete(key: Key): void;
-  /** Forgets all results, as its worker ends. */
+  /** Removes all results; called when the worker closes. */
   clear(): void;
   /**
    * Loads results into memory and keeps them there until the returned object is disposed of. Returns a

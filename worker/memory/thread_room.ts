@@ -1,15 +1,15 @@
 /**
- * How many threads a worker has room for beside those of its tasks.
+ * Limits the number of extra threads, for actors and `Client.run`, by the worker's memory limit.
  *
  * @module
  */
 
-/** A worker may start one thread for so many bytes of its memory limit. A thread takes about 20 MiB. */
+/** One extra thread is allowed per 200 MiB of memory limit. A thread uses about 20 MiB. */
 const BYTES_PER_THREAD = 200 * 2 ** 20;
-/** Bounds for the number of threads, whatever the memory limit is. */
+/** Bounds on the number of threads, regardless of the memory limit. */
 const [THREADS_MIN, THREADS_MAX] = [4, 64];
 
-/** Returns how many threads it may start for one purpose. `memoryLimit` is in bytes; 0 is none. */
+/** Returns the maximum number of extra threads of one kind. `memoryLimit` is in bytes; 0 for no limit. */
 export function threadsThatFit(memoryLimit: number): number {
   const fitting = Math.floor((memoryLimit || Infinity) / BYTES_PER_THREAD);
   return Math.min(Math.max(fitting, THREADS_MIN), THREADS_MAX);

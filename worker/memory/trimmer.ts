@@ -1,8 +1,9 @@
 /**
- * Has the system's allocator give back memory that is free (`docs/decisions/0104-free-memory-goes-back.md`).
+ * Makes the system allocator return free heap memory to the OS.
  *
- * By itself glibc returns only what lies at the end of its heap, and `malloc_trim` returns all. Programs
- * can't call that without `--allow-ffi`, but Deno does when a thread has ended. So an empty one is started.
+ * On its own, glibc only releases memory at the top of its heap; `malloc_trim` releases all of it. Calling
+ * that directly needs `--allow-ffi`, but Deno calls it whenever a thread exits, so this module starts an
+ * empty thread.
  *
  * @module
  */
@@ -14,32 +15,34 @@ import { runtime, type Thread } from "../../internal/runtime.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
-/** A thread that starts another is blocked for some 20 ms. So a helper does it, not the main thread. */
+/**
+ * Starting a thread blocks the caller for about 20 ms, so a helper thread does it instead of the main thread.
+ */
 const HELPER = moduleUrl(`onmessage = () => new Worker("${moduleUrl("close()")}", { type: "module" });`);
 
-/** Minimum milliseconds between two trims. Each takes some 50 ms of another core. */
+/** Minimum milliseconds between trims. Each takes about 50 ms on another core. */
 const REST_MS = 1000;
-/** Bytes that the helper takes, with the thread that it starts. */
+/** Memory used by the helper and the thread that it starts. */
 const HELPER_BYTES = 25 * 2 ** 20;
-/** Milliseconds without a trim after which the helper ends. */
+/** Milliseconds without a trim after which the helper is stopped. */
 const HELPER_MS = 30_000;
 
-/** Trims for one worker, until it is disposed. */
+/** Triggers rate-limited heap trims for one worker. Does nothing except on Linux. */
 export class Trimmer implements Disposable {
   readonly #clock: Pick<Clock, "now" | "timer">;
   #helper: { readonly thread: Thread; cancelEnd: () => void } | undefined;
   #restsUntil = -Infinity;
 
-  /** Starts no thread yet. */
+  /** The helper thread starts on the first trim. */
   constructor(clock: Pick<Clock, "now" | "timer">) {
     this.#clock = clock;
     if (Deno.build.os !== "linux") this.#restsUntil = Infinity;
   }
 
   /**
-   * Has free memory go back to the system soon, unless that was done just before.
+   * Starts a trim in the background, unless one was started recently.
    *
-   * @param room Bytes by which the process may grow for that.
+   * @param room Memory headroom in bytes. The helper is not started if it would not fit.
    */
   trim(room = Infinity): void {
     const now = this.#clock.now();
@@ -60,7 +63,7 @@ export class Trimmer implements Disposable {
     this.#helper = undefined;
   }
 
-  /** Trims no more. */
+  /** Stops the helper, and disables further trims. */
   [Symbol.dispose](): void {
     this.#restsUntil = Infinity;
     this.#endHelper();

@@ -1,7 +1,7 @@
 /**
- * Where the workers of a machine have their folders, and whose they are (`WorkSpace` in
- * `distributed/diskutils.py`). Whoever owns the shared folder can replace what is in it, so its owner is
- * checked at each use: it may have been planted or replaced since the last one.
+ * Creates, locks and cleans up workers' directories inside the shared scratch directory (`WorkSpace` in
+ * `distributed/diskutils.py`). The owner of the shared directory can replace its contents, so ownership is
+ * checked on every use: another user may have planted or replaced it in the meantime.
  *
  * @module
  */
@@ -12,12 +12,12 @@ import { runtime } from "../../internal/runtime.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
-/** Folder of all workers' folders, within the given one. Dask calls it the same. */
+/** Name of the directory that contains all workers' directories; the same as in Dask. */
 const SHARED = "dask-scratch-space";
 
-/** A folder of one worker alone. Disposing removes it, with all that is in it. */
+/** A worker's private directory. Disposing of it deletes it with its contents. */
 export interface WorkFolder extends AsyncDisposable {
-  /** Its path. */
+  /** Path of the directory. */
   readonly path: string;
 }
 
@@ -35,22 +35,22 @@ export async function makeWorkFolder(parent: string): Promise<WorkFolder> {
     await Deno.mkdir(path, { mode: 0o700 });
     return { path, [Symbol.asyncDispose]: remove };
   } catch (error) {
-    await remove().catch(() => {}); // what matters is why it could not be made
+    await remove().catch(() => {}); // the original error is the one to report
     throw error;
   }
 }
 
-/** Makes `parent` now, so that a wrong path fails the start, and not the first result that goes to disk. */
+/** Creates `parent` eagerly, so that a bad path fails at start-up rather than at the first spill. */
 export async function makeParent(parent: string): Promise<void> {
   try {
     await Deno.mkdir(parent, { recursive: true });
-    await userIn(parent); // it may be there, and belong to somebody else
+    await userIn(parent); // it may exist already and not be writable
   } catch (cause) {
     throw new Error(`Results can't be written to "${parent}": ${messageOf(cause)}`, { cause });
   }
 }
 
-/** Removes the folders of workers within `parent` that were killed: nobody holds their locks. */
+/** Deletes the directories that killed workers left in `parent`, recognized by their unheld locks. */
 export async function removeLeftOvers(parent: string): Promise<void> {
   const shared = await sharedToClean(parent);
   if (shared === undefined) return;
@@ -63,17 +63,20 @@ export async function removeLeftOvers(parent: string): Promise<void> {
       logger.info(`Removing "${path}", which a worker left behind`);
       await removeFolder(path);
     } catch (error) {
-      // Another worker was faster, or it is another user's.
+      // Another worker removed the directory first, or it belongs to another user.
       logger.debug(`Cannot remove "${path}": ${messageOf(error)}`);
     }
   }
 }
 
-/** Returns the shared folder, unless it is absent or another's, who could have us wait at a pipe for ever. */
+/**
+ * Returns the shared directory, unless it is missing or belongs to another user, who could plant a named pipe
+ * that blocks us forever.
+ */
 async function sharedToClean(parent: string): Promise<string | undefined> {
   const mayLook = (folder: string) =>
     isUsable(folder).catch((error) => {
-      if (runtime.faultOf(error) === "passing") return true; // as on a disk that left-overs fill
+      if (runtime.faultOf(error) === "passing") return true; // e.g. a disk full of leftovers
       throw error;
     });
   try {
@@ -82,12 +85,12 @@ async function sharedToClean(parent: string): Promise<string | undefined> {
     const own = await fallbackIn(parent);
     return await mayLook(own) ? own : undefined;
   } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return undefined; // its owner may have taken the probe away
+    if (error instanceof Deno.errors.NotFound) return undefined; // or its owner deleted our probe file
     throw error;
   }
 }
 
-/** Returns the shared folder, which is there and usable then. */
+/** Creates the shared directory if necessary, and returns its path. */
 async function makeShared(parent: string): Promise<string> {
   await Deno.mkdir(parent, { recursive: true });
   const shared = `${parent}/${SHARED}`;
@@ -97,22 +100,22 @@ async function makeShared(parent: string): Promise<string> {
   throw new Error(`"${own}" belongs to another user, or is read-only: give another --local-directory`);
 }
 
-/** The first user has the shared folder alone, so others take one with their id in its name, as in Dask. */
+/** The shared directory is private to its first user, so other users append their uid, as in Dask. */
 async function fallbackIn(parent: string): Promise<string> {
   return `${parent}/${SHARED}-${await userIn(parent)}`;
 }
 
-/** Makes a folder for this user alone, unless it is there. Returns whether it is usable. */
+/** Creates a directory private to this user, unless it exists. Returns whether it is usable. */
 async function claim(folder: string): Promise<boolean> {
   try {
     await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
   } catch (error) {
-    if (!(error instanceof Deno.errors.AlreadyExists)) throw error; // such as another user's link
+    if (!(error instanceof Deno.errors.AlreadyExists)) throw error; // e.g. another user's symlink
   }
   return await isUsable(folder);
 }
 
-/** Whether we may write to a folder, and it, or the link to it, is ours or root's. */
+/** Whether a directory is writable, and it (or the symlink to it) is owned by this user or root. */
 async function isUsable(folder: string): Promise<boolean> {
   try {
     const owner = (await Deno.lstat(folder)).uid ?? 0;
@@ -123,12 +126,12 @@ async function isUsable(folder: string): Promise<boolean> {
   }
 }
 
-/** Writes a file to a folder, and returns its owner: `Deno.uid` would need another permission. */
+/** Returns this process's uid by writing a probe file, because `Deno.uid` needs another permission. */
 async function userIn(folder: string): Promise<number> {
   const probe = `${folder}/probe-${crypto.randomUUID()}`;
   const file = await Deno.open(probe, { createNew: true, write: true, mode: 0o600 });
   try {
-    return (await file.stat()).uid ?? 0; // not by its path, where the folder's owner could put another file
+    return (await file.stat()).uid ?? 0; // by handle: the directory's owner could swap the path
   } finally {
     file.close();
     await Deno.remove(probe);
@@ -139,13 +142,13 @@ function lockOf(path: string): string {
   return `${path}.lock`;
 }
 
-/** Shows others that the worker of a folder lives. Lustre and NFS can be mounted without locks. */
+/** Takes the lock that marks a worker's directory as in use. Lustre and NFS may be mounted without locks. */
 async function hold(lock: Deno.FsFile, path: string): Promise<void> {
   try {
     await lock.lock(true);
   } catch (error) {
     logger.warning(`Cannot lock "${path}", so it stays if this worker is killed: ${messageOf(error)}`);
-    await Deno.remove(lockOf(path)); // else a worker that can lock it would remove the folder
+    await Deno.remove(lockOf(path)); // or a worker that can lock would delete the directory
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * The memory of a worker: its limit, its results, and who watches both.
+ * Sets up a worker's memory management: its limit, its result store, and the monitor that enforces the limit.
  *
  * @module
  */
@@ -25,35 +25,35 @@ import { makeParent, removeLeftOvers } from "./work_space.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
-/** Maximum part of the limit, and maximum bytes, for buffers of released results that wait for new ones. */
+/** Cap on spare buffers kept for reuse: a fraction of the memory limit, and an absolute size. */
 const SPARE_SHARE = 1 / 4;
 const SPARE_BYTES_MAX = 512 * 2 ** 20;
 
-/** What is said about a worker's memory. */
+/** A worker's memory settings. */
 export interface MemorySettings extends MemoryThresholds {
   /** See {@linkcode parseMemoryLimit}. */
   readonly limit: number | string;
-  /** Folder for results; undefined for `temporaryDirectory`. */
+  /** The `localDirectory` option; if undefined, `temporaryDirectory` is used. */
   readonly directory: string | undefined;
-  /** Folder for results, if this process may use it; undefined for the system's temporary folder. */
+  /** The `temporary-directory` setting, used if permissions allow; undefined for the system's default. */
   readonly temporaryDirectory: string | undefined;
-  /** Maximum part of the limit for results that are on their way here; `Infinity` for no maximum. */
+  /** Cap on incoming transfers in flight, as a fraction of the limit; `Infinity` for no cap. */
   readonly transfer: number;
   /** Maximum number of bytes on disk. */
   readonly maxSpill: number;
   /** Which results are compressed on disk. */
   readonly spillCompression: SpillCompression;
-  /** Milliseconds between two looks at the process. */
+  /** Milliseconds between checks of the process's memory usage. */
   readonly intervalMs: number;
 }
 
-/** Limit and store of a worker. */
+/** A worker's memory limit and result store. */
 export class WorkerMemory implements AsyncDisposable {
-  /** Bytes that the worker may use; 0 for no limit. */
+  /** Memory limit in bytes; 0 for no limit. */
   readonly limit: number;
-  /** Folder in which it writes results; empty if it does not. */
+  /** Directory for spilled results; empty if spilling is off. */
   readonly directory: string;
-  /** Its results. */
+  /** The result store. */
   readonly store: Store;
   readonly #settings: MemorySettings;
   readonly #clock: Clock;
@@ -92,7 +92,7 @@ export class WorkerMemory implements AsyncDisposable {
     });
   }
 
-  /** Returns the limits for incoming bytes: in all, and for one transfer (at most `messageBytes`). */
+  /** Returns the byte limits for incoming transfers: in total, and per transfer (at most `messageBytes`). */
   transferLimits(
     messageBytes = Infinity,
   ): { transferIncomingBytesLimit: number; transferMessageBytesLimit: number } {
@@ -104,11 +104,11 @@ export class WorkerMemory implements AsyncDisposable {
   }
 
   /**
-   * Finds out what a worker with `nthreads` threads may use, and where it can write.
+   * Determines the memory limit and spill directory for a worker with `nthreads` threads.
    *
-   * @param onLost Called with the key of a result that can't be read from disk any more.
-   * @throws {RangeError} If the limit can't be read.
-   * @throws {Deno.errors.NotCapable} If a folder was given, and this process may not read and write there.
+   * @param onLost Called with the key of a spilled result that has become unreadable.
+   * @throws {RangeError} If the limit cannot be parsed.
+   * @throws {Deno.errors.NotCapable} If a directory was given, and this process may not read and write it.
    */
   static async open(
     settings: MemorySettings,
@@ -123,17 +123,17 @@ export class WorkerMemory implements AsyncDisposable {
       await removeLeftOvers(directory).catch((error) =>
         logger.warning(`Cannot look for what others left in "${directory}": ${messageOf(error)}`)
       );
-      if (settings.directory !== undefined) await makeParent(directory); // not before: they may fill the disk
+      if (settings.directory !== undefined) await makeParent(directory); // last: leftovers may fill the disk
     }
     return new WorkerMemory(settings, limit, directory, clock, onLost);
   }
 
-  /** Text for the log. */
+  /** Formats the limit for the log. */
   toString(): string {
     return this.limit === 0 ? "no limit" : bytesText(this.limit);
   }
 
-  /** Begins to look at the process. */
+  /** Starts monitoring the process's memory usage, if there is a limit. */
   watch(
     { hasNanny, ...does }: Pick<MemoryGuardParts, "used" | "isBusy" | "onScarce" | "onPause"> & {
       readonly hasNanny: boolean;
@@ -168,14 +168,14 @@ export class WorkerMemory implements AsyncDisposable {
     if (this.#closing === undefined) this.#guard?.noteResults(nbytes);
   }
 
-  /** Looks no more, and frees all results, in memory and on disk. Idempotent. */
+  /** Stops monitoring, and frees all results in memory and on disk. Idempotent. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.#closing ??= this.#close();
   }
 
   async #close(): Promise<void> {
     this.#guard?.[Symbol.dispose]();
-    // Other workers of this process would count that memory as their own.
+    // Free the memory now, or other workers in this process would count it as their own.
     this.store.recycler?.close();
     this.store.clear();
     freeAtEnd();
@@ -183,13 +183,16 @@ export class WorkerMemory implements AsyncDisposable {
     await this.#scope?.close();
     if (!(this.store instanceof SpillingStore)) return;
     await this.store[Symbol.asyncDispose]().catch((error) =>
-      // the worker ends nevertheless
+      // The worker closes regardless.
       logger.warning(`Cannot remove results from "${this.directory}": ${messageOf(error)}`)
     );
   }
 }
 
-/** Returns a folder that this process can use: a given one or the system's. Empty if there is none. */
+/**
+ * Returns the spill directory: a configured one, else the system's temporary directory; empty if none is
+ * usable.
+ */
 async function folderFor({ directory, temporaryDirectory }: MemorySettings): Promise<string> {
   if (directory !== undefined) {
     if (await isAllowed(directory)) return directory;
@@ -201,7 +204,7 @@ async function folderFor({ directory, temporaryDirectory }: MemorySettings): Pro
   if (temporaryDirectory !== undefined) return await isAllowed(temporaryDirectory) ? temporaryDirectory : "";
   if ((await Deno.permissions.query({ name: "write" })).state !== "granted") return "";
   try {
-    const probe = await Deno.makeTempDir(); // the only way to learn where temporary files go
+    const probe = await Deno.makeTempDir(); // the only way to find the temp directory
     await Deno.remove(probe);
     const folder = probe.replace(/[/\\][^/\\]*$/, "");
     return await isAllowed(folder) ? folder : "";
@@ -211,7 +214,7 @@ async function folderFor({ directory, temporaryDirectory }: MemorySettings): Pro
   }
 }
 
-/** Whether this process may read and write in a folder. Never asks for it. */
+/** Whether this process has read and write permission for `path`. Never prompts. */
 async function isAllowed(path: string): Promise<boolean> {
   const read = await Deno.permissions.query({ name: "read", path });
   const write = await Deno.permissions.query({ name: "write", path });

@@ -1,6 +1,6 @@
 /**
- * How fast a worker's machine is (`benchmark_memory`, `benchmark_disk` and `benchmark_network` in
- * distributed/worker.py): bytes per second, by size.
+ * Hardware benchmarks for a worker's host, in bytes per second for each block size (`benchmark_memory`,
+ * `benchmark_disk` and `benchmark_network` in distributed/worker.py).
  *
  * @module
  */
@@ -12,7 +12,7 @@ import type { Speeds } from "../../protocol/messages/requests/worker_operations.
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Milliseconds of measuring after which the worker's other work has a turn. */
+/** Milliseconds of measuring between yields to the event loop. */
 const TURN_MS = 10;
 
 /** Sizes that are measured, with Dask's names. */
@@ -24,17 +24,18 @@ const SIZES: Readonly<Record<string, number>> = {
   "10 MiB": 10 * MIB,
 };
 
-/** How a measurement is made. */
+/** Parameters of a benchmark run. */
 export interface Measuring {
-  /** Time. */
   readonly clock: Clock;
   /** Seconds for each size; 0 measures nothing. */
   readonly duration: number;
-  /** Gives up. */
+  /** Aborts the benchmark. */
   readonly signal: AbortSignal;
 }
 
-/** Calls `move` again and again with each size. It returns the number of bytes that it moved. */
+/**
+ * Measures throughput by calling `move` repeatedly for each size. `move` returns the bytes it transferred.
+ */
 async function repeat(
   { clock, duration, signal }: Measuring,
   move: (size: number) => Promise<number> | number,
@@ -71,7 +72,7 @@ async function benchmarkMemory(measuring: Measuring): Promise<Speeds> {
   });
 }
 
-/** Writes and reads a file in `folder`. Measures nothing without one. */
+/** Writes and reads a file in `folder`. Returns no measurements if `folder` is empty. */
 async function benchmarkDisk(folder: string, measuring: Measuring): Promise<Speeds> {
   if (folder === "" || measuring.duration === 0) return {};
   const bytes = crypto.getRandomValues(new Uint8Array(64 * KIB));
@@ -88,7 +89,7 @@ async function benchmarkDisk(folder: string, measuring: Measuring): Promise<Spee
   }
 }
 
-/** Sends bytes to a peer and back; `echo` does it. */
+/** Measures round trips to a peer through `echo`. */
 function benchmarkNetwork(
   echo: (bytes: Uint8Array) => Promise<unknown>,
   measuring: Measuring,
@@ -100,8 +101,8 @@ function benchmarkNetwork(
 }
 
 /**
- * Measures `what`: memory, the disk that has `folder`, or the network to the worker with this address, to
- * which `echo` sends bytes.
+ * Benchmarks memory, the disk that contains `folder`, or, if `what` is an address, the network to that
+ * worker, using `echo`.
  */
 export function benchmark(
   what: "memory" | "disk" | Address,

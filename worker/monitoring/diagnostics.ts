@@ -1,5 +1,5 @@
 /**
- * What a worker tells of itself to people: what runs, for how long functions ran, how fast its machine is.
+ * Answers diagnostic requests to a worker: call stacks, profiles, system samples and hardware benchmarks.
  *
  * @module
  */
@@ -19,23 +19,22 @@ import type { Performer } from "../driver/performer.ts";
 import type { WorkerState } from "../state/worker_state.ts";
 import type { SystemMonitor } from "../driver/system_monitor.ts";
 
-/** What {@linkcode Diagnostics} look at. */
+/** The data sources of {@linkcode Diagnostics}. */
 export interface DiagnosticsParts {
-  /** Time. */
   readonly clock: Clock;
   /** The state machine, which is only read. */
   readonly state: WorkerState;
-  /** Runs it. */
+  /** The state machine's driver. */
   readonly performer: Performer;
-  /** Links to peers. */
+  /** Connections to other workers, for the network benchmark. */
   readonly pool: Pick<ConnectionPool, "call">;
-  /** Folder that the worker may write to; empty if there is none. */
+  /** Directory for the disk benchmark; empty if there is none. */
   readonly directory: string;
-  /** Looks at process and machine; undefined in simulations. */
+  /** Samples the process and its host; undefined in simulations. */
   readonly monitor: SystemMonitor | undefined;
 }
 
-/** Answers questions about one worker. */
+/** Answers diagnostic requests about one worker. */
 export class Diagnostics {
   readonly #parts: DiagnosticsParts;
 
@@ -44,10 +43,10 @@ export class Diagnostics {
   }
 
   /**
-   * Returns a line for each running task (`call_stack` in distributed/worker.py). Deno can't look into the
-   * stack of another thread, so there is one frame: the function.
+   * Returns one line per running task (`call_stack` in distributed/worker.py). Deno cannot inspect another
+   * thread's stack, so the only frame is the task's function.
    *
-   * @param keys Tasks that are meant; null for all.
+   * @param keys The tasks to report; null for all.
    */
   callStacks(keys: readonly Key[] | null): CallStacks {
     const { state, performer } = this.#parts;
@@ -63,18 +62,18 @@ export class Diagnostics {
     return stacks;
   }
 
-  /** Returns how long functions ran. */
+  /** Returns the run-time profile of task functions. */
   profile(asked: Profiled): Profile {
     return this.#parts.performer.profile(asked);
   }
 
-  /** Returns samples of what the process and its machine did. */
+  /** Returns the system monitor's samples. */
   monitorInfo(asked: Parameters<SystemMonitor["info"]>[0]): MonitorInfo {
     return this.#parts.monitor?.info(asked) ?? { range_query: {}, count: 0, last_time: 0 };
   }
 
   /**
-   * Measures how fast the memory or the disk is, or the way to a peer.
+   * Measures the throughput of memory, the disk, or the network to a peer.
    *
    * @param duration Seconds for each size.
    */

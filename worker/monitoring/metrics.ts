@@ -10,14 +10,14 @@ import type { StoredBytes } from "../memory/store.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { WorkerMetrics } from "../../protocol/messages/types/facts.ts";
 
-/** What the dashboard of Dask's own scheduler counts on, and this process does not measure. */
+/** Placeholders for metrics that Dask's Python dashboard requires but this worker does not measure. */
 const UNMEASURED = {
   transfer: { incoming_bytes: 0, outgoing_bytes: 0 },
   host_net_io: { read_bps: 0, write_bps: 0 },
   event_loop_interval: 0,
 };
 
-/** Metrics of a process now. */
+/** Samples the metrics for heartbeats. CPU usage is averaged since the previous sample. */
 export class Metrics {
   readonly #clock: Clock;
   readonly #usage: () => ProcessUsage;
@@ -61,13 +61,13 @@ export class Metrics {
   }
 }
 
-/** What this process uses now, and those that an executor has. */
+/** Returns the memory and CPU usage of this process plus the executor's child processes. */
 export function usageWith({ usage }: Pick<Executor, "usage">): ProcessUsage {
   const { memory, cpuSeconds } = processUsage();
   return { memory: memory + (usage?.memory ?? 0), cpuSeconds: cpuSeconds + (usage?.cpuSeconds ?? 0) };
 }
 
-/** What this process uses now. */
+/** Returns the memory and CPU usage of this process. */
 export function processUsage(): ProcessUsage {
   const { user, system } = cpuUsage();
   return { memory: Deno.memoryUsage().rss, cpuSeconds: (user + system) / 1e6 };

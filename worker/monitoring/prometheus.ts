@@ -14,44 +14,44 @@ import type { Performer } from "../driver/performer.ts";
 import type { WorkerState } from "../state/worker_state.ts";
 import type { Transfers } from "../driver/transfers.ts";
 
-/** What the metrics are made of; nothing in it is changed. */
+/** The read-only data sources of the metrics. */
 export interface WorkerNumbers {
   /** The state machine. */
   readonly state: Pick<
     WorkerState,
     "counts" | "transferIncomingBytes" | "transferIncomingCount" | "transferIncomingCountTotal"
   >;
-  /** Its results. */
+  /** The result store. */
   readonly store: Pick<Store, "nbytes" | "traffic">;
   /** Transfers to peers. */
   readonly transfers: Transfers;
-  /** Runs of tasks. */
+  /** The state machine's driver, for the count of failed runs. */
   readonly performer: Pick<Performer, "failedRuns">;
-  /** What the worker uses of its machine. */
+  /** The worker's memory and CPU usage. */
   readonly usage: ProcessUsage;
-  /** Seconds that the scheduler took for the last heartbeat; 0 before the first one. */
+  /** Round-trip time of the last heartbeat, in seconds; 0 before the first one. */
   readonly latency: number;
-  /** Number of threads that can't be ended. */
+  /** Number of threads that cannot be terminated. */
   readonly lostThreads: number;
 }
 
-/** The worker that is measured. */
+/** The view of a worker that the metrics read. */
 export interface MeasuredWorker {
   /** Number of threads. */
   readonly nthreads: number;
-  /** Bytes of memory that it may use, or null for no limit. */
+  /** Memory limit in bytes, or null for no limit. */
   readonly memoryLimit: number | null;
-  /** Seconds since their cancellation by key, for cancelled tasks that still hold a thread. */
+  /** Maps each cancelled task that still occupies a thread to the seconds since its cancellation. */
   heldThreads(): Record<string, number> | undefined;
-  /** Numbers. */
+  /** The other data sources. */
   readonly numbers: WorkerNumbers;
 }
 
 /**
- * Returns all metrics.
+ * Returns all of a worker's metrics.
  *
- * @param worker Undefined while it looks for its scheduler.
- * @param security Its certificate, and its refusals; undefined without TLS.
+ * @param worker Undefined until the worker has first registered.
+ * @param security Certificate details and counts of rejected peers; undefined without TLS.
  */
 export function workerMetrics(
   worker: MeasuredWorker | undefined,

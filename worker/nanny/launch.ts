@@ -1,6 +1,7 @@
 /**
- * Starts the processes of workers. One needs longer to load its modules than its nanny to load its own and to
- * register, so the first is started ahead, and waits to be told what to do. Nothing here loads the shell.
+ * Spawns worker processes. A worker takes longer to load its modules than its nanny takes to load and
+ * register, so the first process is spawned early and waits for its start message. This module must not
+ * import the nanny's shell, which would delay that spawn.
  *
  * @module
  */
@@ -20,25 +21,25 @@ import { environmentOf, knownNeeds, mayStartThreads, type NannyOptions, nannyPre
 import type {} from "./worker_process.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 import type { Preparation, WorkerTask } from "./worker_task.ts";
 
-/** What all processes of a nanny are started with. */
+/** The spawn parameters shared by all worker processes of a nanny. */
 export interface Launch {
-  /** Flags of Deno. */
+  /** Command-line flags for Deno. */
   readonly flags: readonly string[];
   /** Environment variables. Plugins of the nanny may change them. */
   readonly env: Record<string, string>;
-  /** What a process can get ready before it has its task. */
+  /** The warm-up that a process can do before it receives its start message. */
   readonly preparation: Preparation;
 }
 
-/** Who hears of a process. */
+/** Callbacks for a process's messages and output. */
 export type ProcessListener = Pick<ChildOptions, "onMessage" | "onLine">;
 
 /**
- * Works out how processes are started.
+ * Computes the spawn parameters for worker processes.
  *
- * @throws {DistributedError} With code `"PROCESS"` or `"PERMISSION"`, if they can't be started, or can't get
- * what they need; `"BUNDLED"` in a bundle.
- * @throws {ConfigError} If a setting for them can't be used.
+ * @throws {DistributedError} With code `"PROCESS"` or `"PERMISSION"`, if processes cannot be spawned or given
+ * the permissions they need; `"BUNDLED"` in a bundle.
+ * @throws {ConfigError} If a setting for them is invalid.
  */
 export async function launchOf(options: NannyOptions, config: Config): Promise<Launch> {
   needsPackageFiles("A nanny");
@@ -47,7 +48,8 @@ export async function launchOf(options: NannyOptions, config: Config): Promise<L
     needed: ["net", "read"],
     withheld: ["run"],
     known: knownNeeds(options, config),
-    // Not beside all permissions: with a limited `run`, Deno starts nothing while LD_LIBRARY_PATH is set.
+    // Omitted with `--allow-all`: with a restricted `--allow-run`, Deno spawns nothing if LD_LIBRARY_PATH is
+    // set.
     unlessAll: await executorFlags(options, config),
     given: options.denoFlags ?? [],
   });
@@ -56,7 +58,7 @@ export async function launchOf(options: NannyOptions, config: Config): Promise<L
   return { flags, env, preparation: preparationOf(options, config) };
 }
 
-/** A wrong variable fails the plugin that sets it, instead of each later start of a worker. */
+/** Validates writes to `env`, so that a bad variable fails the plugin that sets it, not every later spawn. */
 function guarded(env: Record<string, string>): Record<string, string> {
   return new Proxy(env, {
     set(target, name, value) {
@@ -66,7 +68,10 @@ function guarded(env: Record<string, string>): Record<string, string> {
   });
 }
 
-/** Not if the nanny has plugins: they prepare what a process finds, and may even change its user. */
+/**
+ * Whether the first process may be spawned early. Not if the nanny has plugins, because they set up the
+ * process's environment and may even change its user.
+ */
 export function mayStartAhead(options: NannyOptions, config: Config): boolean {
   const preloads = preloadsOf(nannyPreloads(options), config, "distributed.nanny");
   return preloads.length === 0 && (options.plugins ?? []).length === 0;
@@ -79,18 +84,20 @@ function preparationOf(options: NannyOptions, config: Config): Preparation {
   return { speaksTls, nthreads, threadHeap: threadHeapOf(options, config) };
 }
 
-/** The process of a worker until it has its task. Disposing ends it, unless it has one. */
+/**
+ * A spawned worker process that awaits its start message. Disposing of it kills it, unless it was started.
+ */
 export class WaitingProcess implements AsyncDisposable {
-  /** Resolves when the process has ended. */
+  /** Resolves when the process has exited. */
   readonly ended: Promise<void>;
   readonly #child: Child;
   #listener: ProcessListener | undefined;
   #isWaiting = true;
 
   /**
-   * Starts it. `scheduler` and `name` are for those who list the processes of a machine.
+   * Spawns the process. `scheduler` and `name` only label it in process listings such as `ps`.
    *
-   * @throws {DistributedError} With code `"PROCESS"`, if it can't be started.
+   * @throws {DistributedError} With code `"PROCESS"`, if it cannot be spawned.
    */
   constructor({ flags, env, preparation }: Launch, scheduler: string | undefined, name: string | undefined) {
     this.#child = Child.start({
@@ -102,13 +109,14 @@ export class WaitingProcess implements AsyncDisposable {
       onMessage: (message) => this.#listener?.onMessage(message),
       onLine: (line) => {
         if (this.#listener !== undefined) return this.#listener.onLine(line);
-        passOn({ ...line, text: relayedLine(line.text, name ?? `worker ${this.#child.pid}`) }); // from Deno
+        // Deno's own output
+        passOn({ ...line, text: relayedLine(line.text, name ?? `worker ${this.#child.pid}`) });
       },
     });
     this.ended = this.#child.ended.then(() => void (this.#isWaiting = false));
   }
 
-  /** Starts the first process of a nanny with these options, if it may; throws as {@linkcode launchOf}. */
+  /** Spawns a nanny's first process early, if that is allowed. Throws as {@linkcode launchOf} does. */
   static async start(
     scheduler: string | undefined,
     options: NannyOptions,
@@ -118,12 +126,12 @@ export class WaitingProcess implements AsyncDisposable {
     return new WaitingProcess(await launchOf(options, config), scheduler, options.name);
   }
 
-  /** Whether it runs, and has no task yet. */
+  /** Whether the process is alive and has not received its start message. */
   get isWaiting(): boolean {
     return this.#isWaiting;
   }
 
-  /** Gives it its task. From now on the caller owns the process. */
+  /** Sends the start message. From then on, the caller owns the process. */
   begin(task: WorkerTask, listener: ProcessListener): Child {
     this.#isWaiting = false;
     this.#listener = listener;
@@ -131,7 +139,7 @@ export class WaitingProcess implements AsyncDisposable {
     return this.#child;
   }
 
-  /** Ends it, unless it has a task. Idempotent. */
+  /** Kills the process, unless it was started. Idempotent. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#listener !== undefined) return;
     this.#isWaiting = false;

@@ -1,10 +1,10 @@
 /**
- * Whether workers can have nannies here.
+ * Checks whether this process has the permissions to run workers under nannies.
  *
  * @module
  */
 
-/** Whether this process may start others, and can give them what a worker needs. Never asks for it. */
+/** Whether this process may spawn Deno, and grant it unrestricted net and read access. Never prompts. */
 export async function mayHaveNanny(): Promise<boolean> {
   const wanted = [{ name: "run", command: Deno.execPath() }, { name: "net" }, { name: "read" }] as const;
   const found = await Promise.all(wanted.map((one) => Deno.permissions.query(one)));

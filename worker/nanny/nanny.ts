@@ -1,5 +1,5 @@
 /**
- * The nanny as programs see it. How it runs is in `worker/nanny/shell.ts`.
+ * The public `Nanny` class. The implementation is in `worker/nanny/shell.ts`.
  *
  * @module
  */
@@ -23,12 +23,12 @@ import type { NannyShell } from "./shell.ts";
 
 export type { NannyOptions } from "./options.ts";
 
-/** The shell. The first start loads it, while the process of its worker loads, too. */
+/** The implementation, loaded by the first start, in parallel with the worker process loading its own. */
 let loaded: typeof import("./shell.ts") | undefined;
 
 /**
- * Runs a worker in a process of its own, and starts another one when it dies, hangs or uses too much memory.
- * It needs `--allow-run`. Source: https://distributed.dask.org/en/stable/worker.html#nanny
+ * Runs a worker in a child process, and restarts it when it dies, hangs or uses too much memory. Needs
+ * `--allow-run`. Source: https://distributed.dask.org/en/stable/worker.html#nanny
  *
  * ```ts
  * // needs --allow-run
@@ -49,14 +49,13 @@ export class Nanny implements AsyncDisposable {
   }
 
   /**
-   * Starts a worker in a process of its own, and waits until it is registered with the scheduler at
-   * `address`.
+   * Starts a worker in a child process, and waits until it has registered with the scheduler at `address`.
    *
    * @param address The scheduler's address, such as `"tls://10.0.0.5:8786"`. Default: the address in
    * `schedulerFile`, else the setting `scheduler-address`.
-   * @throws {DistributedError} With code `"PROCESS"` or `"PERMISSION"`, if it may not start processes, or
-   * can't give them what they need; with `"WORKER_FAILED"`, if the worker could not start.
-   * @throws {CommAuthError} If the scheduler refuses the certificate, or the other way round.
+   * @throws {DistributedError} With code `"PROCESS"` or `"PERMISSION"`, if the nanny cannot spawn processes
+   * or give them the permissions they need; with `"WORKER_FAILED"`, if the worker could not start.
+   * @throws {CommAuthError} If either side rejects the other's certificate.
    * @throws {TimeoutError} If no scheduler answered within `deathTimeout`.
    */
   static async start(address?: string, options: NannyOptions = {}): Promise<Nanny> {
@@ -68,8 +67,8 @@ export class Nanny implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the nanny has ended because it, or its worker, was told to. Rejects if the worker could not
-   * start again (code `"WORKER_FAILED"`), or lost its scheduler (`"SCHEDULER_LOST"`).
+   * Resolves when the nanny has closed because it, or its worker, was asked to. Rejects if the worker could
+   * not be restarted (code `"WORKER_FAILED"`), or lost its scheduler (`"SCHEDULER_LOST"`).
    */
   get finished(): Promise<void> {
     return this.#shell.finished;
@@ -80,7 +79,7 @@ export class Nanny implements AsyncDisposable {
     return this.#shell.address;
   }
 
-  /** Address of its worker; null while there is none. */
+  /** Address of the worker; null while no worker is running. */
   get workerAddress(): Address | null {
     return this.#shell.workerAddress;
   }
@@ -90,16 +89,16 @@ export class Nanny implements AsyncDisposable {
     return this.#shell.name;
   }
 
-  /** Id of the worker's process; undefined while there is none. */
+  /** Process ID of the worker; undefined while there is no process. */
   get pid(): number | undefined {
     return this.#shell.pid;
   }
 
   /**
-   * Ends the worker's process, and waits until another one is registered. Results that only this worker has
-   * are lost, and computed again.
+   * Stops the worker's process, and waits until its replacement has registered. Results that only this worker
+   * holds are lost, and are recomputed.
    *
-   * @throws {TimeoutError} If `timeout` passes first. The restart goes on.
+   * @throws {TimeoutError} If `timeout` expires first. The restart continues.
    */
   async restart(options?: WaitOptions): Promise<void> {
     checkOptions("Nanny.restart", options, WAIT_OPTIONS);
@@ -109,19 +108,19 @@ export class Nanny implements AsyncDisposable {
   }
 
   /**
-   * Reads certificates, keys and revocation lists again, here and in the worker; see `Worker.reloadSecurity`.
+   * Reloads certificates, keys and revocation lists in the nanny and its worker; see `Worker.reloadSecurity`.
    *
-   * @param security Replaces the record that was given at the start. Default: that record, with its files as
-   * they are now.
-   * @throws {SecurityError} If a file can't be used; the old contents stay in use.
+   * @param security Replaces the `Security` given at the start. Default: the same one, with its files read
+   * again.
+   * @throws {SecurityError} If a file is unusable; the old contents then stay in use.
    */
   reloadSecurity(security?: Security): Promise<void> {
     return this.#shell.reloadSecurity(security);
   }
 
   /**
-   * Moves the results of the workers of `nannies`, which are of one cluster, to other workers, for at most 10
-   * seconds, then ends these workers and their nannies.
+   * Spends up to 10 seconds moving the results of these nannies' workers to other workers, then closes the
+   * workers and the nannies. All `nannies` must belong to one cluster.
    */
   static async closeGracefully(nannies: readonly Nanny[]): Promise<void> {
     const what = "Nanny.closeGracefully";
@@ -129,10 +128,10 @@ export class Nanny implements AsyncDisposable {
       if (nanny instanceof Nanny) return nanny.#shell;
       throw wrongArgument(`${what} takes Nannies, and was given ${described(nanny)}`);
     });
-    await loaded?.NannyShell.closeGracefully(leaving); // if it is not loaded, there are no nannies
+    await loaded?.NannyShell.closeGracefully(leaving); // if not loaded, no nanny exists
   }
 
-  /** Ends the worker and the nanny. Idempotent. */
+  /** Closes the worker and the nanny. Idempotent. */
   close(): Promise<void> {
     return this.#shell.close();
   }
@@ -146,11 +145,11 @@ export class Nanny implements AsyncDisposable {
 showAs(Nanny.prototype, ({ name, workerAddress, pid }) => ({ name, worker: workerAddress, pid }));
 
 /**
- * Same as {@linkcode Nanny.start}, for options that were checked. It leaves the log of this program as it is:
- * a cluster gives its nannies levels that are meant for their processes.
+ * Like {@linkcode Nanny.start}, for options that are already validated. It does not configure this process's
+ * logging, because the log levels that a cluster gives its nannies are meant for their worker processes.
  *
- * @param ahead A process that was started with these options before the scheduler was known. It is ended
- * here if it gets no task.
+ * @param ahead A process that was spawned with these options before the scheduler was known. It is killed if
+ * it is not used.
  */
 export async function startNanny(
   address: string | undefined,
@@ -159,7 +158,7 @@ export async function startNanny(
 ): Promise<NannyShell> {
   const { config = currentConfig() } = given;
   const options = { ...given, config };
-  // These refuse before a process is started.
+  // Called for their validation, before a process is spawned.
   lifetimeOf(options, config);
   supervisorOptions(options, config);
   applyErrorLength(config);

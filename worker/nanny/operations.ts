@@ -1,5 +1,5 @@
 /**
- * Handlers of requests to a nanny.
+ * The nanny's RPC handlers.
  *
  * @module
  */
@@ -13,33 +13,33 @@ import type { NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_op
 import type { PluginReply } from "../../protocol/messages/requests/plugins.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 
-/** What the handlers need from their nanny. */
+/** The view of a nanny that the RPC handlers use. */
 export interface ServedNanny {
-  /** Name of the worker, as far as it is known. */
+  /** Name of the worker, or the nanny's address while that is unknown. */
   readonly name: string;
   /** Address of the scheduler. */
   readonly schedulerAddress: Address;
   /** Address of the worker; null while there is none. */
   readonly workerAddress: Address | null;
-  /** Open links. */
+  /** Describes the open connections. */
   links(): LinkFacts[];
-  /** Ends the worker's process, and waits until there is another. */
+  /** Stops the worker's process, and waits until its replacement has registered. */
   restart(reason: string, signal?: AbortSignal): Promise<void>;
-  /** Ends the worker's process, and waits until it has ended. */
+  /** Stops the worker's process, and waits until it has exited. A replacement is still started. */
   kill(reason: string, signal?: AbortSignal): Promise<void>;
-  /** Waits until there is a worker. */
+  /** Waits until a worker has registered. */
   untilUp(signal?: AbortSignal): Promise<void>;
-  /** The worker ends by itself, and no other one is to follow. */
+  /** Declares that the worker is closing by itself and must not be restarted. */
   letGo(): void;
   /** Adds a plugin that a client sent. */
   addPlugin(name: string, plugin: Uint8Array): Promise<PluginReply>;
   /** Removes a plugin. */
   removePlugin(name: string): Promise<PluginReply>;
-  /** Ends the worker and the nanny. */
+  /** Closes the worker and the nanny. */
   close(): Promise<void>;
 }
 
-/** Returns the handlers by operation. `nanny` returns undefined while the nanny starts. */
+/** Returns the RPC handlers, keyed by operation. `nanny` returns undefined while the nanny is starting. */
 export function nannyOperations(nanny: () => ServedNanny | undefined): Handlers<typeof NANNY_OPERATIONS> {
   const started = (): ServedNanny => {
     const found = nanny();
@@ -79,7 +79,7 @@ export function nannyOperations(nanny: () => ServedNanny | undefined): Handlers<
   };
 }
 
-/** Returns whether `act` ended in time. It goes on if it did not. */
+/** Returns whether `act` finished within `seconds`. A timeout ends only the wait, not the action. */
 async function within(
   seconds: number | null,
   signal: AbortSignal,

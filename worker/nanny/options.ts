@@ -17,37 +17,38 @@ import { executorKindOf } from "../driver/executors.ts";
 import { WORKER_OPTIONS, type WorkerOptions } from "../driver/options.ts";
 import type { SupervisorOptions } from "./state/supervisor.ts";
 
-/** Options of {@linkcode Nanny.start}: those of its worker, and some of its own. */
+/** Options of {@linkcode Nanny.start}: the worker's options, plus the nanny's own. */
 export interface NannyOptions extends Omit<WorkerOptions, "plugins"> {
   /** Port that the nanny listens on, or a range to choose from. Default: any. */
   nannyPort?: number | readonly [from: number, to: number];
   /**
-   * Environment variables of the worker's process, besides those of this one. Default for each: the settings
-   * `distributed.nanny.environ` and `distributed.nanny.pre-spawn-environ`, unless this process has it.
+   * Extra environment variables for the worker's process, which also inherits those of this process.
+   * Variables that are set in neither place default to the settings `distributed.nanny.environ` and
+   * `distributed.nanny.pre-spawn-environ`.
    */
   env?: Readonly<Record<string, string>>;
   /**
-   * Whether another worker follows when the lifetime of one is over. Default: the setting
+   * Whether the worker is restarted when its `lifetime` expires. Default: the setting
    * `distributed.worker.lifetime.restart`, false.
    */
   lifetimeRestart?: boolean;
   /**
-   * Time without a sign of life after which the worker's process is killed, and replaced: milliseconds, or a
-   * text such as `"30s"`; at least 1 s. Default: the setting `distributed.nanny.hang-timeout`, 1 minute.
+   * Time without a heartbeat after which the worker's process is killed and replaced: milliseconds, or a
+   * string such as `"30s"`; at least 1 s. Default: the setting `distributed.nanny.hang-timeout`, 1 minute.
    */
   hangTimeout?: number | string;
   /**
-   * Plugins of the nanny. The worker in its own process gets plugins by `preload`, or by
+   * Plugins for the nanny. To add plugins to the worker, which is in another process, use `preload` or
    * `Client.registerPlugin`.
    */
   plugins?: readonly NannyPlugin[];
-  /** As `preload`, for modules that the nanny loads. Default: the setting `distributed.nanny.preload`. */
+  /** Like `preload`, but loaded by the nanny. Default: the setting `distributed.nanny.preload`. */
   preloadNanny?: readonly string[];
-  /** The `argv` of their functions. Default: the setting `distributed.nanny.preload-argv`. */
+  /** The `argv` passed to `preloadNanny` modules. Default: the setting `distributed.nanny.preload-argv`. */
   preloadNannyArgv?: readonly string[];
   /**
-   * Flags of Deno for the worker's process, such as `"--allow-read=/data"` or `"--v8-flags=…"`. Default: the
-   * permissions that this process has as a whole, but not `--allow-run`.
+   * Deno flags for the worker's process, such as `"--allow-read=/data"` or `"--v8-flags=…"`. Default: the
+   * permissions that this process holds without restriction, except `--allow-run`.
    */
   denoFlags?: readonly string[];
 }
@@ -57,7 +58,7 @@ const FLAG: Kind = {
   accepts: (value) => typeof value === "string" && /^-\w|^--\w/.test(value),
 };
 
-/** What {@linkcode NannyOptions} must be. */
+/** Validators for {@linkcode NannyOptions}. */
 export const NANNY_OPTIONS: Kinds<NannyOptions> = {
   ...WORKER_OPTIONS,
   nannyPort: PORTS,
@@ -69,7 +70,7 @@ export const NANNY_OPTIONS: Kinds<NannyOptions> = {
   denoFlags: listOf("flags", FLAG, 0, 100),
 };
 
-/** Fills in the limits of a nanny from `config`. */
+/** Returns the limits at which the nanny kills its worker, with defaults from `config`. */
 export function supervisorOptions({ hangTimeout }: NannyOptions, config: Config): SupervisorOptions {
   const terminate = "distributed.worker.memory.terminate";
   const patience = hangTimeout ?? config.milliseconds("distributed.nanny.hang-timeout");
@@ -84,30 +85,30 @@ export function supervisorOptions({ hangTimeout }: NannyOptions, config: Config)
   };
 }
 
-/** Returns the modules that the nanny itself loads first, under the names that other roles have for them. */
+/** Returns the nanny's own preload options under the generic names `preload` and `preloadArgv`. */
 export function nannyPreloads(
   { preloadNanny: preload, preloadNannyArgv: preloadArgv }: NannyOptions,
 ): PreloadOptions {
   return { ...preload !== undefined && { preload }, ...preloadArgv !== undefined && { preloadArgv } };
 }
 
-/** Fills in whether another worker follows one whose lifetime is over. */
+/** Whether the worker is restarted when its lifetime expires, with the default from `config`. */
 export function restartsAfterLifetime({ lifetimeRestart }: NannyOptions, config: Config): boolean {
   return lifetimeRestart ?? config.boolean("distributed.worker.lifetime.restart") ?? false;
 }
 
 /**
- * These have glibc give all but a little free memory back to the system. Else it keeps up to 64 MiB for each
- * of its arenas, so that a worker would reach its memory limit without results.
+ * These variables make glibc return almost all free memory to the OS. Otherwise it retains up to 64 MiB per
+ * arena, and a worker could reach its memory limit without holding any results.
  */
 const TRIM: readonly string[] = ["MALLOC_TRIM_THRESHOLD_", "MALLOC_TOP_PAD_"];
 
 /**
- * Returns environment variables for the worker's process. As in Dask, `env` counts more than what this
- * process has, and that counts more than the configuration. If this process may not see its own variables,
- * built-in settings are left out but for those that the memory limit relies on.
+ * Returns the environment variables for the worker's process. As in Dask, `env` overrides this process's
+ * environment, which overrides the configuration. If this process may not read a variable, its built-in
+ * default is omitted, unless the memory limit relies on it.
  *
- * @throws {ConfigError} If a setting is no text or number.
+ * @throws {ConfigError} If a setting is not a string, number or boolean.
  */
 export async function environmentOf(
   { env = {} }: NannyOptions,
@@ -128,10 +129,10 @@ export async function environmentOf(
   return { ...found, ...env };
 }
 
-/** Options of {@linkcode NannyOptions} that the worker's process does not get, or in another form. */
+/** Options that are not forwarded to the worker's process, or are forwarded in another form. */
 const OWN: readonly string[] = ["config", "plugins", "security", "signal"];
 
-/** Returns the options of the worker. */
+/** Picks the options that are forwarded to the worker's process. */
 export function workerOptionsOf(options: NannyOptions): Omit<WorkerOptions, "config" | "plugins" | "signal"> {
   return Object.fromEntries(
     Object.entries(options).filter(([name]) => Object.hasOwn(WORKER_OPTIONS, name) && !OWN.includes(name)),
@@ -139,15 +140,15 @@ export function workerOptionsOf(options: NannyOptions): Omit<WorkerOptions, "con
 }
 
 /**
- * Whether a worker's threads may be started before the worker is. Not before its preloads have run: a thread
- * keeps the permissions that its process had, and a preload may give some up.
+ * Whether a worker's threads may be started before the worker itself. Not if it has preloads: a preload may
+ * revoke permissions, and a thread keeps those that the process had when it started.
  */
 export function mayStartThreads(options: Omit<WorkerOptions, "plugins">, config: Config): boolean {
   return executorKindOf(options, config) === "threads" &&
     preloadsOf(options, config, "distributed.worker").length === 0;
 }
 
-/** What a worker needs, beside the permissions that it can't do without. */
+/** Returns the permissions that a worker uses in addition to the mandatory net and read access. */
 export function knownNeeds({ localDirectory }: NannyOptions, config: Config): KnownNeed[] {
   const folder = localDirectory ?? config.text("temporary-directory");
   return [

@@ -1,6 +1,6 @@
 /**
- * The nanny's shell: it starts and ends the process of a worker as `state/supervisor.ts` decides, and answers
- * requests of the scheduler. Source: `distributed/nanny.py`.
+ * The nanny's I/O shell: it spawns and stops the worker's process as `state/supervisor.ts` decides, and
+ * answers the scheduler's requests. Source: `distributed/nanny.py`.
  *
  * @module
  */
@@ -60,7 +60,7 @@ const logger = getLogger("distributed.nanny");
 /** Milliseconds between two ticks of the supervisor. */
 const TICK_MS = 1000;
 
-/** Parts that are made before the nanny. */
+/** The resources that start-up creates before the {@linkcode NannyShell}. */
 interface Made {
   readonly config: Config;
   readonly links: LinkOptions;
@@ -69,24 +69,24 @@ interface Made {
   readonly listener: Listener;
   readonly schedulerAddress: Address;
   readonly launch: Launch;
-  /** The process for the first worker, if one was started ahead. */
+  /** The process for the first worker, if it was spawned early. */
   readonly first: WaitingProcess | undefined;
-  /** Modules that it has loaded. */
+  /** The loaded preload modules, as plugins. */
   readonly preloads: readonly NannyPlugin[];
 }
 
 /** A running nanny. */
 export class NannyShell implements ServedNanny, AsyncDisposable {
-  /** Address at which it answers requests. */
+  /** Address at which the nanny answers requests. */
   readonly address: Address;
   /** Address of the scheduler with which its worker registered last. */
   schedulerAddress: Address;
   /**
-   * Resolves when it has ended because it, or its worker, was told to; rejects if the worker ended in a way
-   * that another one would not mend.
+   * Resolves when the nanny has closed because it, or its worker, was asked to. Rejects if the worker exited
+   * with an error that a restart would not fix.
    */
   readonly finished: Promise<void>;
-  /** Called with the address of each worker that follows the first, or has registered again. */
+  /** Called with the worker's address each time that it is replaced or registers again. */
   onWorker: (address: Address) => void = () => {};
   readonly #finish: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #scheduler: string | undefined;
@@ -98,9 +98,9 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   readonly #stopTicking: () => void;
   #options: NannyOptions;
   #child: Child | undefined;
-  /** The worker; undefined while there is none. */
+  /** The registered worker; undefined while there is none. */
   #worker: { readonly address: Address; readonly name: string } | undefined;
-  /** Resolved when there is a worker; rejected when there will be none. */
+  /** Resolved when a worker has registered; rejected when the nanny closes. */
   #up: PromiseWithResolvers<void> = Promise.withResolvers();
   /** Why the last worker could not start. */
   #failure = "";
@@ -115,14 +115,14 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     this.address = made.listener.contactAddress;
     this.schedulerAddress = made.schedulerAddress;
     this.finished = this.#finish.promise;
-    this.finished.catch(() => {}); // callers that wait for it see it
+    this.finished.catch(() => {}); // avoids an unhandled rejection if nobody awaits it
     this.#up.promise.catch(() => {});
     this.#plugins = new PluginSet("Nanny", this.#forPlugins(), logger, platform.clock);
     this.#supervisor = new Supervisor(supervisorOptions(options, made.config));
     this.#stopTicking = platform.clock.every(TICK_MS, () => this.#handle({ op: "tick" }));
   }
 
-  /** See `Nanny.start`. The caller disposes of `first`, which is the first worker's process if it can be. */
+  /** See `Nanny.start`. `first` is used for the first worker if possible; the caller must dispose of it. */
   static async start(
     address: string | undefined,
     options: NannyOptions,
@@ -152,17 +152,18 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const { nannyPort: port = 0, host, protocol, schedulerFile } = options;
     const own = {
       port,
-      ...host !== undefined && { host: withoutPort(host) }, // a port there is the worker's
+      ...host !== undefined && { host: withoutPort(host) }, // a port in `host` is for the worker
       ...protocol !== undefined && { protocol },
       ...schedulerFile !== undefined && { schedulerFile },
     };
     const wishes = checkAddresses(address, own, links, config);
     using search = new SchedulerSearch(wishes.scheduler, { signal, timeout, links, platform, logger });
     await using stack = new AsyncDisposableStack();
-    const credentials = stack.use(new Credentials(links.context)); // the search may outlast a certificate
+    // certificates may rotate during the search
+    const credentials = stack.use(new Credentials(links.context));
     const comm = await search.reach();
     stack.defer(() => comm.abort());
-    const self: { shell?: NannyShell } = {}; // set below; peers may send requests before
+    const self: { shell?: NannyShell } = {}; // set below; requests can arrive earlier
     const server = stack.use(
       new Server({
         name: "Nanny",
@@ -189,29 +190,29 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     return this.#worker?.address ?? null;
   }
 
-  /** Name of the worker, as far as it is known. */
+  /** See {@linkcode ServedNanny.name}. */
   get name(): string {
     return this.#options.name ?? this.#worker?.name ?? this.address;
   }
 
-  /** Id of the worker's process; undefined while there is none. */
+  /** Process ID of the worker; undefined while there is no process. */
   get pid(): number | undefined {
     return this.#child?.pid;
   }
 
-  /** Open links. */
+  /** Describes the open connections. */
   links(): LinkFacts[] {
     return linksOf(this.#made.server.comms(), []);
   }
 
-  /** Ends the worker's process, and waits until there is another. */
+  /** Stops the worker's process, and waits until its replacement has registered. */
   async restart(reason: string, signal?: AbortSignal): Promise<void> {
     if (this.#worker !== undefined) this.#begin();
     this.#handle({ op: "restart", reason });
     await orAborted(this.#up.promise, signal);
   }
 
-  /** Ends the worker's process, and waits until it has ended. */
+  /** Stops the worker's process, and waits until it has exited. A replacement is still started. */
   async kill(reason: string, signal?: AbortSignal): Promise<void> {
     const child = this.#child;
     if (child === undefined) return;
@@ -219,17 +220,17 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     await orAborted(child.ended, signal);
   }
 
-  /** Waits until there is a worker. */
+  /** Waits until a worker has registered. */
   async untilUp(signal?: AbortSignal): Promise<void> {
     await orAborted(this.#up.promise, signal);
   }
 
-  /** The worker ends by itself, and no other one is to follow. */
+  /** Declares that the worker is closing by itself and must not be restarted. */
   letGo(): void {
     this.#handle({ op: "leaving" });
   }
 
-  /** Adds a plugin that a client sent, and replaces the worker if the plugin wants that. */
+  /** Adds a plugin that a client sent, and restarts the worker if the plugin requests it. */
   async addPlugin(name: string, plugin: Uint8Array): Promise<PluginReply> {
     if (isPickle(plugin)) {
       logger.warning(`Plugin ${name} is left out: only nannies of Python can run it`);
@@ -238,7 +239,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const refusal = pluginRefusal(this.#options, this.#made.config);
     const reply = await addShipped(this.#plugins, name, plugin, refusal, logger);
     if (reply.status === "OK" && this.#child !== undefined && this.#plugins.get(name)?.restart === true) {
-      await this.untilUp(); // a process that is starting has the old environment, too
+      await this.untilUp(); // a process that is still starting also has the old environment
       await this.restart(`nanny-plugin-${name}-restart`);
     }
     return reply;
@@ -249,7 +250,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     return replyOf(await this.#plugins.remove(name));
   }
 
-  /** What plugins see of this nanny. */
+  /** Returns the view of this nanny that plugins get. */
   #forPlugins(): PluginNanny {
     const workerAddress = () => this.workerAddress;
     const name = () => this.name;
@@ -266,11 +267,11 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
         return schedulerAddress();
       },
       env: this.#made.launch.env,
-      restart: () => void this.restart("nanny-plugin").catch(() => {}), // it is logged
+      restart: () => void this.restart("nanny-plugin").catch(() => {}), // failures are logged
     };
   }
 
-  /** Reads certificates again: see `Nanny.reloadSecurity`. */
+  /** Reloads the certificates; see `Nanny.reloadSecurity`. */
   async reloadSecurity(security?: Security): Promise<void> {
     await this.#credentials.reload(security);
     if (security !== undefined) this.#options = { ...this.#options, security };
@@ -281,7 +282,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   static async closeGracefully(nannies: readonly NannyShell[]): Promise<void> {
     const workers = nannies.flatMap(({ workerAddress }) => workerAddress === null ? [] : [workerAddress]);
     for (const nanny of nannies) nanny.#handle({ op: "close", isGraceful: true });
-    // All at once, or the results of one would go to another that ends, too.
+    // Retire all workers in one request, or results could move to a worker that is also closing.
     const [first] = nannies;
     if (first !== undefined && workers.length > 0) {
       await moveResults({
@@ -296,10 +297,10 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     await Promise.all(nannies.map((nanny) => nanny.finished));
   }
 
-  /** Ends the worker and the nanny. Idempotent. */
+  /** Closes the worker and the nanny. Idempotent. */
   async close(): Promise<void> {
     this.#handle({ op: "close", isGraceful: false });
-    await this.finished.catch(() => {}); // callers that wait for `finished` get it
+    await this.finished.catch(() => {}); // errors are reported through `finished`, not by `close`
     await this.#closing;
   }
 
@@ -308,7 +309,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     return this.close();
   }
 
-  /** Tells the scheduler of this nanny, as Dask's schedulers want it, and starts the first worker. */
+  /** Registers the nanny with the scheduler, following Dask's protocol, and starts the first worker. */
   async #register(comm: Comm, signal: AbortSignal | undefined): Promise<void> {
     const reply = await call(comm, SCHEDULER_OPERATIONS.register_nanny, { address: this.address }, signal);
     if (reply.status === "error") {
@@ -316,7 +317,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     }
     const own = [...this.#made.preloads, ...this.#options.plugins ?? []];
     const shipped = reply["nanny-plugins"];
-    // Plugins prepare what a process finds when it starts, such as its environment.
+    // Plugins set up the environment of new processes, so a process that was spawned early cannot be used.
     if (own.length + Object.keys(shipped).length > 0) await this.#made.first?.[Symbol.asyncDispose]();
     await this.#plugins.start(own, signal, { shipped, add: (name, plugin) => this.addPlugin(name, plugin) });
     logger.info(`        Start Nanny at: ${this.address.padStart(26)}`);
@@ -342,7 +343,8 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       case "spawn":
         return this.#spawn(effect);
       case "ask-to-close":
-        return effect.isGraceful ? undefined : this.#tell({ op: "close" }); // `closeGracefully` does it
+        // `closeGracefully` sends it later
+        return effect.isGraceful ? undefined : this.#tell({ op: "close" });
       case "kill":
         return this.#child?.kill("SIGKILL");
       case "memory-exceeded":
@@ -358,7 +360,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     this.#child?.send(message);
   }
 
-  /** There is no worker until the next one is up. */
+  /** Marks the worker as down, so that callers wait for the next one. */
   #begin(): void {
     if (this.#worker === undefined) return;
     this.#worker = undefined;
@@ -372,7 +374,8 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const options = workerOptionsOf(this.#options);
     const task: WorkerTask = {
       scheduler: this.#scheduler,
-      options: { ...options, ...security !== undefined && { security: { ...security } } }, // with its keys
+      // including private keys
+      options: { ...options, ...security !== undefined && { security: { ...security } } },
       config: recipeOf(config, launch.env),
       nanny: this.address,
       restartsAfterLifetime: restartsAfterLifetime(this.#options, config),
@@ -418,7 +421,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     }
   }
 
-  /** Passes on what the process writes, with the name of its worker. */
+  /** Relays a line of the process's output, prefixed with the worker's name. */
   #onLine({ text, stream }: OutputLine, pid: number): void {
     const name = this.#options.name ?? this.#worker?.name ?? `worker ${pid}`;
     passOn({ text: relayedLine(text, name), stream });
@@ -435,14 +438,14 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     });
   }
 
-  /** Sends a request to the scheduler, on a link for that alone. */
+  /** Sends one request to the scheduler on a new connection. */
   async #ask<Request, Reply>(
     operation: Operation<Request, Reply>,
     request: FieldsOf<Request>,
     signal?: AbortSignal,
   ): Promise<Reply> {
     const { network, clock } = this.#platform;
-    // Few tries, as it may be gone, and the nanny is to end.
+    // Retry only briefly: the scheduler may be gone, and the nanny may be waiting to close.
     const dial = { ...this.#made.links, expect: "scheduler", clock, signal, tries: 3 } as const;
     await using comm = await network.connect(this.schedulerAddress, dial);
     return await call(comm, operation, request, signal);
@@ -468,7 +471,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   }
 }
 
-/** Why a nanny ends that was not told to. Programs end with the exit code of their worker. */
+/** Returns the error for a nanny that closes because its worker exited with `code`. */
 function endError(code: number, failure: string): DistributedError {
   if (code === ExitCode.schedulerLost) {
     return new DistributedError(

@@ -1,6 +1,6 @@
 /**
- * The process of a worker that has a nanny: `launch.ts` starts it. Its arguments are only there for those who
- * list the processes of a machine.
+ * Entry point of a worker process under a nanny, spawned by `launch.ts`. Its command-line arguments only
+ * label it in process listings such as `ps`.
  *
  * @module
  */
@@ -24,15 +24,15 @@ import type { FromWorker, Preparation, ToWorker, WorkerTask } from "./worker_tas
 
 const logger = getLogger("distributed.worker");
 
-/** Milliseconds between two signs of life. */
+/** Milliseconds between heartbeats to the nanny. */
 const ALIVE_MS = 500;
-/** Milliseconds in which a worker that replaces another one must find their scheduler. */
+/** Default time, in ms, within which a replacement worker must reach the scheduler. */
 const REPLACEMENT_MS = 30_000;
 
-/** Whether somebody else than the nanny told this process to end. */
+/** Whether this process received a SIGTERM, which the nanny never sends. */
 let wasSignalled = false;
 
-/** Runs a worker until it ends. Returns the exit code. `ahead` has the threads that wait for it. */
+/** Runs a worker until it closes, and returns the exit code. `ahead` holds the pre-started threads. */
 async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): Promise<number> {
   const tell = (message: FromWorker) => parent.send(message);
   const { scheduler, options, config: recipe, nanny, ...task } = given;
@@ -42,7 +42,7 @@ async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): P
     const config = configBy(recipe);
     announceConfig(config, "worker");
     announceOwnProcess();
-    // Its settings can differ from the nanny's: it has variables of its own, and reads the files again.
+    // Check again, because this process has its own environment and rereads the configuration files.
     if (!mayStartThreads(options, config)) await ahead[Symbol.asyncDispose]();
     const deathTimeout = options.deathTimeout ?? (task.isReplacement ? REPLACEMENT_MS : undefined);
     const starting = RejoiningWorker.start(scheduler, {
@@ -58,7 +58,7 @@ async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): P
     const isOfFiles = error instanceof ConfigError || error instanceof SecurityError;
     if (task.isReplacement && isOfFiles && mayPass(error)) {
       logger.error(error.message);
-      return ExitCode.crashed; // the next one may be able to read the file
+      return ExitCode.crashed; // the next process may be able to read the file
     }
     tell({ op: "failed", message: messageOf(error) });
     return task.isReplacement && error instanceof TimeoutError ? ExitCode.schedulerLost : ExitCode.refused;
@@ -69,7 +69,7 @@ async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): P
   };
   tellUp();
   worker.onRejoin = tellUp;
-  await ahead[Symbol.asyncDispose](); // those that did not fit its settings
+  await ahead[Symbol.asyncDispose](); // stops pre-started threads that were not used
   try {
     await worker.finished;
   } catch (error) {
@@ -82,10 +82,10 @@ async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): P
 }
 
 /**
- * Does what the nanny says, and ends the process when the nanny has ended.
+ * Handles the nanny's commands and OS signals, and exits the process if the nanny is gone.
  *
- * @param blamesTasks Whether a signal counts as a death for the tasks that run. Supervisors send one to all
- * processes of a service. But where one worker after the other gets one, a task may send them.
+ * @param blamesTasks Whether a SIGTERM counts as a worker death against the running tasks. Usually it comes
+ * from a service manager, but if successive workers each receive one, a task may be sending it.
  */
 async function obey(
   parent: Parent,
@@ -95,15 +95,15 @@ async function obey(
 ): Promise<void> {
   const close = async (isGraceful: boolean) => {
     end.abort();
-    const worker = await starting.catch(() => undefined); // `run` handles it
+    const worker = await starting.catch(() => undefined); // `run` reports the error
     if (worker === undefined) return;
     if (isGraceful) await RejoiningWorker.closeGracefully([worker], { timeout: MOVING_MS, blamesTasks });
     else await worker.close();
   };
-  // A terminal sends this to all processes: the nanny gets it, too, and says what to do.
+  // A terminal sends SIGINT to the whole process group. Ignore it: the nanny gets it too, and decides.
   Deno.addSignalListener("SIGINT", () => {});
   if (Deno.build.os !== "windows") {
-    Deno.addSignalListener("SIGHUP", () => {}); // likewise, at a logout or for new certificates
+    Deno.addSignalListener("SIGHUP", () => {}); // likewise; sent at logout or to reload certificates
     Deno.addSignalListener("SIGTERM", () => {
       logger.info("Received signal SIGTERM");
       wasSignalled = true;
@@ -120,12 +120,12 @@ async function obey(
     if (message.op === "close") void close(false);
     else {
       const worker = await starting.catch(() => undefined);
-      await worker?.reloadSecurity(message.security).catch(() => {}); // it logs failures
+      await worker?.reloadSecurity(message.security).catch(() => {}); // failures are logged
     }
   }
 }
 
-/** Errors that were not caught: another worker may fare better. */
+/** Exits on an uncaught error, with the code that makes the nanny restart the worker. */
 function onCrash(event: Event, error: unknown): void {
   event.preventDefault();
   logger.error(`Worker failed: ${error instanceof Error ? error.stack ?? error.message : String(error)}`);
@@ -137,14 +137,14 @@ if (import.meta.main) {
   globalThis.addEventListener("unhandledrejection", (event) => onCrash(event, event.reason));
   const parent = await Parent.meet();
   const { speaksTls, nthreads, threadHeap } = parent.task as Preparation;
-  if (speaksTls) void seedTls(); // the exit of this process ends it
+  if (speaksTls) void seedTls(); // needs no cancelling: this process always exits explicitly
   const ahead = startThreadsAhead(nthreads, threadHeap);
   const task = await parent.next() as WorkerTask | undefined;
-  if (task === undefined) Deno.exit(0); // the nanny has ended before it needed a worker
+  if (task === undefined) Deno.exit(0); // the nanny exited before it needed a worker
   const live = () => parent.mention({ op: "alive", memory: Deno.memoryUsage().rss } satisfies FromWorker);
   live();
   systemClock.every(ALIVE_MS, live);
   const code = await run(parent, task, ahead);
-  // A thread in an endless loop of a task would keep the process alive.
+  // Exit explicitly: a task's thread stuck in an endless loop would keep the process alive.
   Deno.exit(code);
 }

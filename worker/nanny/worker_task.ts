@@ -1,5 +1,5 @@
 /**
- * What a nanny and the process of its worker tell each other, over `runtime/processes/`.
+ * The IPC messages between a nanny and its worker's process, sent through `runtime/processes/`.
  *
  * @module
  */
@@ -10,44 +10,44 @@ import type { Address } from "../../protocol/messages/types/common.ts";
 import type { Security } from "../../security/security.ts";
 import type { WorkerOptions } from "../driver/options.ts";
 
-/** What the process is told when it is started. Its task is the first message after that. */
+/** Warm-up parameters that a process receives when it is spawned, before its {@linkcode WorkerTask}. */
 export interface Preparation {
-  /** Whether it will need TLS. */
+  /** Whether the worker will need TLS. */
   readonly speaksTls: boolean;
-  /** Number of threads that it starts ahead; 0 if it may start none. */
+  /** Number of threads to pre-start; 0 if that is not allowed. */
   readonly nthreads: number;
-  /** Bytes of JavaScript heap of each. */
+  /** JavaScript heap limit of each thread, in bytes. */
   readonly threadHeap: number;
 }
 
-/** What the process is to do. It may have private keys in it. */
+/** The start message, which describes the worker to run. It may contain private keys. */
 export interface WorkerTask {
   /** Address of the scheduler, as it was given. */
   readonly scheduler: string | undefined;
   /** Options of the worker. */
   readonly options: Omit<WorkerOptions, "config" | "plugins" | "signal">;
-  /** Its configuration. */
+  /** Instructions for rebuilding the worker's configuration. */
   readonly config: ConfigRecipe;
   /** Address of the nanny. */
   readonly nanny: Address;
-  /** Whether another worker follows when its lifetime is over. */
+  /** Whether the worker is restarted when its lifetime expires. */
   readonly restartsAfterLifetime: boolean;
-  /** Whether it takes the place of another one, so that its scheduler should be there. */
+  /** Whether the worker replaces an earlier one, in which case the scheduler should already be up. */
   readonly isReplacement: boolean;
-  /** Whether somebody else than the nanny ended the worker before it by a signal. */
+  /** Whether the previous worker was stopped by a signal that the nanny did not send. */
   readonly followsSignalled: boolean;
 }
 
 /** Nanny → worker's process. */
 export type ToWorker =
-  /** The worker ends, without waiting for running tasks. */
+  /** Close the worker, without waiting for running tasks. */
   | { readonly op: "close" }
-  /** The worker reads certificates again. */
+  /** Reload the certificates. */
   | { readonly op: "reload-security"; readonly security: Security | undefined };
 
 /** Worker's process → nanny. */
 export type FromWorker =
-  /** The worker is registered with its scheduler; said again when it has lost that and found one. */
+  /** The worker has registered with its scheduler; sent again after each reconnect. */
   | {
     readonly op: "up";
     readonly address: Address;
@@ -55,18 +55,18 @@ export type FromWorker =
     readonly memoryLimit: number;
     readonly scheduler: Address;
   }
-  /** The main thread runs. `memory`: bytes that the process uses. */
+  /** A heartbeat from the main thread. `memory` is the process's usage in bytes. */
   | { readonly op: "alive"; readonly memory: number }
-  /** The worker ends, and no other one is to follow. */
+  /** The worker is closing, and must not be restarted. */
   | { readonly op: "leaving" }
-  /** The process got a signal to end. */
+  /** The process received a termination signal. */
   | { readonly op: "signalled" }
   /** The worker could not start. */
   | { readonly op: "failed"; readonly message: string };
 
 /**
- * Returns a message of a worker's process; undefined if it is none. Tasks run in that process, so it is not
- * trusted more than other peers.
+ * Validates a message from a worker's process; returns undefined if it is invalid. Tasks run in that process,
+ * so it is trusted no more than any other peer.
  */
 export function fromWorker(message: unknown): FromWorker | undefined {
   if (!isRecord(message)) return undefined;

@@ -1,5 +1,5 @@
 /**
- * A worker's heartbeats: requests to its scheduler, one after the other.
+ * Sends the worker's heartbeats to the scheduler, one request at a time, and estimates their clock offset.
  *
  * @module
  */
@@ -16,54 +16,55 @@ const logger = getLogger("distributed.worker");
 /** Seconds between heartbeats until the scheduler sets the interval. */
 const FIRST_HEARTBEAT = 1;
 
-/** Seconds by which clocks may seem to differ although they don't. */
+/** Measurement error, in seconds, that is tolerated before the clock offset is adjusted. */
 const TOLERANCE_SECONDS = 0.01;
 
-/** Parts of {@linkcode Heartbeats}. */
+/** Dependencies of {@linkcode Heartbeats}. */
 export interface HeartbeatsParts {
-  /** Time. */
   readonly clock: Clock;
-  /** Owns the requests. */
+  /** Runs the heartbeat requests, and aborts them when the worker closes. */
   readonly scope: Scope;
   /** Sends a heartbeat. */
   readonly send: (signal: AbortSignal) => Promise<HeartbeatWorkerReply>;
-  /** Called when the scheduler does not know the worker. `isLost`: after an outage, so it was not retired. */
+  /**
+   * Called when the scheduler does not know this worker. `isLost` is true if the cause is an outage rather
+   * than retirement.
+   */
   readonly onUnknown: (isLost: boolean) => void;
   /** Maximum milliseconds between two heartbeats. */
   readonly mostMs: number;
 }
 
-/** What a scheduler says of time. */
+/** The timing fields of a scheduler's reply. */
 type Timing = Pick<HeartbeatWorkerReply, "time" | "heartbeat-interval">;
 
-/** Sends heartbeats. The interval begins with the answer to the last one. */
+/** Sends heartbeats. Each interval starts when the previous heartbeat is answered. */
 export class Heartbeats {
   readonly #parts: HeartbeatsParts;
   #seconds = FIRST_HEARTBEAT;
   #cancelTimer: (() => void) | undefined;
   #isStopped = false;
   #answers = 0;
-  /** Whether the last heartbeat failed. Then another scheduler may answer while the stream is silent. */
+  /** Whether the last heartbeat failed. If so, the next reply may come from a replacement scheduler. */
   #hasFailed = false;
-  /** Seconds that the scheduler took for the last heartbeat; 0 before the first one. */
+  /** Round-trip time of the last heartbeat, in seconds; 0 before the first one. */
   latency = 0;
   /** Seconds that the scheduler's clock is ahead of this machine's (`Worker.scheduler_delay`). */
   delay = 0;
-  /** When the scheduler was last asked, by {@linkcode Clock.now}. The registration is asked for first. */
+  /** When the last heartbeat, or initially the registration, was sent, by {@linkcode Clock.now}. */
   #askedAt: number;
 
-  /** Sends nothing before {@linkcode Heartbeats.start}. */
   constructor(parts: HeartbeatsParts) {
     this.#parts = parts;
     this.#askedAt = parts.clock.now();
   }
 
-  /** Number of answers. */
+  /** Number of heartbeats that the scheduler has answered. */
   get answers(): number {
     return this.#answers;
   }
 
-  /** Starts sending heartbeats, as the answer to the registration says. */
+  /** Starts sending heartbeats, at the interval given in the registration reply. */
   start(reply: Timing = {}): void {
     this.#follow(reply);
     this.#schedule();
@@ -72,8 +73,8 @@ export class Heartbeats {
   #follow({ time = NaN, "heartbeat-interval": seconds }: Timing): void {
     this.#seconds = seconds ?? this.#seconds;
     if (!Number.isFinite(time)) return;
-    // The scheduler read its clock at some moment since it was asked. A delay that fits this stays, so that a
-    // slow answer moves nothing.
+    // The scheduler read its clock at some point during the round trip, which bounds the offset. Keep the
+    // current offset if it is within those bounds, so that a slow reply does not shift it.
     const { clock } = this.#parts;
     const least = time - clock.time();
     const most = least + (clock.now() - this.#askedAt) / 1000;
@@ -111,7 +112,8 @@ export class Heartbeats {
     } catch (error) {
       if (signal.aborted) return;
       this.#hasFailed = true;
-      logger.warning(`Heartbeat failed: ${messageOf(error)}`); // the stream tells if the scheduler is gone
+      // the stream, not this failure, detects a lost scheduler
+      logger.warning(`Heartbeat failed: ${messageOf(error)}`);
     }
   }
 }

@@ -1,5 +1,6 @@
 /**
- * A limited lifetime: after it, a worker moves its results to others and ends (`distributed/worker.py`).
+ * Implements `--lifetime`: after that time, a worker moves its results to other workers and closes
+ * (`distributed/worker.py`).
  *
  * @module
  */
@@ -10,18 +11,18 @@ import { timeoutMs } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { type Ids, systemIds } from "../../internal/ids.ts";
 
-/** Options of a worker that limit its life. */
+/** The worker options that limit its lifetime. */
 export interface LifetimeOptions {
-  /** Time after which the worker ends. Default: none. */
+  /** Time after which the worker closes. Default: no limit. */
   readonly lifetime?: number | string | undefined;
-  /** Maximum time by which it ends sooner or later than that. Default: 0. */
+  /** Maximum random deviation from `lifetime`, in either direction. Default: 0. */
   readonly lifetimeStagger?: number | string | undefined;
 }
 
 /**
- * Fills in defaults from the configuration.
+ * Returns the lifetime options, with defaults from the configuration.
  *
- * @throws {TypeError} If options say something about the end of a lifetime, and there is none.
+ * @throws {TypeError} If `lifetimeStagger` or `lifetimeRestart` is set without a lifetime.
  */
 export function lifetimeOf(
   { lifetime, lifetimeStagger, lifetimeRestart = false }: LifetimeOptions & {
@@ -43,15 +44,15 @@ export function lifetimeOf(
   };
 }
 
-/** Calls back when the time is over, unless it is disposed of before. */
+/** A timer that calls `onEnd` when the lifetime expires, unless it is disposed of first. */
 export class Lifetime implements Disposable {
-  /** Whether the time is over. */
+  /** Whether the lifetime has expired. */
   isOver = false;
   #cancel: () => void = () => {};
   readonly #clock: Clock;
   readonly #onEnd: () => void;
 
-  /** Starts the clock. The end is chosen at random within the stagger. */
+  /** Starts the timer. The expiry time is randomized within the stagger. */
   constructor(
     { lifetime, lifetimeStagger = 0 }: LifetimeOptions,
     onEnd: () => void,
@@ -74,7 +75,7 @@ export class Lifetime implements Disposable {
     });
   }
 
-  /** Stops the clock. */
+  /** Cancels the timer. */
   [Symbol.dispose](): void {
     this.#cancel();
   }

@@ -1,5 +1,5 @@
 /**
- * Where a worker listens, and how peers reach it.
+ * Validates a worker's address options, opens its listener, and determines the address that peers dial.
  *
  * @module
  */
@@ -30,27 +30,27 @@ import type { WorkerOptions } from "../driver/options.ts";
 
 const logger = getLogger("distributed.worker");
 
-/** Addresses from the program's options. */
+/** The validated options that determine a worker's addresses. */
 export interface AddressWishes {
-  /** Where the scheduler is. */
+  /** The scheduler's address, or the file that contains it. */
   readonly scheduler: SchedulerPlace;
   /** The worker's options. */
   readonly options: WorkerOptions;
-  /** Options of the worker's links. */
+  /** Options for the worker's connections. */
   readonly links: LinkOptions;
-  /** Its configuration. */
+  /** The worker's configuration. */
   readonly config: Config;
 }
 
 /**
- * Checks the addresses in a worker's options before it connects (`distributed/cli/dask_worker.py`).
+ * Validates the addresses in a worker's options before it connects (`distributed/cli/dask_worker.py`).
  *
  * @param address Address of the scheduler, if it was given.
- * @throws {TypeError} If nothing says where the scheduler is.
- * @throws {AddressError} If an address can't be read, or two contradict each other.
- * @throws {SecurityError} If encryption is required and an address is plain text.
- * @throws {DistributedError} With code `PLAIN_TEXT`, if links to other machines would be plain text, and
- * nobody asked for that.
+ * @throws {TypeError} If no scheduler address or scheduler file is given.
+ * @throws {AddressError} If an address cannot be parsed, or two options conflict.
+ * @throws {SecurityError} If encryption is required and an address is unencrypted.
+ * @throws {DistributedError} With code `PLAIN_TEXT`, if connections to other machines would be unencrypted
+ * without the user having asked for that.
  */
 export function checkAddresses(
   address: string | undefined,
@@ -103,7 +103,8 @@ function checkWhole(what: string, address: string, links: LinkOptions): void {
 }
 
 /**
- * Returns the address that peers connect to: the given one, with its host name resolved, or the listener's.
+ * Returns the address that peers connect to: `contactAddress` with its host name resolved, or else the
+ * listener's address.
  *
  * @throws {TimeoutError} If the name is not resolved within `deathTimeout`.
  */
@@ -120,7 +121,7 @@ export async function contactOf(listener: Listener, options: WorkerOptions, cloc
  * Listens on the first free port of the range. Default host: the address of the interface that reaches the
  * scheduler.
  *
- * @param comm The link to the scheduler.
+ * @param comm The connection to the scheduler.
  */
 export async function listenForPeers(server: Server, comm: Comm, wishes: AddressWishes): Promise<Listener> {
   const { links, config, options: { port = 0, listenAddress } } = wishes;
@@ -140,7 +141,7 @@ export async function listenForPeers(server: Server, comm: Comm, wishes: Address
   }
 }
 
-/** Returns where the worker listens. Default: the scheme and the interface of the link to the scheduler. */
+/** Returns the listen address. Scheme and interface default to those of the scheduler connection. */
 function ownPlace({ scheduler, options, config }: AddressWishes, port: number, comm?: Comm): Place {
   const { protocol, host = formatHostPort(addressHost(comm?.localAddress ?? "")) } = options;
   const known = comm?.peerAddress ?? ("address" in scheduler ? scheduler.address : "tcp://");

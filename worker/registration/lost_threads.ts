@@ -1,6 +1,6 @@
 /**
- * Losses of threads that only a new process mends: tasks that can't be stopped keep cores busy, or no thread
- * can be started.
+ * Decides when a worker must exit because only a new process can restore its threads: either unstoppable
+ * tasks occupy too many cores, or no new thread can be started.
  *
  * @module
  */
@@ -11,20 +11,21 @@ import type { Threads } from "../executor/executor.ts";
 
 const logger = getLogger("distributed.worker");
 
-/** Number of tasks that are named. */
+/** Maximum number of task keys listed in the error message. */
 const NAMED = 10;
 
 let isForWorkers = false;
 
-/** Says that this process is there for workers alone, and not also for a user's program. */
+/** Declares that this process runs only workers, and no user code that an exit would interrupt. */
 export function announceOwnProcess(): void {
   isForWorkers = true;
 }
 
 /**
- * Returns why a worker of `nthreads` threads has to end, so that a supervisor starts another one: more cores
- * were lost than it has threads, or it can start no thread, and would fail all tasks that it gets. Else
- * `undefined`, also in a user's program: the cores would still be busy there, and no other worker comes.
+ * Returns the error with which a worker should exit so that a supervisor restarts it, or `undefined` to keep
+ * running. A worker exits if it has lost more than `nthreads` cores, or if it cannot start threads and would
+ * fail every task. A worker embedded in a user's program never exits, because the cores would stay busy and
+ * nothing would replace it.
  */
 export function reasonToEnd({ lost, lostCount, failure }: Threads, nthreads: number): Error | undefined {
   if (!isForWorkers) return undefined;

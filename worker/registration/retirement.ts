@@ -1,5 +1,5 @@
 /**
- * Has the results of leaving workers moved to others.
+ * Retires workers: asks the scheduler to move their results to other workers before they close.
  *
  * @module
  */
@@ -13,19 +13,20 @@ import { CLOSES_ANYWAY, type RetireWorkers } from "../../protocol/messages/reque
 import type { FieldsOf } from "../../protocol/messages/types/operations.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 
-/** How workers leave. */
+/** Options for closing workers gracefully. */
 export interface LeaveOptions extends DeadlineOptions {
   /**
-   * Whether it counts as a death for the tasks that run there: one of them may be the reason. Default: no.
+   * Whether the scheduler counts the exit as a worker death against the running tasks, because one of them
+   * may have caused it. Default: false.
    */
   readonly blamesTasks?: boolean | undefined;
 }
 
-/** Workers that leave, and how they reach their scheduler. */
+/** The workers to retire, and the means to reach their scheduler. */
 export interface Retirement {
   /** Addresses of the workers. */
   readonly workers: readonly Address[];
-  /** Aborted when one of them ends. */
+  /** One signal per worker, aborted when that worker closes. */
   readonly ends: readonly AbortSignal[];
   /** Sends a request to the scheduler. */
   readonly ask: (
@@ -33,13 +34,14 @@ export interface Retirement {
     request: FieldsOf<RetireWorkers>,
     signal: AbortSignal,
   ) => Promise<Readonly<Record<string, unknown>>>;
-  /** Time. */
   readonly clock: Clock;
-  /** Gets what could not be moved. */
+  /** Logs progress, and results that could not be moved. */
   readonly logger: Logger;
 }
 
-/** Asks the scheduler to move the results, and waits for that. Never rejects: the workers leave anyway. */
+/**
+ * Asks the scheduler to move the results, and waits until it has. Never rejects: the workers close anyway.
+ */
 export async function moveResults(
   { workers, ends, ask, clock, logger }: Retirement,
   options: LeaveOptions | undefined,
@@ -52,7 +54,7 @@ export async function moveResults(
     const retired = await ask(SCHEDULER_OPERATIONS.retire_workers, {
       workers,
       close_workers: false,
-      remove: options?.blamesTasks !== true, // else the end of its link removes it
+      remove: options?.blamesTasks !== true, // otherwise the disconnect removes it, as a death
       stimulus_id: `${CLOSES_ANYWAY}-${clock.time()}`,
     }, AbortSignal.any([...signals]));
     const kept = workers.filter((worker) => !Object.hasOwn(retired, worker));

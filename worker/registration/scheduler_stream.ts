@@ -1,5 +1,5 @@
 /**
- * A worker's link to its scheduler: the registration, then a stream of messages both ways, then the goodbye.
+ * A worker's connection to its scheduler: registration, then a two-way message stream, then a graceful close.
  *
  * @module
  */
@@ -31,10 +31,10 @@ import { PackedFunctions } from "../python/packed_functions.ts";
 
 const logger = getLogger("distributed.worker");
 
-/** Maximum milliseconds between signs of life on the stream (`Worker._setup_logging`, `keep-alive`). */
+/** Maximum milliseconds between `keep-alive` messages, as in Dask's `Worker`. */
 const KEEP_ALIVE_MS = 60_000;
 
-/** The stream of a registered worker. */
+/** The batched message stream between a worker and its scheduler. */
 export class SchedulerStream {
   readonly #comm: Comm;
   readonly #stream: BatchedSend<WorkerStreamMessage>;
@@ -43,13 +43,14 @@ export class SchedulerStream {
   readonly #isPython: boolean;
   #stopKeepAlive: (() => void) | undefined;
 
-  /** Takes over a new comm. `beatMs`: maximum milliseconds between signs of life. */
+  /** Takes ownership of a new comm. `beatMs` is the maximum interval between `keep-alive` messages. */
   constructor(comm: Comm, clock: Clock, beatMs: number) {
     this.#comm = comm;
     this.#isPython = isPython(comm.peerInfo);
     this.#stream = new BatchedSend(comm, {
       replace: splitting(WORKER_STREAM, logLost),
-      // Dask's scheduler takes late word that a value was freed for the loss of an equal one, given since.
+      // Never delay messages to Dask's Python scheduler: it would mistake a late "value freed" report for the
+      // loss of an equal value that was scattered since.
       patience: this.#isPython ? { clock, isPatient: () => false } : patienceWith(WORKER_STREAM, clock),
     });
     this.#clock = clock;
@@ -57,7 +58,8 @@ export class SchedulerStream {
   }
 
   /**
-   * Registers a worker. This must be the first message. `pool` has other links to the scheduler.
+   * Registers the worker. This must be the first message on the stream. `pool` is for any other requests to
+   * the scheduler.
    *
    * @throws {DistributedError} If the scheduler refuses it.
    */
@@ -76,7 +78,9 @@ export class SchedulerStream {
     return reply;
   }
 
-  /** Returns what reads the tasks of Dask's own scheduler; undefined for other schedulers. */
+  /**
+   * Returns a decoder for tasks that arrive through Dask's Python scheduler; undefined for other schedulers.
+   */
   readerOfTasks(executor: Executor): ((spec: OpaqueSpec) => NativeSpec) | undefined {
     return this.#isPython ? new PackedFunctions(executor).read : undefined;
   }
@@ -86,16 +90,16 @@ export class SchedulerStream {
     return this.#comm.peerAddress;
   }
 
-  /** The comm. */
+  /** The underlying comm. */
   get comm(): Comm {
     return this.#comm;
   }
 
   /**
-   * Sends a message with this turn's batch. If the stream has ended, the message is dropped; the reading half
-   * reports the end.
+   * Queues a message for the batch of this event-loop turn. If the stream is closed, the message is dropped;
+   * {@linkcode SchedulerStream.read} reports the close.
    *
-   * @param mayWait Whether it can wait for others, which follow soon.
+   * @param mayWait Whether the message may be delayed, to be batched with others that will follow soon.
    */
   send(message: WorkerStreamMessage, mayWait = false): void { // hot: per task
     assert(this.#stopKeepAlive !== undefined, "A worker speaks to its scheduler before it is registered");
@@ -104,15 +108,15 @@ export class SchedulerStream {
     if (said !== undefined) this.#stream.send(said, mayWait);
   }
 
-  /** Sends at once what waits for other messages. */
+  /** Sends delayed messages immediately. */
   hurry(): void {
     if (!this.#stream.closed) this.#stream.hurry();
   }
 
   /**
-   * Reads until the stream ends, and returns how.
+   * Reads messages until the stream ends, and returns the reason for the end.
    *
-   * @throws What `onMessages` throws; the comm was aborted.
+   * @throws Any error from `onMessages`, after aborting the comm.
    */
   async read(onMessages: OnMessages): Promise<StreamEnd> {
     if (!this.#isPython) return await handleStream(this.#comm, onMessages, workerCommandParts);
@@ -120,13 +124,13 @@ export class SchedulerStream {
     return await handleStream(this.#comm, (batch) => onMessages(translate(batch)), workerCommandParts);
   }
 
-  /** Ends the stream after all messages were written. */
+  /** Flushes all queued messages, then closes the stream. */
   async end(signal: AbortSignal): Promise<void> {
     this.send({ op: "close-stream" });
     await orAborted(this.#stream.close(), signal);
   }
 
-  /** Ends the link. Idempotent. */
+  /** Closes the connection without flushing. Idempotent. */
   abort(): void {
     this.#stopKeepAlive?.();
     this.#stream.abort();

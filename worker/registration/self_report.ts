@@ -1,5 +1,5 @@
 /**
- * What a worker tells its scheduler about itself: when it registers, and with each heartbeat.
+ * Builds the registration and heartbeat messages, in which a worker describes itself to the scheduler.
  *
  * @module
  */
@@ -20,49 +20,49 @@ import type { Performer } from "../driver/performer.ts";
 import type { WorkerState } from "../state/worker_state.ts";
 import type { SystemMonitor } from "../driver/system_monitor.ts";
 
-/** The worker that reports. */
+/** The worker properties that are reported. */
 export interface ReportingWorker {
   /** Contact address. */
   readonly address: Address;
-  /** Unique in the cluster. */
+  /** Worker name, unique in the cluster. */
   readonly name: string;
   /** Number of threads. */
   readonly nthreads: number;
-  /** Bytes of memory that it may use, or null for no limit. */
+  /** Memory limit in bytes, or null for no limit. */
   readonly memoryLimit: number | null;
-  /** Folder for results that memory has no room for; empty if there is none. */
+  /** Directory for spilled results; empty if there is none. */
   readonly directory: string;
-  /** Seconds since their cancellation by key, for cancelled tasks that still hold a thread. */
+  /** Maps each cancelled task that still occupies a thread to the seconds since its cancellation. */
   heldThreads(): Record<string, number> | undefined;
 }
 
-/** What {@linkcode SelfReport} looks at. */
+/** The data sources of {@linkcode SelfReport}. */
 export interface SelfReportParts {
-  /** Time and ids. */
+  /** Clock and ID generator. */
   readonly platform: Pick<Platform, "clock" | "ids">;
-  /** The state machine, which is only read. */
+  /** The state machine, for task counts. */
   readonly state: Pick<WorkerState, "counts">;
-  /** Runs it. */
+  /** The state machine's driver, for execution metrics. */
   readonly performer: Pick<Performer, "executing" | "failedRuns" | "fine" | "bandwidth">;
-  /** Its results. */
+  /** The result store, for its size. */
   readonly store: Pick<Store, "nbytes">;
-  /** Its certificates. */
+  /** The worker's certificates, for their metrics. */
   readonly credentials: Pick<Credentials, "metrics">;
-  /** Returns the resources that it uses. */
+  /** Returns the worker's memory and CPU usage. */
   readonly usage: () => ProcessUsage;
-  /** Asynchronous tasks that overlap in a thread. */
+  /** Maximum number of concurrent async tasks per thread. */
   readonly tasksPerThread: number;
-  /** Abstract resources. */
+  /** Abstract resources that the worker offers, such as `{ GPU: 2 }`. */
   readonly resources: Readonly<Record<string, number>>;
   /** Ports of HTTP services. */
   readonly services: Readonly<Record<string, number>>;
-  /** Looks at its machine, if anything does. */
+  /** Provides host metrics; undefined in simulations. */
   readonly monitor: Pick<SystemMonitor, "hostMetrics"> | undefined;
-  /** Address of its nanny; null if it has none. */
+  /** Address of the worker's nanny; null if it has none. */
   readonly nanny: Address | null;
 }
 
-/** Reports of one registration of a worker. */
+/** Builds the messages for one registration of a worker. */
 export class SelfReport {
   readonly #worker: ReportingWorker;
   readonly #parts: SelfReportParts;
@@ -74,7 +74,7 @@ export class SelfReport {
     this.#metrics = new Metrics(parts.platform.clock, parts.usage);
   }
 
-  /** For the scheduler, `nthreads` is the number of tasks that can run at a time. */
+  /** Returns the registration message. Its `nthreads` is the number of tasks that can run concurrently. */
   registration(): FieldsOf<RegisterWorker> {
     const { address, name, nthreads, memoryLimit, directory } = this.#worker;
     const { platform: { clock, ids }, store, credentials, services } = this.#parts;
@@ -99,7 +99,7 @@ export class SelfReport {
     };
   }
 
-  /** What a heartbeat says. */
+  /** Returns the next heartbeat message. */
   heartbeat(): FieldsOf<HeartbeatWorker> {
     const { platform: { clock }, state, performer, store, credentials } = this.#parts;
     const held_threads = this.#worker.heldThreads();

@@ -1,7 +1,7 @@
 /**
- * Cancelled tasks that are still running. Each holds a thread until it ends. If it does not soon, it is told
- * to, and after its grace period the executor ends it and replaces the thread. The scheduler has forgotten
- * these tasks, so the worker reports how many threads are left.
+ * Tracks cancelled tasks that are still running. Each occupies a thread until it finishes. A task that does
+ * not finish promptly is interrupted; after a grace period, the executor abandons it and replaces its thread.
+ * The scheduler has already forgotten these tasks, so the worker reports how many threads remain free.
  *
  * @module
  */
@@ -13,35 +13,35 @@ import type { TaskState } from "./task_state.ts";
 import { beginTimedRun } from "./timed_runs.ts";
 
 /**
- * Seconds after which a cancelled task is told to end, and its thread no longer counts as free. Most tasks
- * end sooner, and some are wanted again at once.
+ * Seconds after which a cancelled task is interrupted, and its thread stops counting as free. Most tasks
+ * finish sooner, and some are requested again right away.
  */
 const TOLD_AFTER = 0.1;
 
-/** A cancelled task that the executor still has. */
+/** A cancelled task that is still in the executor. */
 export interface CancelledRun {
-  /** When it was cancelled, in the machine's time. */
+  /** Time of the cancellation, in the state machine's seconds. */
   readonly since: number;
-  /** Seconds from then until it is abandoned. */
+  /** Seconds from the cancellation until the task is abandoned. */
   grace: number;
-  /** Whether it was told to end, so that its result would not count. */
+  /** Whether the task was interrupted. If so, its result is discarded. */
   isTold: boolean;
-  /** Whether the executor was told to abandon it. */
+  /** Whether the `abandon` instruction was issued. */
   isAbandoned: boolean;
 }
 
-/** Notes that `ts` was cancelled while the executor has it. */
+/** Starts tracking `ts`, which was cancelled while in the executor. */
 export function beginCancelledRun(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.executingRunId !== null, ts, "is a cancelled run, and the executor does not have it");
   m.timedRuns.delete(ts);
-  // It may have been told before, and wanted again since.
+  // Already tracked if it was interrupted, requested again, and now cancelled a second time.
   if (m.cancelledRuns.has(ts)) return;
   m.cancelledRuns.set(ts, { since: m.now, grace: m.cancelGrace, isTold: false, isAbandoned: false });
 }
 
 /**
- * `ts` is wanted again while the executor has it: it goes on as if nothing had happened. If it was told to
- * end, that stands, and it runs again afterwards.
+ * Handles a cancelled task that is requested again while still in the executor: it simply continues. If it
+ * was already interrupted, the interrupt stands and the task runs again afterwards.
  */
 export function resumeCancelledRun(m: WorkerMachine, ts: TaskState): void {
   if (m.cancelledRuns.get(ts)?.isTold === true) return;
@@ -49,7 +49,7 @@ export function resumeCancelledRun(m: WorkerMachine, ts: TaskState): void {
   beginTimedRun(m, ts);
 }
 
-/** Handles all deadlines that have passed. */
+/** Interrupts or abandons the cancelled tasks whose deadlines have passed. */
 export function endCancelledRuns(m: WorkerMachine): void {
   let grace: number | undefined;
   for (const [ts, run] of m.cancelledRuns) {
@@ -66,7 +66,7 @@ export function endCancelledRuns(m: WorkerMachine): void {
   }
 }
 
-/** Returns the time of the next deadline. */
+/** Returns the earliest time at which a cancelled task must be interrupted or abandoned. */
 export function cancelledRunsDeadline(m: WorkerMachine): number {
   let next = Infinity;
   for (const { since, grace, isTold, isAbandoned } of m.cancelledRuns.values()) {
@@ -76,7 +76,7 @@ export function cancelledRunsDeadline(m: WorkerMachine): number {
   return next;
 }
 
-/** Tells the scheduler how many threads take tasks, if that has changed. */
+/** Reports the number of usable threads to the scheduler, if it has changed. */
 export function tellThreads(m: WorkerMachine): void { // hot: per batch
   let nthreads = m.nthreads * m.tasksPerThread;
   if (m.cancelledRuns.size > 0) {
@@ -91,12 +91,12 @@ export function tellThreads(m: WorkerMachine): void { // hot: per batch
   m.instructions.push({ op: "worker-threads", nthreads, stimulus_id: m.stimulusId });
 }
 
-/** Whether a cancelled task takes a thread from others; one that has seceded does not. */
+/** Whether a cancelled task blocks a thread. A task that has seceded does not. */
 function holdsThread(m: WorkerMachine, ts: TaskState, { isTold }: CancelledRun): boolean {
   return isTold && !m.longRunning.has(ts);
 }
 
-/** Cancelled tasks that hold threads at the time `now`, with the seconds since they were cancelled. */
+/** Maps each cancelled task that still occupies a thread to the seconds since its cancellation. */
 export function heldThreads(m: WorkerMachine, now: number): Record<string, number> {
   const seconds: Record<string, number> = Object.create(null);
   for (const [key, since] of m.lostThreads) seconds[key] = now - since;

@@ -1,7 +1,7 @@
 /**
- * Hands tasks to the executor. Mirrors `_ensure_computing` of distributed/worker_state_machine.py, which does
- * it in the middle of transitions; here it is done after them, so that the first of all tasks that became
- * ready goes first.
+ * Sends ready tasks to the executor. Mirrors `_ensure_computing` of distributed/worker_state_machine.py. Dask
+ * calls that during transitions; here it runs after them, so that of all newly ready tasks, the one with the
+ * highest priority goes first.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import type { WorkerMachine } from "./machine.ts";
 import { State, type TaskState, urgencyOf } from "./task_state.ts";
 import { transition } from "./transitions.ts";
 
-/** Hands out tasks by priority while there are free slots. */
+/** Starts ready tasks in priority order while there are free slots. */
 export function ensureComputing(m: WorkerMachine): void { // hot: per batch
   if (!m.running) return;
   let ts = m.nextReady();
@@ -25,8 +25,8 @@ export function ensureComputing(m: WorkerMachine): void { // hot: per batch
 }
 
 /**
- * Asks the executor to return tasks that are less urgent than `urgent`. Threads have a queue of short tasks,
- * and `urgent` would have to wait for all of them. Tasks that have begun are not returned.
+ * Withdraws tasks with a lower user priority than `urgent` from the executor. Threads have a queue of short
+ * tasks, all of which `urgent` would have to wait for. Tasks that have started are not affected.
  */
 function takeBackFor(m: WorkerMachine, urgent: TaskState): void {
   assert(urgencyOf(urgent) < m.leastUrgent, "Tasks are taken back for one that is not more urgent");

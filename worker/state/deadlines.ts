@@ -1,6 +1,6 @@
 /**
- * Deadlines of a worker: it asks a busy peer again, asks the scheduler for results without a known holder,
- * and ends tasks that were cancelled, or whose time is over.
+ * The state machine's timers: retrying busy peers, asking the scheduler about results with no known holder,
+ * and stopping tasks that were cancelled or have timed out.
  *
  * @module
  */
@@ -13,19 +13,20 @@ import { State } from "./task_state.ts";
 import { endTimedRuns, timedRunsDeadline } from "./timed_runs.ts";
 
 /**
- * Seconds before a busy peer is asked again. They double with each refusal in a row, up to Dask's pause
- * (`distributed/worker.py`, `retry_busy_worker_later`): on a fast network a peer is free again much sooner.
+ * Back-off in seconds before a busy peer is asked again. It doubles with each consecutive "busy" reply, up to
+ * Dask's fixed delay (`retry_busy_worker_later` in `distributed/worker.py`); on a fast network, a peer is
+ * free again much sooner than that.
  */
 const BUSY_PAUSE_MIN = 0.01;
 const BUSY_PAUSE_MAX = 0.15;
-/** A refusal that comes so soon after a pause is in a row with the last one. */
+/** A "busy" reply within this many seconds after a back-off ends counts as consecutive. */
 const ANSWER_SECONDS = 0.05;
 /**
- * Seconds between two requests for missing results (`distributed/worker.py`, the callback `find-missing`).
+ * Seconds between requests for the holders of missing results (`find-missing` in `distributed/worker.py`).
  */
 const FIND_MISSING_PAUSE = 1;
 
-/** Sends no requests to `worker` for a while. */
+/** Backs off from `worker` after a "busy" reply. */
 export function rest(m: WorkerMachine, worker: Address): void {
   assert(!m.busyWorkers.has(worker), () => `"${worker}" was asked although it is busy`);
   const isInRow = m.now - m.refusedAt < m.busyPause + ANSWER_SECONDS;

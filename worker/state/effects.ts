@@ -1,14 +1,14 @@
 /**
- * Effects of a worker's state machine.
+ * The output of the worker's state machine.
  *
  * @module
  */
 
 import type { Instruction } from "./instruction.ts";
 
-/** The result of a call of `handle`. */
+/** The return value of `WorkerState.handle`. */
 export interface WorkerEffects {
-  /** Instructions. The shell carries out all of them in order before it passes the next stimulus. */
+  /** The driver must carry out all of these, in order, before it passes in the next stimulus. */
   readonly instructions: readonly Instruction[];
   /** Time at which a `tick` is due, in the unit of `now`; `Infinity` if never. */
   readonly nextDeadline: number;

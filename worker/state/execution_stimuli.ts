@@ -18,7 +18,7 @@ import type {
 } from "./stimulus.ts";
 import { State, type TaskState } from "./task_state.ts";
 
-/** A task has ended: `seconds` after it began, if that is known. */
+/** Records that a task has finished, and frees its slot. `seconds` is its run time, if known. */
 function executionDone(m: WorkerMachine, ts: TaskState, seconds: number | undefined): void { // hot: per task
   assertTask(!ts.done, ts, "ends twice");
   ts.done = true;
@@ -27,7 +27,7 @@ function executionDone(m: WorkerMachine, ts: TaskState, seconds: number | undefi
   m.freeSlot(ts);
 }
 
-/** Returns the task that the executor returned. `runId`: the assignment that it ran. */
+/** Looks up a task that the executor reported on, and checks that it was running, as run `runId` if given. */
 function runningTask(m: WorkerMachine, key: Key, runId?: number): TaskState { // hot: per task
   const ts = m.tasks.get(key);
   if (ts === undefined || ts.executingRunId === null) throw unexpected(m, key, "did not have it");
@@ -42,14 +42,14 @@ function unexpected(m: WorkerMachine, key: Key, what: string): AssertionError {
   return new AssertionError(`Task "${key}" came back from the executor, which ${what}. Story:\n${story}`);
 }
 
-/** A task returned a value. Returns its record. */
+/** Handles a task that returned a value. Returns its `TaskState`. */
 export function executeSuccess(m: WorkerMachine, stimulus: ExecuteSuccess): TaskState { // hot: per task
   const { key, start, stop, nbytes } = stimulus;
   const ts = runningTask(m, key, stimulus.run_id);
   assertTask(nbytes >= 0, ts, "has a result of less than no bytes");
   executionDone(m, ts, stop - start);
   if (ts.state === State.RESUMED && m.keysAreReused) {
-    m.recommend(ts, State.RESCHEDULED); // the result of a peer is wanted, and may be another one
+    m.recommend(ts, State.RESCHEDULED); // discard: the peer's result under this key may differ
     return ts;
   }
   ts.addStartStop({ action: "compute", start, stop });
@@ -61,7 +61,7 @@ export function executeSuccess(m: WorkerMachine, stimulus: ExecuteSuccess): Task
   return ts;
 }
 
-/** A task failed. */
+/** Handles a task that failed. */
 export function executeFailure(m: WorkerMachine, stimulus: ExecuteFailure): void {
   const { start, stop } = stimulus;
   const ts = runningTask(m, stimulus.key, stimulus.run_id);
@@ -71,20 +71,20 @@ export function executeFailure(m: WorkerMachine, stimulus: ExecuteFailure): void
   m.recommend(ts, State.ERROR, stimulus);
 }
 
-/** A task goes on outside the slots. */
+/** Handles a task that seceded: it keeps running without occupying a slot. */
 export function secede(m: WorkerMachine, stimulus: Secede): void {
   const ts = m.tasks.get(stimulus.key);
   if (ts?.state === State.EXECUTING) m.recommend(ts, State.LONG_RUNNING, stimulus);
 }
 
-/** A task has to be assigned again. */
+/** Handles a task that asked to be rescheduled. */
 export function executeReschedule(m: WorkerMachine, stimulus: ExecuteReschedule): void {
   const ts = runningTask(m, stimulus.key);
   executionDone(m, ts, undefined);
   m.recommend(ts, State.RESCHEDULED);
 }
 
-/** A task was taken back before it began, or was abandoned. */
+/** Handles a task that was withdrawn before it started, or was abandoned. */
 export function executionWithdrawn(m: WorkerMachine, stimulus: ExecutionWithdrawn): void {
   const ts = runningTask(m, stimulus.key, stimulus.run_id);
   assertTask(!ts.done, ts, "comes back after it has ended");

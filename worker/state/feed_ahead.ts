@@ -1,39 +1,39 @@
 /**
- * Number of tasks that a worker hands to its executor at a time.
+ * Computes the prefetch depth: how many tasks the worker keeps in its executor at a time.
  *
- * A thread that has one task at a time waits for the main thread between two of them; for tasks of
- * microseconds that is most of the time. So threads are fed ahead with about {@linkcode AHEAD_SECONDS} of
- * work, or with one more task. What has not begun can be taken back, so a task that is cancelled or outranked
- * loses that much at most.
+ * A thread that holds one task at a time idles while the main thread sends the next; for microsecond tasks,
+ * that dominates. So each thread's queue is prefilled with about {@linkcode AHEAD_SECONDS} of work, or with
+ * one extra task. Tasks that have not started can be withdrawn, so a cancellation or a higher-priority task
+ * is delayed by at most that much.
  *
  * @module
  */
 
 import { assert } from "../../internal/assert.ts";
 
-/** Seconds of work in a thread's queue. */
+/** Target amount of work in a thread's queue, in seconds. */
 export const AHEAD_SECONDS = 0.02;
 /**
- * Mean duration of tasks, in seconds, below which the next task waits in the thread. For longer tasks it
- * does not matter that the thread waits a millisecond.
+ * Mean task duration, in seconds, below which at least one extra task is queued per thread. For longer tasks,
+ * a millisecond of idling does not matter.
  */
 export const NEXT_SECONDS = 0.05;
 /** Maximum number of tasks in a thread's queue. */
 const AHEAD_MAX = 256;
-/** Weight of the newest duration in the mean. */
+/** Weight of the newest duration in the moving average. */
 const WEIGHT = 0.05;
 
-/** Mean duration of tasks, and what follows from it. */
+/** Derives the number of executor slots from a moving average of task durations. */
 export class FeedAhead {
   #nthreads: number;
-  /** Tasks that a thread can run at a time. */
+  /** Maximum number of concurrent async tasks per thread. */
   readonly #perThread: number;
-  /** Seconds; nothing known at first, so one task per thread. */
+  /** Mean task duration in seconds. Initially unknown, so nothing is prefetched. */
   #mean = Infinity;
-  /** Number of tasks to hand out at a time, over all threads. Written here only. */
+  /** Maximum number of tasks in the executor, running or queued, over all threads. Read-only for callers. */
   slots: number;
 
-  /** Begins with `nthreads` threads, in each of which `perThread` asynchronous tasks can overlap. */
+  /** Starts with `nthreads` threads, each running up to `perThread` async tasks concurrently. */
   constructor(nthreads: number, perThread = 1) {
     assert(nthreads >= 1, () => `A worker needs at least one thread, got ${nthreads}`);
     assert(perThread >= 1, () => `A thread needs to run at least one task, got ${perThread}`);
@@ -42,12 +42,12 @@ export class FeedAhead {
     this.slots = nthreads * perThread;
   }
 
-  /** Number of tasks that run at the same time, over all threads. */
+  /** Number of tasks that can run concurrently, over all threads. */
   get atOnce(): number {
     return this.#nthreads * this.#perThread;
   }
 
-  /** Seconds that the threads would need for `count` tasks; 0 while nothing is known of them. */
+  /** Estimates the seconds needed to run `count` tasks; 0 until a duration has been measured. */
   secondsFor(count: number): number { // hot: per batch
     return this.#mean === Infinity ? 0 : count * this.#mean / this.atOnce;
   }
@@ -60,7 +60,7 @@ export class FeedAhead {
   }
 
   /**
-   * A task took `seconds`. One that is long at once ends the feeding ahead; short ones bring it back slowly.
+   * Records a task's duration. One long task cuts prefetching immediately; short ones restore it gradually.
    */
   add(seconds: number): void { // hot: per task
     assert(!Number.isNaN(seconds), "A task took no time that is a number");

@@ -1,6 +1,6 @@
 /**
- * Decides which results to request from which peers: few large requests, the most urgent first, within
- * limits. Mirrors `_ensure_communicating` and its helpers of distributed/worker_state_machine.py.
+ * Decides which results to fetch from which peers: in few large requests, highest priority first, within the
+ * transfer limits. Mirrors `_ensure_communicating` and its helpers in distributed/worker_state_machine.py.
  *
  * @module
  */
@@ -13,11 +13,11 @@ import { TaskHeap } from "./task_heap.ts";
 import { State, type TaskState } from "./task_state.ts";
 import { transition } from "./transitions.ts";
 
-// Below this many bytes under way the number of requests is not limited (Dask:
-// transfer_incoming_bytes_throttle_threshold).
+// While fewer bytes than this are in flight, the number of requests is unlimited (Dask:
+// `transfer_incoming_bytes_throttle_threshold`).
 const THROTTLE_THRESHOLD = 10_000_000;
 
-/** A peer that could be asked now. */
+/** A peer that holds needed results, and is neither busy nor already being asked. */
 interface Candidate {
   readonly worker: Address;
   readonly needed: TaskHeap;
@@ -25,7 +25,7 @@ interface Candidate {
   readonly tieBreaker: number;
 }
 
-/** Begins transfers of tasks in `FETCH` until there are none or a limit is reached. */
+/** Starts transfers for tasks in `FETCH`, until none is left or a limit is reached. */
 export function ensureCommunicating(m: WorkerMachine): void {
   if (!m.running || m.dataNeeded.size === 0 || shouldThrottle(m)) return;
   const candidates = findCandidates(m);
@@ -53,8 +53,8 @@ function findCandidates(m: WorkerMachine): Set<Candidate> {
 }
 
 /**
- * Removes and returns the next peer to ask: the one with the most urgent task, then one on this host, then
- * the one with the most tasks. Scans all peers for each request, because each request changes what is needed
+ * Removes and returns the next peer to ask: the one with the highest-priority task, then one on this host,
+ * then the one with the most tasks. Scans all peers each time, because each request changes what is needed
  * from the others.
  */
 function takeBest(candidates: Set<Candidate>): Candidate | undefined {
@@ -74,7 +74,7 @@ function isBetter(a: Candidate, b: Candidate): boolean {
   return difference < 0;
 }
 
-/** Begins one transfer; returns its bytes, or -1 if the limits allow none. */
+/** Starts one transfer, and returns its size in bytes; -1 if the limits allow none. */
 function gatherFrom(m: WorkerMachine, { worker, needed }: Candidate): number {
   assert(worker !== m.address, () => `Worker "${worker}" is to gather from itself`);
   assert(!m.inFlightWorkers.has(worker), () => `"${worker}" is to be asked while it is being asked`);
@@ -104,7 +104,7 @@ function gatherFrom(m: WorkerMachine, { worker, needed }: Candidate): number {
 }
 
 function exceedsLimits(m: WorkerMachine, ts: TaskState, messageNbytes: number, count: number): boolean {
-  // The first transfer has no size limit, so that there is progress.
+  // The first key is exempt from size limits, to guarantee progress.
   if (m.inFlightWorkers.size === 0 && count === 0) return false;
   let allowance = m.transferIncomingBytesLimit - m.transferIncomingBytes;
   if (count > 0) allowance = Math.min(allowance, m.transferMessageBytesLimit) - messageNbytes;

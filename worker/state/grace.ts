@@ -1,17 +1,17 @@
 /**
- * How long a task that is stopped has to end by itself, before its thread is replaced.
+ * Computes the grace period: how long an interrupted task has to stop before its thread is replaced.
  *
  * @module
  */
 
 import type { WorkerMachine } from "./machine.ts";
 
-/** Tasks with a client that can end within one grace. On an idle machine they need an eighth of a second. */
+/** Number of tasks that can close their clients within one grace period. This takes 0.125 s when idle. */
 const CLIENTS_PER_GRACE = 200;
 
 /**
- * Returns the seconds of grace for tasks that are stopped now. There are more if many that have seceded are
- * stopped together: they close their clients one after the other.
+ * Returns the grace period, in seconds, for tasks that are interrupted now. It is longer if many seceded
+ * tasks are stopped together, because they close their clients one after another.
  */
 export function currentGrace(m: WorkerMachine): number {
   if (m.longRunning.size <= CLIENTS_PER_GRACE) return m.cancelGrace;

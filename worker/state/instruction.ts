@@ -1,6 +1,7 @@
 /**
- * Instructions to a worker's shell. Each {@linkcode Execute} and {@linkcode GatherDep} results in exactly one
- * stimulus. All instructions without a type here are messages to the scheduler.
+ * The instructions that the worker's state machine issues to its driver. Each {@linkcode Execute} and
+ * {@linkcode GatherDep} results in exactly one stimulus. Instructions that are not defined in this file are
+ * messages to the scheduler.
  *
  * @module
  */
@@ -23,92 +24,78 @@ import type {
 
 /** Run this task. The result is `execute-success`, `-failure`, `-reschedule` or `execution-withdrawn`. */
 export interface Execute {
-  /** Operation. */
   readonly op: "execute";
-  /** Key. */
   readonly key: Key;
-  /** Number of the assignment. */
+  /** The scheduler's ID for this assignment of the task. */
   readonly run_id: number;
-  /** Number of this run, from 1. */
+  /** Attempt number, starting at 1. */
   readonly attempt: number;
-  /** What to run. */
+  /** The function and its arguments. */
   readonly run_spec: RunSpec;
-  /** Seconds that it may run; `Infinity` without a limit. */
+  /** Maximum run time in seconds; `Infinity` for no limit. */
   readonly timeout: number;
-  /** What it may do, if it asks for less than others; else `null`. */
+  /** The task's own, narrower permissions; `null` for the worker's default. */
   readonly permissions: Permissions | null;
-  /** Keys whose frames go along; all of them are in memory. */
+  /** Keys of the task's inputs, all of which are on this worker. */
   readonly dependencies: readonly Key[];
-  /** Whether it makes an actor. */
+  /** Whether the task constructs an actor. */
   readonly actor: boolean;
-  /** Whether a small result is wanted in `execute-success`. */
+  /** Whether a small result should be included in `execute-success`. */
   readonly inline_result: boolean;
-  /** What came with the task. */
+  /** The task's annotations. */
   readonly annotations: Readonly<Record<string, unknown>>;
 }
 
 /**
- * Ask the executor to return this task. If it has not begun, the result is `execution-withdrawn`; otherwise
- * it runs to its end.
+ * Take this task back from the executor. If it has not started, the result is `execution-withdrawn`;
+ * otherwise it runs to completion.
  */
 export interface Withdraw {
-  /** Operation. */
   readonly op: "withdraw";
-  /** Key. */
   readonly key: Key;
 }
 
-/** Ask the executor for how long this task has been running. The result is `execution-age`. */
+/** Ask the executor how long this task has been running. The result is `execution-age`. */
 export interface AskAge {
-  /** Operation. */
   readonly op: "ask-age";
-  /** Key. */
   readonly key: Key;
 }
 
 /**
- * Tell this task to end, because it was cancelled or its time is over. The result is `execution-withdrawn` or
- * `execute-failure`, once it has ended.
+ * Ask this task to stop, because it was cancelled or has timed out. Once it has stopped, the result is
+ * `execution-withdrawn` or `execute-failure`.
  */
 export interface Interrupt {
-  /** Operation. */
   readonly op: "interrupt";
-  /** Key. */
   readonly key: Key;
-  /** Why. */
+  /** Why the task is interrupted. */
   readonly reason: "cancelled" | "timeout";
 }
 
 /**
- * End this task, which was told to and does not. The result is as for
- * {@linkcode Interrupt}.
+ * Give up on an interrupted task that has not stopped. The result is the same as for {@linkcode Interrupt}.
  */
 export interface Abandon {
-  /** Operation. */
   readonly op: "abandon";
-  /** Key. */
   readonly key: Key;
-  /** Seconds since it was cancelled, or its time was over. */
+  /** Seconds since the task was cancelled or timed out. */
   readonly seconds: number;
 }
 
 /** Request results from a peer. The result is `gather-success`, `-busy`, `-network-failure` or `-failure`. */
 export interface GatherDep {
-  /** Operation. */
   readonly op: "gather-dep";
-  /** The peer. */
+  /** Address of the peer. */
   readonly worker: Address;
-  /** What to ask for. */
+  /** Keys of the results to fetch. */
   readonly keys: readonly Key[];
-  /** Bytes of all, as far as known. */
+  /** Expected total size in bytes. */
   readonly totalNbytes: number;
 }
 
-/** Delete the frames of this result. */
+/** Delete this result from the store. */
 export interface DropData {
-  /** Operation. */
   readonly op: "drop-data";
-  /** Key. */
   readonly key: Key;
 }
 
@@ -125,7 +112,7 @@ export type SchedulerMessage =
   | RequestRefreshWhoHas
   | WorkerThreads;
 
-/** Any instruction. The shell carries them out in order. */
+/** Any instruction. The driver carries them out in order. */
 export type Instruction =
   | Execute
   | Withdraw

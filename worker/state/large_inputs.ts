@@ -1,6 +1,7 @@
 /**
- * Large results that tasks with the executor take as inputs. They must be in memory together, and many of
- * them may come from disk. So few tasks that need others are handed out ahead, see `feed_ahead.ts`.
+ * Limits task prefetching (see `feed_ahead.ts`) by input size. The inputs of all tasks in the executor must
+ * be in memory at once, and may have to be read from disk, so few tasks with distinct large inputs are
+ * queued.
  *
  * @module
  */
@@ -8,29 +9,29 @@
 import type { TaskState } from "./task_state.ts";
 
 /**
- * Bytes from which inputs are large, one alone or those of a task together. A task that adds fewer always has
- * room: as many as are handed out at a time fit into memory.
+ * Size from which a task's inputs count as large, singly or in total. A task that adds less always fits,
+ * because even a full queue of such tasks fits in memory.
  */
 const LARGE = 1 << 18;
-/** Smaller inputs never count: to note them would slow down merges of thousands. */
+/** Smaller inputs are never tracked: that would slow down tasks with thousands of inputs. */
 const TINY = 1024;
-/** Beyond these bytes of large inputs, a task that adds more waits until a thread is free for it. */
+/** Once large inputs exceed this total, a task that adds more is not queued until a thread is free. */
 const AHEAD_BYTES = 64 << 20;
 
-/** What tasks hold of a result. */
+/** The size and reference count of one large input. */
 interface Use {
   readonly nbytes: number;
-  /** Number of tasks. */
+  /** Number of tasks in the executor that use the input. */
   count: number;
 }
 
-/** The large inputs of the tasks that the executor has. */
+/** Tracks the large inputs of the tasks in the executor. */
 export class LargeInputs {
   readonly #uses = new Map<TaskState, Use>();
   readonly #byTask = new Map<TaskState, readonly TaskState[]>();
   #nbytes = 0;
 
-  /** Whether a thread's queue may have `ts`, too. What others in it take as well costs nothing more. */
+  /** Whether `ts` may be queued in a thread. Inputs shared with tasks already in the executor are free. */
   haveRoomFor(ts: TaskState): boolean { // hot: per task
     const least = leastOf(ts);
     let added = 0;
@@ -42,7 +43,7 @@ export class LargeInputs {
     return true;
   }
 
-  /** The executor gets `ts`. */
+  /** Tracks the inputs of a task that is sent to the executor. */
   add(ts: TaskState): void { // hot: per task
     const least = leastOf(ts);
     let large: TaskState[] | undefined;
@@ -60,7 +61,7 @@ export class LargeInputs {
     if (large !== undefined) this.#byTask.set(ts, large);
   }
 
-  /** The executor has `ts` no more, or it goes on outside the slots. */
+  /** Stops tracking the inputs of a task that has left the executor or seceded. */
   delete(ts: TaskState): void { // hot: per task
     if (this.#byTask.size === 0) return;
     for (const input of this.#byTask.get(ts) ?? []) {
@@ -73,7 +74,7 @@ export class LargeInputs {
   }
 }
 
-/** Returns the bytes from which an input of a task counts as large: the more it has, the fewer. */
+/** Returns the size from which one of a task's inputs counts as large; lower for tasks with many inputs. */
 function leastOf({ dependencies: { length } }: TaskState): number { // hot: per task
   return length <= 1 ? LARGE : Math.max(LARGE / length, TINY);
 }

@@ -1,6 +1,6 @@
 /**
- * The collections of a worker's state machine, and the small steps that keep them consistent. Only this
- * folder uses it; the outside sees {@linkcode WorkerState}.
+ * The mutable data of the worker's state machine, and the helpers that keep its collections consistent.
+ * Private to this folder; other code uses {@linkcode WorkerState}.
  *
  * @module
  */
@@ -33,92 +33,92 @@ import { UrgentChain } from "./urgent_chain.ts";
 
 /** Options of a worker's state machine. */
 export interface WorkerStateOptions {
-  /** Contact address of this worker; a replica here is never gathered. */
+  /** Contact address of this worker, which never fetches from itself. */
   readonly address: Address;
-  /** Threads. Short tasks are handed out several per thread, see `feed_ahead.ts`. */
+  /** Number of threads. Several short tasks may be queued per thread; see `feed_ahead.ts`. */
   readonly nthreads: number;
-  /** Asynchronous tasks that overlap in a thread. Default 1. */
+  /** Maximum number of concurrent async tasks per thread. Default 1. */
   readonly tasksPerThread?: number;
-  /** Seconds that a task has to end by itself after it was told to. Default 1. */
+  /** Seconds that a cancelled or timed-out task has to stop before it is abandoned. Default 1. */
   readonly cancelGrace?: number;
   /**
-   * Whether a key may mean another task once it was cancelled here. A token does not rule that out: it is
-   * made of the keys of inputs, which a program may choose. Default false, as in Dask, which takes what the
-   * cancelled run or transfer brings.
+   * Whether a cancelled key may later name a different task. Hashed keys do not rule that out, because they
+   * depend on the keys of inputs, which users may choose. Default false, as in Dask, which accepts the result
+   * of a cancelled run or transfer.
    */
   readonly keysAreReused?: boolean;
-  /** Checks everything after every stimulus. Slow. Default false. */
+  /** Whether to check all invariants after each batch of stimuli. Slow. Default false. */
   readonly validate?: boolean;
-  /** Abstract resources and how much there is of each. Default none. */
+  /** Amount of each abstract resource. Default none. */
   readonly resources?: Readonly<Record<string, number>>;
-  /** Bytes to gather by one request, beyond the first key. Default 50 MB. */
+  /** Maximum bytes per request to a peer; the first key is exempt. Default 50 MB. */
   readonly transferMessageBytesLimit?: number;
-  /** Requests to peers at a time, once 10 MB are under way. Default 10. */
+  /** Maximum number of concurrent requests to peers, applied once 10 MB are in flight. Default 10. */
   readonly transferIncomingCountLimit?: number;
-  /** Bytes under way at a time, beyond the first key. Default unlimited. */
+  /** Maximum total bytes in flight; the first key is exempt. Default unlimited. */
   readonly transferIncomingBytesLimit?: number;
   /** Assumed bytes of a result while its size is unknown. Default 1024. */
   readonly defaultDataSize?: number;
-  /** Entries kept for {@linkcode WorkerState.story}. Default 1000. */
+  /** Number of entries kept for {@linkcode WorkerState.story}. Default 1000. */
   readonly logLength?: number;
-  /** Throws at that many transitions, to find an endless loop. Default unlimited. */
+  /** Number of transitions at which to throw, to detect endless loops. Default unlimited. */
   readonly transitionCounterMax?: number;
 }
 
-/** A request to a peer that has not come to its end. */
+/** A request to a peer that is in flight. */
 export interface Transfer {
-  /** What was asked for, without values that were given since. */
+  /** The requested tasks, minus those whose values were scattered to this worker since. */
   tasks: readonly TaskState[];
-  /** Bytes that it counts for. */
+  /** Expected size in bytes, counted against the transfer limits. */
   readonly nbytes: number;
-  /** Those that were cancelled meanwhile, and whose keys may mean other tasks now. */
+  /** Tasks that were cancelled in flight, and whose keys may now name different tasks. */
   stale: Set<TaskState> | undefined;
 }
 
-/** Collections of the state machine. Mirrors the attributes of Dask's `WorkerState`. */
+/** The state machine's data. Mirrors the attributes of Dask's `WorkerState`. */
 export class WorkerMachine {
   /** Contact address of this worker. */
   readonly address: Address;
-  /** Whether everything is checked after every stimulus. */
+  /** See {@linkcode WorkerStateOptions.validate}. */
   readonly validate: boolean;
-  /** Whether what was cancelled may be of another task than the one that is wanted later under its key. */
+  /** See {@linkcode WorkerStateOptions.keysAreReused}. */
   readonly keysAreReused: boolean;
   /** All tasks. */
   readonly tasks = new KeyTable<Key, TaskState>();
   /** Number of tasks in each state. */
   readonly counts: number[] = STATE_NAMES.map(() => 0);
-  /** Tasks to be run, first by priority first. Their priority does not change. */
+  /** Tasks in `READY`, by priority. A task's priority must not change while it is in the heap. */
   readonly ready = new Heap<TaskState>(isBefore);
-  /** Tasks to be run that need abstract resources. */
+  /** Tasks in `CONSTRAINED`: ready, but requiring abstract resources. */
   readonly constrained = new ConstrainedTasks();
-  /** Tasks that take a slot: `EXECUTING`, and cancelled or resumed from it. */
+  /** Tasks that occupy a slot: those in `EXECUTING`, or cancelled or resumed from that state. */
   readonly executing = new TasksUnderWay();
-  /** Tasks that run without a slot: `LONG_RUNNING`, and cancelled or resumed from it. */
+  /** Seceded tasks: those in `LONG_RUNNING`, or cancelled or resumed from that state. */
   readonly longRunning = new Set<TaskState>();
-  /** Tasks of both that were cancelled; see `cancelled_runs.ts`. */
+  /** Cancelled tasks that are still in the executor; see `cancelled_runs.ts`. */
   readonly cancelledRuns = new Map<TaskState, CancelledRun>();
-  /** Tasks of `executing` with a time-out; see `timed_runs.ts`. */
+  /** Running tasks that have a timeout; see `timed_runs.ts`. */
   readonly timedRuns = new Map<TaskState, TimedRun>();
-  /** Tasks by peer that is believed to hold them. */
+  /** The results that each peer is believed to hold. */
   readonly hasWhat = new Map<Address, Set<TaskState>>();
-  /** Tasks in `FETCH` by peer. */
+  /** The tasks in `FETCH` that each peer could provide. */
   readonly dataNeeded = new Map<Address, TaskHeap>();
   /** Tasks in `MISSING`. */
   readonly missing = new Set<TaskState>();
-  /** Tasks in `FLIGHT`, and cancelled or resumed from it. */
+  /** Tasks in `FLIGHT`, or cancelled or resumed from that state. */
   readonly inFlightTasks = new TasksUnderWay();
-  /** Requests under way; a peer gets no second one. */
+  /** The request in flight to each peer; at most one per peer. */
   readonly inFlightWorkers = new Map<Address, Transfer>();
   /** Busy peers, with the time at which they may be asked again. */
   readonly busyWorkers = new Map<Address, number>();
-  /** When any peer was last busy, and the seconds of that pause. Refusals of all peers count together. */
+  /** Time of the last "busy" reply, and the back-off in seconds that followed. Shared by all peers. */
   refusedAt = -Infinity;
   busyPause = 0;
-  /** Abstract resources. */
+  /** Total and available abstract resources. */
   readonly resources: Resources;
-  /** The latest transitions. */
+  /** Log of recent transitions. */
   readonly story: Story<StateName>;
-  /** Number of keys that the scheduler told this worker to free. */
+  /** Number of keys that the scheduler has asked this worker to free so far. */
   frees = 0;
   /** Recommended transitions. */
   readonly recommendations = new Recommendations<State, TaskState>();
@@ -138,53 +138,52 @@ export class WorkerMachine {
   /** See {@linkcode WorkerStateOptions.cancelGrace}. */
   readonly cancelGrace: number;
 
-  /** Number of threads that run tasks, without lost ones. */
+  /** Number of threads that run tasks, excluding lost ones. */
   nthreads: number;
-  /** Number of tasks at a time that the scheduler counts on: without those that cancelled tasks hold up. */
+  /** The task concurrency last reported to the scheduler; it excludes threads held by cancelled tasks. */
   toldThreads: number;
-  /** Tasks whose threads could not be replaced, and when each was cancelled, or its time was over. */
+  /** Tasks whose threads could not be replaced, with the time at which each was cancelled or timed out. */
   lostThreads: ReadonlyMap<string, number> = new Map();
 
-  /** Number of tasks that may be with the executor at a time. */
+  /** Computes how many tasks may be in the executor at a time. */
   readonly feedAhead: FeedAhead;
-  /** What the tasks of `executing` hold. */
+  /** The large inputs of the tasks in `executing`. */
   readonly largeInputs = new LargeInputs();
-  /** {@linkcode urgencyOf} the least urgent task that the executor was given and not asked back for. */
+  /** The lowest user priority (highest {@linkcode urgencyOf}) sent to the executor and not yet withdrawn. */
   leastUrgent = -Infinity;
   readonly #chain = new UrgentChain(this.tasks);
-  /** When the scheduler is asked for what is missing. */
+  /** When to next ask the scheduler for the holders of missing results. */
   findMissingAt = Infinity;
   /** False while paused. */
   running = true;
-  /** Bytes of all results. */
+  /** Total size of all results, in bytes. */
   nbytes = 0;
-  /** Tasks that came to an end in a thread. */
+  /** Number of task runs that have finished. */
   executedCount = 0;
-  /** Counts down per task; see {@linkcode TaskState.generation}. */
+  /** Decremented for each new task; see {@linkcode TaskState.generation}. */
   generation = 0;
-  /** Bytes under way. */
+  /** Total bytes in flight from peers. */
   transferIncomingBytes = 0;
-  /** Requests ever made. */
+  /** Number of requests to peers so far. */
   transferIncomingCountTotal = 0;
-  /** Transitions ever made. */
+  /** Number of transitions so far. */
   transitionCounter = 0;
-  /** State of the tie-breaker between peers. */
+  /** State of the random number generator that breaks ties between peers. */
   random: number;
 
-  /** Tasks that were released or cancelled although others may wait for them. */
+  /** Released or cancelled tasks that others may be waiting for, and so may have to be fetched again. */
   readonly releasedNeeded: TaskState[] = [];
-  /** Instructions of the current call. */
+  /** Instructions collected during the current `handle` call. */
   instructions: Instruction[] = [];
-  /** Keys of the `add-keys` message of the running stimulus. */
+  /** Keys of the `add-keys` message for the current stimulus; null if there is none yet. */
   addedKeys: Key[] | null = null;
-  /** Whether the running stimulus is a `free-keys` that is `quiet`. */
+  /** Whether the current stimulus is a `free-keys` with `quiet` set, which needs no confirmation. */
   isQuiet = false;
-  /** Id of the running stimulus. */
+  /** ID of the current stimulus. */
   stimulusId = "";
-  /** Time of the running stimulus, in seconds. */
+  /** Time of the current stimulus, in seconds. */
   now = -Infinity;
 
-  /** Makes an idle machine. */
   constructor(options: WorkerStateOptions) {
     this.address = options.address;
     this.tasksPerThread = options.tasksPerThread ?? 1;
@@ -212,7 +211,7 @@ export class WorkerMachine {
     ts.payload = payload;
   }
 
-  /** Moves `ts` to `state`, for the counts. */
+  /** Sets the state of `ts`, and updates the per-state counts. */
   setState(ts: TaskState, state: State): void { // hot: per transition
     assert(state !== State.NONE && state !== State.RESCHEDULED, "That is no state to rest in");
     const left = (this.counts[ts.state] ?? 0) - 1;
@@ -222,12 +221,12 @@ export class WorkerMachine {
     ts.state = state;
   }
 
-  /** Adds a note about `ts` to the story. */
+  /** Adds an event about `ts` to the story. */
   note(ts: TaskState, event: string): void {
     this.story.add(ts.key, ts.state, State.NONE, ts.state, this.stimulusId, this.now, event);
   }
 
-  /** The task named `key`, made if there is none. */
+  /** Returns the task with this key, creating it if necessary. */
   ensureTask(key: Key, priority: Priority, generation: number = NO_GENERATION): TaskState {
     let ts = this.tasks.get(key);
     if (ts === undefined) {
@@ -238,7 +237,7 @@ export class WorkerMachine {
     return ts;
   }
 
-  /** Removes `ts` for good. */
+  /** Removes `ts` from the state machine. */
   forget(ts: TaskState): void {
     assertTask(ts.dependents.size === 0, ts, "is forgotten before its dependents");
     assertTask(ts.executingRunId === null, ts, "is forgotten while the executor has it");
@@ -248,7 +247,7 @@ export class WorkerMachine {
     this.tasks.delete(ts.key);
   }
 
-  /** Notes that `peer` holds `ts`. */
+  /** Records that `peer` holds the result of `ts`. */
   addHolder(ts: TaskState, peer: Address): void {
     assertTask(peer !== this.address, ts, "is said to be held by this worker as by a peer");
     ts.addHolder(peer);
@@ -258,14 +257,14 @@ export class WorkerMachine {
     if (ts.state === State.FETCH) this.addNeeded(ts, peer);
   }
 
-  /** Notes that `peer` does not hold `ts`. */
+  /** Records that `peer` does not hold the result of `ts`. */
   removeHolder(ts: TaskState, peer: Address): void {
     ts.removeHolder(peer);
     this.#removeHeld(ts, peer);
     if (ts.state === State.FETCH) this.dataNeeded.get(peer)?.remove(ts);
   }
 
-  /** Notes that no peer is known to hold `ts`. */
+  /** Forgets all holders of `ts`. */
   clearHolders(ts: TaskState): void { // hot: per task
     if (ts.whoHas.size === 0) return;
     for (const worker of ts.whoHas.list) this.#removeHeld(ts, worker);
@@ -294,8 +293,8 @@ export class WorkerMachine {
   }
 
   /**
-   * Updates the holders of a result. Ours: whatever message told them, it is gathered if it got a holder, and
-   * missing if it lost the last one.
+   * Replaces the holders of a result. Unlike in Dask, every such update moves the task from `MISSING` to
+   * `FETCH` if it gained a holder, and back if it lost the last one.
    */
   updateHolders(ts: TaskState, workers: readonly Address[]): void { // hot: per dependency
     this.#matchHolders(ts, workers);
@@ -303,12 +302,12 @@ export class WorkerMachine {
     else if (ts.state === State.FETCH && ts.whoHas.size === 0) this.recommend(ts, State.MISSING);
   }
 
-  /** Mostly nothing changed. */
+  /** Sets the holders of `ts` to `workers`. Optimized for the usual case that nothing changed. */
   #matchHolders(ts: TaskState, workers: readonly Address[]): void { // hot: per dependency
     let known = 0;
     for (let i = 0; i < workers.length; i++) {
       const worker = workers[i] as Address;
-      // The scheduler may still believe in a replica here whose release is on its way to it.
+      // The scheduler may still list this worker, if it has not yet received the replica's release.
       if (worker === this.address) continue;
       if (!ts.whoHas.has(worker)) this.addHolder(ts, worker);
       known++;
@@ -319,11 +318,11 @@ export class WorkerMachine {
     }
   }
 
-  /** Takes `ts` out of all collections and resets it (Dask: `_purge_state`). */
+  /** Removes `ts` from all collections and resets it (Dask: `_purge_state`). */
   purge(ts: TaskState): void {
     if (ts.state === State.MEMORY) {
       this.instructions.push({ op: "drop-data", key: ts.key });
-      ts.clearStartStops(); // those of failed attempts stay until there is a result, as in Dask
+      ts.clearStartStops(); // timings of failed attempts are kept until there is a result, as in Dask
     }
     if (ts.state === State.FETCH) {
       for (const worker of ts.whoHas.list) this.dataNeeded.get(worker)?.remove(ts);
@@ -343,7 +342,7 @@ export class WorkerMachine {
     if (ts.executingRunId !== null) this.freeSlot(ts);
   }
 
-  /** Ends the execution of `ts`: gives back its slot and its resources. */
+  /** Releases the slot and resources of a task that has left the executor. */
   freeSlot(ts: TaskState): void { // hot: per task
     if (this.executing.delete(ts)) this.largeInputs.delete(ts);
     else this.longRunning.delete(ts);
@@ -353,7 +352,7 @@ export class WorkerMachine {
     if (ts.holdsResources) this.resources.giveBack(ts);
   }
 
-  /** The task to be handed out next, whether there is a slot or not; `undefined` if none can run. */
+  /** Returns the next task to run, whether or not a slot is free; `undefined` if none can run. */
   nextReady(): TaskState | undefined { // hot: per task
     const constrained = this.constrained.next(this.resources);
     const ready = this.ready.peek();
@@ -361,7 +360,7 @@ export class WorkerMachine {
     return ready === undefined || isBefore(constrained, ready) ? constrained : ready;
   }
 
-  /** Whether the executor may have `ts` as well. */
+  /** Whether `ts` may be sent to the executor now, to run or to be queued in a thread. */
   hasSlotFor(ts: TaskState): boolean { // hot: per task
     const { atOnce, slots } = this.feedAhead;
     const { size } = this.executing;
@@ -369,13 +368,13 @@ export class WorkerMachine {
     return size < slots && this.largeInputs.haveRoomFor(ts) && !this.#chain.wouldBreak(ts, this.now);
   }
 
-  /** Learns from the seconds that a task took how many to hand out. */
+  /** Feeds a task's duration into the prefetch heuristics. */
   noteDuration(ts: TaskState, seconds: number): void { // hot: per task
     this.feedAhead.add(seconds);
     this.#chain.ended(ts, seconds);
   }
 
-  /** Gives `ts`, which was ready, a slot and its resources. */
+  /** Gives a ready task a slot and its resources. */
   takeSlot(ts: TaskState): void { // hot: per task
     assertTask(this.running, ts, "gets a slot while the worker is paused");
     const heap = ts.state === State.READY ? this.ready : this.constrained;
@@ -388,8 +387,8 @@ export class WorkerMachine {
   }
 
   /**
-   * Returns the next number of a sequence in [0, 1). Each worker has another sequence, so that they do not
-   * all choose the same peer.
+   * Returns a pseudo-random number in [0, 1). Each worker has its own seed, so that workers do not all choose
+   * the same peer.
    */
   nextRandom(): number {
     this.random = (Math.imul(this.random, 1664525) + 1013904223) >>> 0; // Numerical Recipes' generator

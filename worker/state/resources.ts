@@ -1,6 +1,5 @@
 /**
- * The abstract resources of a worker, and the tasks that wait for them
- * (`docs/decisions/0120-resources-are-balanced.md`).
+ * Accounts for a worker's abstract resources, such as GPUs, and queues the tasks that wait for them.
  *
  * @module
  */
@@ -11,13 +10,13 @@ import { RESOURCE_ROUNDING } from "../../protocol/messages/types/names.ts";
 import { isBefore, TaskHeap } from "./task_heap.ts";
 import type { TaskState } from "./task_state.ts";
 
-/** Which resources are free. */
+/** Tracks the available amount of each resource. */
 export class Resources {
-  /** Amounts by name. */
+  /** Total amount of each resource. */
   readonly total: ReadonlyMap<string, number>;
-  /** What no task holds. */
+  /** Amount of each resource that no task holds. */
   available: Map<string, number>;
-  /** Number of tasks that hold some. */
+  /** Number of tasks that hold resources. */
   #holders = 0;
 
   constructor(total: Readonly<Record<string, number>>) {
@@ -25,7 +24,7 @@ export class Resources {
     this.available = new Map(this.total);
   }
 
-  /** Whether what a task needs is free. */
+  /** Whether enough resources are available for a task. */
   sufficeFor({ resources }: TaskState): boolean {
     for (const name in resources) {
       const free = (this.available.get(name) ?? 0) + RESOURCE_ROUNDING * (this.total.get(name) ?? 0);
@@ -34,7 +33,7 @@ export class Resources {
     return true;
   }
 
-  /** Gives a task what it needs. */
+  /** Reserves a task's resources. */
   take(ts: TaskState): void {
     assertTask(!ts.holdsResources, ts, "takes its resources twice");
     assertTask(this.sufficeFor(ts), ts, "takes more of a resource than there is");
@@ -43,12 +42,12 @@ export class Resources {
     this.#add(ts, -1);
   }
 
-  /** Takes back what a task holds. */
+  /** Releases a task's resources. */
   giveBack(ts: TaskState): void {
     assert(this.#holders > 0, "Resources are given back that nobody took");
     ts.holdsResources = false;
     if (--this.#holders > 0) this.#add(ts, 1);
-    else this.available = new Map(this.total); // errors of rounding must not pile up
+    else this.available = new Map(this.total); // reset, so that rounding errors do not accumulate
   }
 
   #add({ resources }: TaskState, sign: number): void {
@@ -58,18 +57,18 @@ export class Resources {
   }
 }
 
-/** Tasks that could run if their resources were free. Those that need the same ones wait in one line. */
+/** Ready tasks that require resources. Tasks that require the same set of resource names share one queue. */
 export class ConstrainedTasks {
   readonly #lines = new Map<string, Heap<TaskState>>();
-  /** Name of the line of each task. */
+  /** The name of each task's queue. */
   readonly #places = new Map<TaskState, string>();
 
-  /** Whether a task is among them. */
+  /** Whether `ts` is queued. */
   has(ts: TaskState): boolean {
     return this.#places.has(ts);
   }
 
-  /** All, in any order. */
+  /** All queued tasks, in no particular order. */
   values(): IterableIterator<TaskState> {
     return this.#places.keys();
   }
@@ -83,7 +82,7 @@ export class ConstrainedTasks {
     this.#places.set(ts, name);
   }
 
-  /** Removes a task. Returns whether it was there. */
+  /** Removes a task. Returns whether it was queued. */
   remove(ts: TaskState): boolean {
     const name = this.#places.get(ts);
     if (name === undefined) return false;
@@ -94,8 +93,8 @@ export class ConstrainedTasks {
   }
 
   /**
-   * Returns the first task whose resources are free. It passes only tasks that need none of the same: else
-   * one that needs much might never get its turn.
+   * Returns the highest-priority task whose resources are available. A task may overtake a blocked one only
+   * if they share no resource; otherwise a task with large requirements could starve.
    */
   next(resources: Resources): TaskState | undefined { // hot: per task
     if (this.#lines.size === 0) return undefined;

@@ -24,28 +24,29 @@ import { timeoutOf } from "./timed_runs.ts";
 import { sendTaskFinished } from "./transitions_execute.ts";
 import { sendAddKeys } from "./transitions_gather.ts";
 
-// After all computations of default priority and before those of low priority; see Dask's
-// _handle_acquire_replicas.
+// Replicas rank below tasks of default priority, and above those of low priority; see Dask's
+// `_handle_acquire_replicas`.
 const REPLICA_PRIORITY = [1] as const;
 
-/** Starts nothing new. Ours: also takes back tasks that were handed out ahead, and have not begun. */
+/** Stops starting tasks and transfers. Unlike Dask, also withdraws tasks that are queued in the executor. */
 export function pause(m: WorkerMachine): void {
   if (!m.running) return;
   m.running = false;
   let threads = m.feedAhead.atOnce;
   for (const ts of m.executing) {
-    // To read its inputs from disk may be what takes the memory. It would begin that anew after each pause.
+    // Keep one task with inputs per thread: reading those inputs from disk may be what caused the pause, and
+    // a withdrawn task would restart the read after every pause.
     if (threads-- > 0 && ts.dependencies.length > 0) continue;
     if (ts.state === State.EXECUTING) m.instructions.push({ op: "withdraw", key: ts.key });
   }
 }
 
-/** Continues after {@linkcode pause}. */
+/** Resumes after {@linkcode pause}. */
 export function unpause(m: WorkerMachine): void {
   m.running = true;
 }
 
-/** Handles a new task. */
+/** Handles `compute-task`: the scheduler assigns a task to this worker. */
 export function computeTask(m: WorkerMachine, stimulus: ComputeTask): void { // hot: per task
   const generation = m.generation;
   const ts = m.ensureTask(stimulus.key, stimulus.priority, generation);
@@ -64,7 +65,7 @@ export function computeTask(m: WorkerMachine, stimulus: ComputeTask): void { // 
   ts.run = runOf(stimulus);
   ts.priority = stimulus.priority;
   ts.generation = generation;
-  // A task that still runs must give back the resources that it took.
+  // A task that is still running keeps its old requirements, so that it releases what it reserved.
   if (!ts.holdsResources) ts.resources = restrictionsOf(stimulus);
   for (const input of inputsOf(stimulus)) {
     const dependency = m.ensureTask(input[0], stimulus.priority, generation);
@@ -105,7 +106,7 @@ export function freeKeys(m: WorkerMachine, stimulus: FreeKeys): void { // hot: p
   }
 }
 
-/** Ours: returns tasks that have not begun, because another worker has an idle thread. */
+/** Gives back tasks that have not started, because another worker has an idle thread. Not in Dask. */
 export function recallTasks(m: WorkerMachine, { keys }: RecallTasks): void {
   for (const key of keys) {
     const ts = m.tasks.get(key);
@@ -121,7 +122,7 @@ export function recallTasks(m: WorkerMachine, { keys }: RecallTasks): void {
   }
 }
 
-/** A Python scheduler wants a task for another worker: returns it if it is not with the executor. */
+/** Handles work stealing by Dask's Python scheduler: gives up the task unless it is in the executor. */
 export function stealRequest(m: WorkerMachine, { key }: StealRequest): void {
   const ts = m.tasks.get(key);
   const state = ts === undefined ? null : stateName(ts.state);
@@ -129,7 +130,7 @@ export function stealRequest(m: WorkerMachine, { key }: StealRequest): void {
   if (ts !== undefined && isQueued(ts)) m.recommend(ts, State.RELEASED);
 }
 
-/** A Python scheduler does not want a task any more: forgets it if it is not with the executor. */
+/** Handles `cancel-compute` from Dask's Python scheduler: releases the task unless it is in the executor. */
 export function cancelCompute(m: WorkerMachine, { key }: CancelCompute): void {
   const ts = m.tasks.get(key);
   if (ts === undefined || !isQueued(ts)) return;
@@ -156,12 +157,12 @@ export function dropResult(m: WorkerMachine, key: Key): void {
   m.recommend(ts, State.RELEASED);
 }
 
-/** Fetches results. */
+/** Fetches replicas of results from their holders. */
 export function acquireReplicas(m: WorkerMachine, stimulus: AcquireReplicas): void {
   for (const name in stimulus.who_has) {
     const nbytes = stimulus.nbytes[name];
     const ts = m.ensureTask(name as Key, REPLICA_PRIORITY);
-    if (ts.state === State.MEMORY) { // given by a client while this worker registered; Dask's tells nobody
+    if (ts.state === State.MEMORY) { // scattered during registration; Dask would not report it
       sendAddKeys(m, ts);
       continue;
     }

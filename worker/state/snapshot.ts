@@ -1,5 +1,5 @@
 /**
- * A worker's state as plain data. Spelled as Dask's cluster dump; empty fields are left out.
+ * A snapshot of the worker's state machine as plain data, with the field names of Dask's cluster dump.
  *
  * @module
  */
@@ -12,9 +12,9 @@ import { NO_GENERATION, State, stateName, type TaskState } from "./task_state.ts
 
 /** One task in a {@linkcode WorkerStateSnapshot}. */
 export interface TaskSnapshot {
-  /** Name. */
+  /** The task's key. */
   readonly key: Key;
-  /** State. */
+  /** Name of the current state. */
   readonly state: string;
   /** State that is still in progress, if the task is cancelled or resumed. */
   readonly previous: string | null;
@@ -22,23 +22,23 @@ export interface TaskSnapshot {
   readonly next: string | null;
   /** Whether the execution or transfer in progress has ended. */
   readonly done: boolean;
-  /** The latest assignment. */
+  /** ID of the latest assignment. */
   readonly run_id: number;
-  /** Scheduler's priority, then the generation. */
+  /** The scheduler's priority, followed by the generation. */
   readonly priority: readonly number[];
   /** Bytes of the result, if known. */
   readonly nbytes: number | null;
-  /** Peer it is being gathered from. */
+  /** The peer from which the result is being fetched. */
   readonly coming_from: Address | null;
-  /** Keys it needs. */
+  /** Keys of the task's inputs. */
   readonly dependencies: readonly Key[];
-  /** Keys that need it. */
+  /** Keys of the tasks that take this result as input. */
   readonly dependents: readonly Key[];
-  /** Keys it waits for. */
+  /** Keys of the inputs that are not on this worker yet. */
   readonly waiting_for_data: readonly Key[];
-  /** Keys that wait for it, or did. */
+  /** Keys of the dependents that are waiting, or have waited, for this result. */
   readonly waiters: readonly Key[];
-  /** Peers that are believed to hold it. */
+  /** Peers that are believed to hold the result. */
   readonly who_has: readonly Address[];
 }
 
@@ -46,49 +46,49 @@ export interface TaskSnapshot {
 export interface WorkerStateSnapshot {
   /** All tasks. */
   readonly tasks: readonly TaskSnapshot[];
-  /** Keys with results here. */
+  /** Keys of the results on this worker. */
   readonly data: readonly Key[];
-  /** Keys to be run, by priority. */
+  /** Keys of the ready tasks, by priority. */
   readonly ready: readonly Key[];
-  /** Keys to be run that need resources, by priority. */
+  /** Keys of the ready tasks that require resources, by priority. */
   readonly constrained: readonly Key[];
-  /** Keys that take a slot. */
+  /** Keys of the tasks that occupy a slot. */
   readonly executing: readonly Key[];
-  /** Keys that run without a slot. */
+  /** Keys of the seceded tasks. */
   readonly long_running: readonly Key[];
-  /** Keys being gathered. */
+  /** Keys that are being fetched. */
   readonly in_flight_tasks: readonly Key[];
-  /** Keys by peer that is being asked. */
+  /** The keys being fetched from each peer. */
   readonly in_flight_workers: Readonly<Record<Address, readonly Key[]>>;
-  /** Keys to be gathered, by peer and priority. */
+  /** The keys that could be fetched from each peer, by priority. */
   readonly data_needed: Readonly<Record<Address, readonly Key[]>>;
-  /** Keys by peer that is believed to hold them. */
+  /** The keys that each peer is believed to hold. */
   readonly has_what: Readonly<Record<Address, readonly Key[]>>;
   /** Keys without a known holder. */
   readonly missing: readonly Key[];
   /** Busy peers. */
   readonly busy_workers: readonly Address[];
-  /** Resources that are not taken. */
+  /** Amount of each resource that no task holds. */
   readonly available_resources: Readonly<Record<string, number>>;
   /** Bytes of all results. */
   readonly nbytes: number;
-  /** Bytes under way. */
+  /** Total bytes in flight from peers. */
   readonly transfer_incoming_bytes: number;
-  /** Requests under way. */
+  /** Number of requests to peers in flight. */
   readonly transfer_incoming_count: number;
-  /** Requests ever made. */
+  /** Number of requests to peers so far. */
   readonly transfer_incoming_count_total: number;
   /** See {@linkcode TaskState.generation}. */
   readonly generation: number;
   /** False while paused. */
   readonly running: boolean;
-  /** Tasks that came to an end in a thread. */
+  /** Number of task runs that have finished. */
   readonly executed_count: number;
-  /** Tasks to be gathered. */
+  /** Number of tasks in `FETCH`. */
   readonly fetch_count: number;
 }
 
-/** The tasks, first by priority first. */
+/** Returns the tasks in priority order. */
 function sorted(tasks: Pick<Heap<TaskState>, "values">): TaskState[] {
   return [...tasks.values()].sort(TaskHeap.compare);
 }

@@ -1,5 +1,6 @@
 /**
- * Handles one stimulus. New transfers begin after all stimuli of a call.
+ * Dispatches each stimulus to its handler, then runs the recommended transitions. New tasks and transfers
+ * start only after the whole batch; see `worker_state.ts`.
  *
  * @module
  */
@@ -58,7 +59,7 @@ export function handleStimulus(m: WorkerMachine, stimulus: Stimulus): void { // 
   }
 }
 
-/** Drops a result that nobody wants. The shell stores results before it passes the stimulus. */
+/** Deletes a result that was not accepted. The driver stores results before it passes in the stimulus. */
 function dropUnwanted(m: WorkerMachine, key: Key, ts: TaskState | undefined): void {
   if (ts?.state !== State.MEMORY) m.instructions.push({ op: "drop-data", key });
 }

@@ -1,6 +1,6 @@
 /**
- * Stimuli of a worker's machine: parsed messages of the scheduler, and results of instructions. Fields that
- * are passed on to the scheduler keep their wire spelling.
+ * The stimuli of the worker's state machine: parsed scheduler messages, and the results of instructions. Each
+ * has a `stimulus_id` for the story. Fields that are forwarded to the scheduler keep their wire spelling.
  *
  * @module
  */
@@ -20,11 +20,9 @@ import type {
 } from "../../protocol/messages/streams/scheduler_worker.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 
-/** A task returned. The shell has stored the result's frames, and drops them again if told so. */
+/** A task returned. The driver has already stored the result; `drop-data` deletes it if it is unwanted. */
 export interface ExecuteSuccess {
-  /** Operation. */
   readonly op: "execute-success";
-  /** Key. */
   readonly key: Key;
   /** Echo of {@linkcode Execute.run_id}. */
   readonly run_id: number;
@@ -34,198 +32,162 @@ export interface ExecuteSuccess {
   readonly type: Uint8Array;
   /** Name of the result's type. */
   readonly typename: string;
-  /** Begin, in seconds since the epoch. */
+  /** Start time, in seconds since the epoch. */
   readonly start: number;
-  /** End, in seconds since the epoch. */
+  /** End time, in seconds since the epoch. */
   readonly stop: number;
-  /** Which thread ran it. */
+  /** ID of the thread that ran the task. */
   readonly thread: number | null;
   /** The result as an inline value, if {@linkcode Execute.inline_result} and it is small. */
   readonly result?: Uint8Array | undefined;
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 
 /** A task threw. */
 export interface ExecuteFailure {
-  /** Operation. */
   readonly op: "execute-failure";
-  /** Key. */
   readonly key: Key;
   /** Echo of {@linkcode Execute.run_id}. */
   readonly run_id: number;
-  /** Begin, in seconds since the epoch, if it began. */
+  /** Start time, in seconds since the epoch; null if the task never started. */
   readonly start: number | null;
-  /** End, in seconds since the epoch, if it began. */
+  /** End time, in seconds since the epoch; null if the task never started. */
   readonly stop: number | null;
-  /** Which thread ran it. */
+  /** ID of the thread that ran the task. */
   readonly thread: number | null;
   /** The error; see `protocol/values/remote_error.ts`. */
   readonly exception: Serialized;
-  /** Python's traceback, or nothing. */
+  /** A Python traceback, or null. */
   readonly traceback: Serialized | null;
-  /** Short text. */
+  /** The error's name and message. */
   readonly exception_text: string;
-  /** Stack as text. */
+  /** The stack trace, as a string. */
   readonly traceback_text: string;
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 
-/** A task goes on outside the slots, so that another one can begin (Dask: `SecedeEvent`). */
+/** A task gave up its slot and keeps running, so that another one can start (Dask: `SecedeEvent`). */
 export interface Secede {
-  /** Operation. */
   readonly op: "secede";
-  /** Key. */
   readonly key: Key;
-  /** Seconds that it ran in a slot. */
+  /** Seconds that the task ran before it seceded. */
   readonly compute_duration: number;
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 
-/** A task has to be assigned again. */
+/** A task asked to be rescheduled. */
 export interface ExecuteReschedule {
-  /** Operation. */
   readonly op: "execute-reschedule";
-  /** Key. */
   readonly key: Key;
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 
 /**
- * A task that was handed to the executor was taken back before it began. It becomes ready again if it is
- * still wanted.
+ * A task was taken back from the executor before it started. It becomes ready again if it is still needed.
  */
 export interface ExecutionWithdrawn {
-  /** Operation. */
   readonly op: "execution-withdrawn";
-  /** Key. */
   readonly key: Key;
   /** Echo of {@linkcode Execute.run_id}. */
   readonly run_id: number;
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 
-/** For how long a task has been running, as {@linkcode AskAge} wanted to know. */
+/** The answer to {@linkcode AskAge}: how long a task has been running. */
 export interface ExecutionAge {
-  /** Operation. */
   readonly op: "execution-age";
-  /** Key. */
   readonly key: Key;
-  /** Seconds; null if it has not begun. */
+  /** Run time so far, in seconds; null if the task has not started. */
   readonly seconds: number | null;
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 
-/** A peer answered. The shell has stored the frames of what it sent, and drops them again if told so. */
+/** A peer sent results. The driver has already stored them; `drop-data` deletes unwanted ones. */
 export interface GatherSuccess {
-  /** Operation. */
   readonly op: "gather-success";
   /** Echo of {@linkcode GatherDep.worker}. */
   readonly worker: Address;
-  /** Bytes of each result that came; may have fewer keys than were asked for. */
+  /** Size in bytes of each result received. Some requested keys may be missing. */
   readonly data: ReadonlyMap<Key, number>;
-  /** Seconds since the epoch when they were asked for, and when they had come. Default: not measured. */
+  /** Start and end of the transfer, in seconds since the epoch; absent if not measured. */
   readonly start?: number;
   readonly stop?: number;
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 
 /**
- * A client, or the scheduler for one, gave values. The shell has stored their frames, and drops them again if
- * told so.
+ * A client scattered values to this worker, directly or through the scheduler. The driver has already stored
+ * them; `drop-data` deletes unwanted ones.
  */
 export interface UpdateData {
-  /** Operation. */
   readonly op: "update-data";
   /** Bytes of each value. */
   readonly data: ReadonlyMap<Key, number>;
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 
-/** A result is no longer good, such as one whose file can't be read. Nobody has ordered it freed. */
+/** A result became unusable without being freed, for example because its spill file is unreadable. */
 export interface ResultLost {
-  /** Operation. */
   readonly op: "result-lost";
-  /** Its key. */
   readonly key: Key;
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 
 /** A peer is too busy to answer. */
 export interface GatherBusy {
-  /** Operation. */
   readonly op: "gather-busy";
   /** Echo of {@linkcode GatherDep.worker}. */
   readonly worker: Address;
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 
-/** A peer could not be reached, or the link broke. It gets no requests until the scheduler names it again. */
+/**
+ * A peer was unreachable, or the connection broke. It is not asked again until the scheduler lists it again.
+ */
 export interface GatherNetworkFailure {
-  /** Operation. */
   readonly op: "gather-network-failure";
   /** Echo of {@linkcode GatherDep.worker}. */
   readonly worker: Address;
-  /** Default: the link broke. */
+  /** Details of the failure, for the scheduler. Default: a generic, non-final fault. */
   readonly fault?: GatherFault;
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 
-/** A peer answered with an error or an invalid reply. It counts as not holding these keys. */
+/** A peer answered with an error or an invalid reply. It is no longer considered a holder of these keys. */
 export interface GatherFailure {
-  /** Operation. */
   readonly op: "gather-failure";
   /** Echo of {@linkcode GatherDep.worker}. */
   readonly worker: Address;
-  /** Default: not said. */
+  /** Details of the failure, for the scheduler. Default: a generic, non-final fault. */
   readonly fault?: GatherFault;
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 
 /** A deadline has passed (Dask: `RetryBusyWorkerEvent`, `FindMissingEvent`). */
 export interface Tick {
-  /** Operation. */
   readonly op: "tick";
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 
-/** The executor has more or fewer threads than before: it lost some to cancelled tasks, or won them back. */
+/** The executor's thread count changed: it lost threads to unstoppable tasks, or recovered them. */
 export interface ThreadsChanged {
-  /** Operation. */
   readonly op: "threads-changed";
-  /** Threads that run tasks. */
+  /** Number of threads that run tasks. */
   readonly nthreads: number;
-  /** Tasks whose threads are lost, and the seconds since each was cancelled, or its time was over. */
+  /** Tasks whose threads are lost, with the seconds since each was cancelled or timed out. */
   readonly lost: ReadonlyMap<string, number>;
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 
-/** Start no new tasks or transfers. Withdraws tasks that have not begun, unless they may read inputs now. */
+/** Start no new tasks or transfers. Queued tasks are withdrawn, except those that may be reading inputs. */
 export interface Pause {
-  /** Operation. */
   readonly op: "pause";
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 
-/** Continue after {@linkcode Pause}. */
+/** Resume after {@linkcode Pause}. */
 export interface Unpause {
-  /** Operation. */
   readonly op: "unpause";
-  /** What caused it. */
   readonly stimulus_id: string;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Tasks by priority. Mirrors `HeapSet` of distributed/collections.py, which leaves removed tasks in the heap;
- * here they would keep memory.
+ * A priority queue of tasks with removal. Mirrors `HeapSet` of distributed/collections.py, but removes
+ * entries eagerly: lazy removal, as in Dask, would keep the tasks in memory.
  *
  * @module
  */
@@ -36,22 +36,22 @@ export class TaskHeap {
     return compare(a, b);
   }
 
-  /** Number of tasks in it. */
+  /** Number of tasks in the heap. */
   get size(): number {
     return this.#entries.size;
   }
 
-  /** Whether `task` is in it. */
+  /** Whether `task` is in the heap. */
   has(task: TaskState): boolean {
     return this.#byTask.has(task);
   }
 
-  /** The tasks, in no order. */
+  /** The tasks, in no particular order. */
   tasks(): IterableIterator<TaskState> {
     return this.#byTask.keys();
   }
 
-  /** The tasks, first by priority first. */
+  /** The tasks, in priority order. */
   sorted(): TaskState[] {
     return [...this.#byTask.values()].sort(compare).map((entry) => entry.task);
   }
@@ -66,12 +66,12 @@ export class TaskHeap {
     assert(this.#byTask.size === this.#entries.size, "A task was added to a heap, and not to its index");
   }
 
-  /** The first task by priority. */
+  /** The task with the highest priority. */
   peek(): TaskState | undefined {
     return this.#entries.peek()?.task;
   }
 
-  /** Takes out `task`; returns whether it was in. */
+  /** Removes `task`. Returns whether it was in the heap. */
   remove(task: TaskState): boolean {
     const entry = this.#byTask.get(task);
     if (entry === undefined) return false;
@@ -81,7 +81,7 @@ export class TaskHeap {
   }
 }
 
-/** Whether `left` runs before `right`. One function for all heaps, so that it is compiled into them. */
+/** Whether `left` runs before `right`. All heaps share this one function, so that V8 can inline it. */
 export function isBefore(left: Prioritized, right: Prioritized): boolean { // hot: per task
   const p = left.priority, q = right.priority;
   const shared = Math.min(p.length, q.length);

@@ -15,29 +15,29 @@ import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { StartStop } from "../../protocol/messages/types/start_stop.ts";
 import type { ExecuteFailure, ExecuteSuccess, Secede } from "./stimulus.ts";
 
-/** States as small integers: what the transition table is indexed by. */
+/** Task states, as small integers that index the transition table. */
 export const State = {
   /** No state; used for "nothing recommended", "no previous" and "no next". */
   NONE: 0,
-  /** Known; nothing is done with it. */
+  /** Known to the worker, but idle. */
   RELEASED: 1,
-  /** To be run, but a dependency is not here. */
+  /** To be run, but an input is not on this worker yet. */
   WAITING: 2,
-  /** Could run now. */
+  /** Ready to run. */
   READY: 3,
-  /** Could run now if its abstract resources were free. */
+  /** Ready to run once its abstract resources are available. */
   CONSTRAINED: 4,
-  /** Handed to the executor. */
+  /** Sent to the executor. */
   EXECUTING: 5,
-  /** Still runs, and takes no slot any more: it seceded. */
+  /** Running without a slot, because it seceded. */
   LONG_RUNNING: 6,
-  /** To be gathered from a peer. */
+  /** To be fetched from a peer. */
   FETCH: 7,
-  /** Being gathered. */
+  /** Being fetched. */
   FLIGHT: 8,
-  /** To be gathered, but without a known holder. */
+  /** To be fetched, but no holder is known. */
   MISSING: 9,
-  /** Its result is here. */
+  /** The result is on this worker. */
   MEMORY: 10,
   /** Failed. */
   ERROR: 11,
@@ -45,7 +45,7 @@ export const State = {
   CANCELLED: 12,
   /** Cancelled, then requested again in another way: to compute instead of to fetch, or the reverse. */
   RESUMED: 13,
-  /** Only a step between states: the scheduler has to assign the task again. */
+  /** A transient state: the scheduler has to assign the task again. */
   RESCHEDULED: 14,
   /** Removed; the object must not be used any more. */
   FORGOTTEN: 15,
@@ -83,27 +83,28 @@ export function stateName(state: State): StateName {
   return STATE_NAMES[state];
 }
 
-/** Data of a recommendation: what the executor said of the task. */
+/** Data attached to a recommendation: the executor's report about the task. */
 export type Payload = ExecuteSuccess | ExecuteFailure | Secede | null;
 
 /**
- * Comes before every other tie-breaker: the priority of a replica has none, and a shorter tuple sorts first.
+ * The generation of replicas. It sorts first: Dask appends no generation to their priority, and a shorter
+ * tuple sorts first.
  */
 export const NO_GENERATION: number = -Infinity;
 
-/** What is needed only to run a task. A worker can hold many results, and keeps none of this for them. */
+/** Data that is needed only to run a task. Dropped afterwards, because a worker can hold many results. */
 export interface Run {
   /** Function and arguments. */
   readonly spec: RunSpec;
-  /** Number of this run, from 1. */
+  /** Attempt number, starting at 1. */
   readonly attempt: number;
   /** Whether the result is an actor, which stays with the executor. */
   readonly isActor: boolean;
-  /** Seconds that it may run. */
+  /** Maximum run time in seconds; `Infinity` for no limit. */
   readonly timeout: number;
-  /** What it may do, if it asks for less than others; `null` if not. */
+  /** The task's own, narrower permissions; `null` for the worker's default. */
   readonly permissions: Permissions | null;
-  /** What came with it. */
+  /** The task's annotations. */
   readonly annotations: Readonly<Record<string, unknown>>;
 }
 
@@ -111,69 +112,70 @@ const NO_DEPENDENCIES: readonly TaskState[] = [];
 const NO_STARTSTOPS: readonly StartStop[] = [];
 
 /**
- * One task. Fields are changed by the state machine alone. All fields are set here, in one order: it is made
- * per task.
+ * The state of one task. Only the state machine modifies it. Every field is initialized in a fixed order, so
+ * that all instances share one V8 hidden class.
  */
 export class TaskState implements HeapItem {
-  /** Name. */
+  /** The task's key. */
   readonly key: Key;
   /** Current state. */
   state: State = State.RELEASED;
   /** Recommended next state, or `NONE`. */
   recommended: State = State.NONE;
-  /** Data of the recommendation. */
+  /** Data attached to the recommendation. */
   payload: Payload = null;
   /**
-   * `EXECUTING`, `LONG_RUNNING` or `FLIGHT` if it is cancelled or resumed: the state that is still in
-   * progress.
+   * If the task is cancelled or resumed, the state that is still in progress: `EXECUTING`, `LONG_RUNNING` or
+   * `FLIGHT`.
    */
   previous: State = State.NONE;
-  /** `FETCH` or `WAITING` if it is resumed: the state that is wanted next. */
+  /** If the task is resumed, the state to enter next: `FETCH` or `WAITING`. */
   next: State = State.NONE;
   /** Whether the execution or transfer in progress has ended. */
   done: boolean = false;
-  /** The latest assignment. */
+  /** ID of the latest assignment by the scheduler. */
   runId: number = -1;
-  /** The assignment that the executor runs, if any. A newer assignment can have arrived meanwhile. */
+  /** ID of the assignment that is in the executor, if any. It can be older than `runId`. */
   executingRunId: number | null = null;
-  /** Time at which the executor got it. */
+  /** Time at which the task was sent to the executor. */
   executingSince: number = 0;
-  /** Whether the scheduler wants it back, unless it has begun. */
+  /** Whether the scheduler has asked for the task back, provided that it has not started. */
   isRecalled: boolean = false;
-  /** What to run, and how; `null` for a task that runs elsewhere, or ran. */
+  /** The function, arguments and run options; `null` if the task runs elsewhere or has finished. */
   run: Run | null = null;
-  /** Whether a client waits for the result. */
+  /** Whether a client is waiting for the result, so that a small one is sent with `task-finished`. */
   inlineResult: boolean = false;
   /** Smaller runs first. */
   priority: Priority;
-  /** Breaks ties of priority: grows smaller with every task, so that the last comes first. */
+  /** Breaks priority ties. It decreases with each new task, so the newest runs first. */
   generation: number;
-  /** Written by the heap of tasks to be run. */
+  /** Position in the heap of ready tasks; maintained by that heap. */
   heapIndex: number = -1;
-  /** Written by {@linkcode TasksUnderWay}. */
+  /** Position in a {@linkcode TasksUnderWay} set; maintained by that set. */
   place: number = -1;
-  /** Tasks whose results this one needs, each once. */
+  /** The task's inputs, without duplicates. */
   dependencies: readonly TaskState[] = NO_DEPENDENCIES;
   /** Tasks that need this one's result. */
   dependents: Members<TaskState> = NONE;
   /** Dependencies that are not in memory. */
   waitingForData: Members<TaskState> = NONE;
-  /** Dependents that were not in memory when they began to wait. */
+  /** Dependents that had to wait for this result. */
   waiters: Members<TaskState> = NONE;
   /** Peers that are believed to hold the result. */
   whoHas: Members<Address> = NONE;
-  /** The peer it is being gathered from. */
+  /** The peer from which the result is being fetched. */
   comingFrom: Address | null = null;
   /**
-   * Whether its result was ever fetched, or given by a client. News of that can reach the scheduler after it
-   * has freed the result; unlike `task-finished`, it has no number by which it is known to be old.
+   * Whether the result was ever fetched or scattered to this worker. Such a report can reach the scheduler
+   * after it has freed the result, and unlike `task-finished`, it has no run ID that would show it to be
+   * stale.
    */
   wasAdded: boolean = false;
-  /** Number of failed transfers in a row. */
+  /** Number of consecutive failed transfers. */
   failedTransfers: number = 0;
-  /** Abstract resources that it needs to run. */
+  /** The abstract resources that the task requires. */
   resources: Readonly<Record<string, number>> | null = null;
-  /** Whether they are taken. */
+  /** Whether the task currently holds those resources. */
   holdsResources: boolean = false;
   /** Bytes of the result; -1 if unknown. */
   nbytes: number = -1;
@@ -181,40 +183,43 @@ export class TaskState implements HeapItem {
   type: Uint8Array | null = null;
   /** Name of the result's type. */
   typename: string = "";
-  /** Which thread ran it. */
+  /** ID of the thread that ran the task. */
   thread: number | null = null;
-  /** Timed steps. */
+  /** Start and stop times of the task's transfer and compute phases. */
   startstops: readonly StartStop[] = NO_STARTSTOPS;
 
-  /** Makes a released task. */
+  /** Creates a task in `RELEASED`. */
   constructor(key: Key, priority: Priority, generation: number) {
     this.key = key;
     this.priority = priority;
     this.generation = generation;
   }
 
-  /** Bytes of the result; `guess` if they are unknown. */
+  /** Returns the result's size in bytes, or `guess` if it is unknown. */
   expectedNbytes(guess: number): number {
     return this.nbytes < 0 ? guess : this.nbytes;
   }
 
-  /** Whether it is ready, or would be if resources were free. */
+  /** Whether the task is in `READY` or `CONSTRAINED`. */
   isReady(): boolean {
     return this.state === State.READY || this.state === State.CONSTRAINED;
   }
 
-  /** Whether this worker has to run it, or is running it; an unwanted transfer may have to end first. */
+  /**
+   * Whether the task is to be computed on this worker or is running, even if a cancelled transfer must end
+   * first.
+   */
   isProcessing(): boolean {
     if (this.state === State.RESUMED) return this.next === State.WAITING;
     return this.state >= State.WAITING && this.state <= State.LONG_RUNNING;
   }
 
-  /** Whether the executor runs it, and it is wanted. */
+  /** Whether the task is in the executor and not cancelled. */
   isRunning(): boolean {
     return this.state === State.EXECUTING || this.state === State.LONG_RUNNING;
   }
 
-  /** Adds a dependency, on both sides. */
+  /** Adds a dependency, and the reverse edge. */
   addDependency(dependency: TaskState): void {
     if (dependency.dependents.has(this)) return;
     if (this.dependencies.length === 0) this.dependencies = [dependency];
@@ -222,14 +227,14 @@ export class TaskState implements HeapItem {
     dependency.dependents = dependency.dependents.including(this);
   }
 
-  /** Notes that this task waits for `dependency`, on both sides. */
+  /** Records that this task waits for `dependency`, and the reverse edge. */
   addWaitingFor(dependency: TaskState): void {
     assert(dependency.state !== State.MEMORY, "A task waits for a result that is here");
     this.waitingForData = this.waitingForData.including(dependency);
     dependency.waiters = dependency.waiters.including(this);
   }
 
-  /** Notes that the result of `dependency` is here. */
+  /** Records that the result of `dependency` has arrived. */
   removeWaitingFor(dependency: TaskState): void {
     const before = this.waitingForData.size;
     this.waitingForData = this.waitingForData.excluding(dependency);
@@ -237,45 +242,45 @@ export class TaskState implements HeapItem {
     assertTask(dependency.dependents.has(this), this, "is told of a result that it does not depend on");
   }
 
-  /** Clears the dependencies that this task waited for, on both sides. */
+  /** Clears the dependencies that this task waited for, and the reverse edges. */
   clearWaitingFor(): void {
     for (const dependency of this.dependencies) dependency.waiters = dependency.waiters.excluding(this);
     this.waitingForData = NONE;
   }
 
-  /** Notes that `dependent` is forgotten. */
+  /** Removes a dependent that is being forgotten. */
   removeDependent(dependent: TaskState): void {
     const before = this.dependents.size;
     this.dependents = this.dependents.excluding(dependent);
     assertTask(this.dependents.size < before, dependent, "gives up a result that it does not depend on");
   }
 
-  /** Notes that `peer` holds the result. */
+  /** Records that `peer` holds the result. */
   addHolder(peer: Address): void {
     this.whoHas = this.whoHas.including(peer);
   }
 
-  /** Notes that `peer` does not hold the result. */
+  /** Records that `peer` does not hold the result. */
   removeHolder(peer: Address): void {
     this.whoHas = this.whoHas.excluding(peer);
   }
 
-  /** Notes that the result has no known holder. */
+  /** Forgets all holders of the result. */
   clearHolders(): void {
     this.whoHas = NONE;
   }
 
-  /** Adds a timed step. */
+  /** Records the timing of one phase. */
   addStartStop(startstop: StartStop): void {
     this.startstops = this.startstops.length === 0 ? [startstop] : [...this.startstops, startstop];
   }
 
-  /** Forgets the timed steps: the scheduler would count them again with those of the next run. */
+  /** Clears the timings, so that the scheduler does not count them again with the next run. */
   clearStartStops(): void {
     this.startstops = NO_STARTSTOPS;
   }
 
-  /** Name of the state, with the one in progress and the wanted one, as Dask prints it. */
+  /** Formats the state as Dask does, such as `cancelled(flight)` or `resumed(flight->waiting)`. */
   describe(): string {
     const name = stateName(this.state);
     if (this.state === State.CANCELLED) return `${name}(${stateName(this.previous)})`;
@@ -284,7 +289,7 @@ export class TaskState implements HeapItem {
   }
 }
 
-/** Tasks that the executor has, or those that are being fetched. Both use `place`: no task is among both. */
+/** An ordered set for executing or in-flight tasks. Both sets can use `place`, because no task is in both. */
 export class TasksUnderWay extends IndexedLine<TaskState> {
   protected override placeOf(ts: TaskState): number { // hot: per task
     return ts.place;
@@ -295,7 +300,7 @@ export class TasksUnderWay extends IndexedLine<TaskState> {
   }
 }
 
-/** The priority that the program gave a task, as the first of its numbers: smaller is more urgent. */
+/** Returns a task's user priority, the first element of its priority tuple. Smaller runs first. */
 export function urgencyOf({ priority }: TaskState): number { // hot: per task
   return priority[0] ?? 0;
 }

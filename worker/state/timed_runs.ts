@@ -1,8 +1,8 @@
 /**
- * Runs that may take only so long (`client.with({ timeout })`). The time counts from the begin of the run,
- * and only the executor knows when that was: a thread may have had other tasks to run first. So it is asked
- * when the time since the hand-over has passed. A run whose time is over is told to end, and has a grace
- * period for that.
+ * Enforces task timeouts (`client.with({ timeout })`). A timeout counts from the start of the run, which only
+ * the executor knows, because the task may have been queued in a thread first. So once the timeout has
+ * elapsed since submission, the executor is asked for the real run time. A task that has timed out is
+ * interrupted, and abandoned after a grace period.
  *
  * @module
  */
@@ -15,24 +15,26 @@ import type { WorkerMachine } from "./machine.ts";
 import type { ExecutionAge } from "./stimulus.ts";
 import type { TaskState } from "./task_state.ts";
 
-/** A run with a time-out. */
+/** A running task that has a timeout. */
 export interface TimedRun {
-  /** When something is to be done about it, in the machine's time. */
+  /** Time of the next check or action, in the state machine's seconds. */
   dueAt: number;
-  /** When its time was over, and it was told to end. */
+  /** Time at which the task timed out and was interrupted; undefined before that. */
   overSince: number | undefined;
-  /** Seconds that it has to end from then on. */
+  /** Seconds from the interrupt until the task is abandoned. */
   grace: number;
 }
 
-/** Returns the seconds that a task may run. Clients of Python may write a text such as `"30s"`. */
+/** Returns a task's timeout in seconds. Python clients may give a string such as `"30s"`. */
 export function timeoutOf({ annotations: { timeout } }: ComputeTask): number { // hot: per task
   if (timeout === undefined) return Infinity;
   const seconds = typeof timeout === "string" ? secondsOf(timeout) : Number(timeout);
   return seconds > 0 ? seconds : Infinity;
 }
 
-/** Returns NaN for a note of a program that has this name by chance. */
+/**
+ * Parses a duration. Returns NaN rather than throwing: a user's annotation may be named `timeout` by chance.
+ */
 function secondsOf(text: string): number {
   try {
     return parseTimedelta(text);
@@ -41,7 +43,7 @@ function secondsOf(text: string): number {
   }
 }
 
-/** The executor got a task. */
+/** Starts tracking a task that was sent to the executor, if it has a timeout. */
 export function beginTimedRun(m: WorkerMachine, ts: TaskState): void { // hot: per task
   const timeout = ts.run?.timeout ?? Infinity;
   if (timeout === Infinity) return;
@@ -49,7 +51,7 @@ export function beginTimedRun(m: WorkerMachine, ts: TaskState): void { // hot: p
   m.timedRuns.set(ts, { dueAt: m.now + timeout, overSince: undefined, grace: m.cancelGrace });
 }
 
-/** Handles all deadlines that have passed. */
+/** For each due task, asks the executor for its run time, or abandons it if its grace period is over. */
 export function endTimedRuns(m: WorkerMachine): void {
   let grace: number | undefined;
   for (const [ts, run] of m.timedRuns) {
@@ -66,7 +68,7 @@ export function endTimedRuns(m: WorkerMachine): void {
   }
 }
 
-/** The executor says for how long a task has been running; null if it has not begun. */
+/** Handles the executor's report of a task's run time: interrupts the task, or reschedules the check. */
 export function executionAge(m: WorkerMachine, { key, seconds }: ExecutionAge): void {
   const ts = m.tasks.get(key);
   const timed = ts === undefined ? undefined : m.timedRuns.get(ts);
@@ -83,7 +85,7 @@ export function executionAge(m: WorkerMachine, { key, seconds }: ExecutionAge): 
   m.instructions.push({ op: "interrupt", key, reason: "timeout" });
 }
 
-/** Returns the time of the next deadline. */
+/** Returns the earliest time at which a task with a timeout needs attention. */
 export function timedRunsDeadline(m: WorkerMachine): number {
   let next = Infinity;
   for (const { dueAt } of m.timedRuns.values()) if (dueAt < next) next = dueAt;

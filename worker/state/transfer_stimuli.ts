@@ -16,7 +16,7 @@ import { State, type TaskState } from "./task_state.ts";
 
 const NO_PRIORITY = [] as const;
 
-/** Ends a transfer; returns its tasks, which are in flight, or cancelled or resumed from it. */
+/** Finishes a transfer, and returns its tasks: those in `FLIGHT`, or cancelled or resumed from that state. */
 function gatherDone(m: WorkerMachine, worker: Address): readonly TaskState[] {
   const transfer = m.inFlightWorkers.get(worker);
   assert(transfer !== undefined, () => `A transfer from "${worker}" ended that was not under way`);
@@ -42,7 +42,7 @@ export function gatherSuccess(m: WorkerMachine, stimulus: GatherSuccess): void {
   const stale = m.inFlightWorkers.get(worker)?.stale;
   const asked = gatherDone(m, worker);
   if (start !== undefined && stop !== undefined) {
-    // One task is said to have waited for it, as in Dask, so that sums count it once.
+    // Attribute the transfer time to only one waiting task, as Dask does, so that totals count it once.
     const waiting = asked.find(({ key }) => stimulus.data.has(key))?.waiters.values().next().value;
     waiting?.addStartStop({ action: "transfer", start, stop, source: worker });
   }
@@ -50,14 +50,14 @@ export function gatherSuccess(m: WorkerMachine, stimulus: GatherSuccess): void {
     const nbytes = stimulus.data.get(ts.key);
     assert(nbytes === undefined || nbytes >= 0, () => `"${ts.key}" came with ${nbytes} bytes`);
     if (stale?.has(ts) === true) {
-      m.recommend(ts, State.FETCH); // again, if it is wanted
+      m.recommend(ts, State.FETCH); // fetch it again, if it is still needed
     } else if (nbytes === undefined) {
       m.note(ts, "missing-dep");
       m.removeHolder(ts, worker);
       m.recommend(ts, State.FETCH);
       missing.push(ts);
     } else {
-      // Recommendations of the scheduler's messages come first, as in Dask.
+      // The size that the scheduler reported takes precedence, as in Dask.
       if (ts.nbytes < 0) ts.nbytes = nbytes;
       ts.failedTransfers = 0;
       m.recommend(ts, State.MEMORY);
@@ -68,9 +68,9 @@ export function gatherSuccess(m: WorkerMachine, stimulus: GatherSuccess): void {
 }
 
 /**
- * Handles values that a client sent. Ours: a value is refused while its task is computed here; Dask accepts
- * it instead. One that is on its way from a peer is taken: the scheduler will count on this copy, and the
- * transfer may be cancelled, or find nothing.
+ * Handles values that a client scattered. Unlike in Dask, a value is rejected while its task is being
+ * computed on this worker. A value that is also being fetched is accepted, because the scheduler will rely on
+ * this copy, and the transfer may be cancelled or come back empty.
  */
 export function updateData(m: WorkerMachine, stimulus: UpdateData): void {
   const left = new Set<Transfer>();
@@ -91,7 +91,7 @@ export function updateData(m: WorkerMachine, stimulus: UpdateData): void {
   for (const transfer of left) transfer.tasks = transfer.tasks.filter((ts) => ts.comingFrom !== null);
 }
 
-/** Ends the flight of a task, if it has one. Its transfer goes on without it, and is added to `left`. */
+/** Detaches a task from its transfer, if any. The transfer continues, and is added to `left`. */
 function leaveTransfer(m: WorkerMachine, ts: TaskState, left: Set<Transfer>): void {
   if (ts.comingFrom === null) return;
   const transfer = m.inFlightWorkers.get(ts.comingFrom);
@@ -122,12 +122,12 @@ function isEveryHolderBusy(m: WorkerMachine, ts: TaskState): boolean {
 }
 
 /**
- * Handles a peer that could not be reached. As in Dask, it counts as dead: that is faster than trying again.
- * If it is alive, the scheduler will name it again.
+ * Handles an unreachable peer. As in Dask, the peer is treated as dead, which is faster than retrying. If it
+ * is alive, the scheduler will list it as a holder again.
  */
 export function gatherNetworkFailure(m: WorkerMachine, { worker, fault }: GatherNetworkFailure): void {
   const tasks = gatherDone(m, worker);
-  // A final fault concerns all results that only this peer holds, not only the requested ones.
+  // A final fault affects all results that this peer holds, not only the requested ones.
   const others = fault?.isFinal === true ? [...m.hasWhat.get(worker) ?? []] : [];
   for (const ts of tasks) {
     m.note(ts, "missing-dep");
@@ -138,8 +138,8 @@ export function gatherNetworkFailure(m: WorkerMachine, { worker, fault }: Gather
 }
 
 /**
- * Handles an invalid reply of a peer. Ours: other holders are tried. Dask fails the dependency, which no
- * scheduler expects for a key in memory.
+ * Handles an invalid reply from a peer by trying other holders. Dask instead fails the dependency, which no
+ * scheduler expects for a key that is in memory.
  */
 export function gatherFailure(m: WorkerMachine, { worker, fault }: GatherFailure): void {
   const tasks = gatherDone(m, worker);
@@ -152,12 +152,12 @@ export function gatherFailure(m: WorkerMachine, { worker, fault }: GatherFailure
 }
 
 /**
- * Number of failed transfers of a result in a row after which the scheduler is told. It was asked for holders
- * each time, and named one that does not send the result.
+ * Number of consecutive failed transfers of a result after which `fetch-failed` is sent. By then, the
+ * scheduler has repeatedly named a holder that does not deliver.
  */
 const FAILED_TRANSFERS_MAX = 5;
 
-/** Tells the scheduler which results can't be fetched from a peer. */
+/** Counts a failed transfer for each task, and sends `fetch-failed` for those that have failed for good. */
 function tellScheduler(
   m: WorkerMachine,
   worker: Address,
@@ -166,7 +166,7 @@ function tellScheduler(
 ): void {
   const keys: Key[] = [];
   for (const ts of tasks) {
-    if (ts.state !== State.FLIGHT && ts.state !== State.FETCH) continue; // here, or not wanted any more
+    if (ts.state !== State.FLIGHT && ts.state !== State.FETCH) continue; // arrived, or no longer needed
     if (++ts.failedTransfers < FAILED_TRANSFERS_MAX && !fault.isFinal) continue;
     ts.failedTransfers = 0;
     keys.push(ts.key);

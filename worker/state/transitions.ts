@@ -1,5 +1,5 @@
 /**
- * Runs transitions, and has the table of all of them. A step changes the machine, recommends further
+ * The transition table, and the loop that runs transitions. A step updates the state, recommends further
  * transitions and adds instructions. A pair of states that is not in the table goes through `released`.
  * Mirrors `_transition` and `_transitions` of distributed/worker_state_machine.py.
  *
@@ -45,13 +45,13 @@ import {
 } from "./transitions_gather.ts";
 import { memoryReleased, releasedForgotten, toReleased } from "./transitions_release.ts";
 
-/** Makes one transition. */
+/** The function that performs one transition. */
 export type Step = (m: WorkerMachine, ts: TaskState, payload: Payload) => void;
 
-/** Event of the story: a pair of states that is not in the table went through `released`. */
+/** The story event for a transition that went through `released` because it is not in the table. */
 export const VIA_RELEASED = "via-released";
 
-/** All steps. */
+/** The step for each valid pair of start and finish states. */
 export const TRANSITIONS: TransitionTable<State, Step> = new TransitionTable(STATE_NAMES.length, [
   [State.CANCELLED, State.ERROR, cancelledReleased],
   [State.CANCELLED, State.FETCH, cancelledFetch],
@@ -103,8 +103,8 @@ export const TRANSITIONS: TransitionTable<State, Step> = new TransitionTable(STA
 ]);
 
 /**
- * Makes transitions until none is recommended. Ours: a dependency that was released although a task waits for
- * it is fetched again; in Dask the task would wait for ever.
+ * Runs transitions until none is recommended. A released dependency that a task still waits for is fetched
+ * again; in Dask, that task would wait forever.
  */
 export function runTransitions(m: WorkerMachine): void { // hot: per task
   makeTransitions(m);
@@ -136,7 +136,7 @@ function takeRecommendation(m: WorkerMachine, ts: TaskState): State {
   return m.recommendations.take(ts);
 }
 
-/** Makes the transition of one task. Transitions that follow from it are only recommended. */
+/** Performs one transition of one task. Follow-up transitions are only recommended. */
 // hot: per transition
 export function transition(m: WorkerMachine, ts: TaskState, finish: State, payload: Payload): void {
   const start = ts.state;
@@ -158,7 +158,7 @@ export function transition(m: WorkerMachine, ts: TaskState, finish: State, paylo
 
 function viaReleased(m: WorkerMachine, ts: TaskState, finish: State, payload: Payload): void {
   transition(m, ts, State.RELEASED, null);
-  const next = takeRecommendation(m, ts); // the purpose of this path is to get to `finish`, not to forget
+  const next = takeRecommendation(m, ts); // discard it: the task must reach `finish`, not be forgotten
   assertTask(next === State.NONE || next === State.FORGOTTEN, ts, "is released, and is to go elsewhere");
   transition(m, ts, finish, payload);
 }

@@ -1,6 +1,6 @@
 /**
  * Transitions of tasks that were cancelled during their execution or transfer. Mirrors `_transition_*` of
- * distributed/worker_state_machine.py; functions that differ say how.
+ * distributed/worker_state_machine.py; differences are noted on each function.
  *
  * @module
  */
@@ -13,14 +13,12 @@ import { sendLongRunning, sendTaskFinished, toMemory } from "./transitions_execu
 import { sendAddKeys } from "./transitions_gather.ts";
 import { toCancelled, toReleased } from "./transitions_release.ts";
 
-/** The execution or transfer has ended; its result is dropped. */
+/** Releases a cancelled task once its execution or transfer has ended, discarding the result. */
 export function cancelledReleased(m: WorkerMachine, ts: TaskState): void {
   if (ts.done) toReleased(m, ts);
 }
 
-/**
- * Has to fetch the result: a transfer continues as if nothing had happened; an execution has to end first.
- */
+/** A cancelled task must now be fetched: its transfer simply continues, but an execution has to end first. */
 export function cancelledFetch(m: WorkerMachine, ts: TaskState): void {
   if (ts.previous === State.FLIGHT) {
     if (ts.done) m.recommend(ts, State.RELEASED);
@@ -33,7 +31,7 @@ export function cancelledFetch(m: WorkerMachine, ts: TaskState): void {
 }
 
 /**
- * Has to compute the task: an execution continues as if nothing had happened, unless it was told to end; a
+ * A cancelled task must now be computed: its execution simply continues unless it was interrupted, but a
  * transfer has to end first.
  */
 export function cancelledWaiting(m: WorkerMachine, ts: TaskState): void {
@@ -48,7 +46,10 @@ export function cancelledWaiting(m: WorkerMachine, ts: TaskState): void {
   m.setState(ts, State.RESUMED);
 }
 
-/** What just ended is not what the scheduler asked for last; starts that now. */
+/**
+ * The cancelled execution or transfer succeeded: keeps the result, and sends the message that the scheduler's
+ * latest request expects.
+ */
 export function resumedMemory(m: WorkerMachine, ts: TaskState, payload: Payload): void {
   assertTask(ts.done, ts, "is in memory before what went on has ended");
   const expected = ts.next;
@@ -59,7 +60,9 @@ export function resumedMemory(m: WorkerMachine, ts: TaskState, payload: Payload)
   else sendTaskFinished(m, ts, payload);
 }
 
-/** The execution or transfer failed: starts what is wanted, without telling the scheduler. */
+/**
+ * The cancelled execution or transfer failed: moves on to the `next` state, without reporting the failure.
+ */
 export function resumedNext(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.done, ts, "goes on before what was cancelled has ended");
   const { next } = ts;
@@ -68,21 +71,21 @@ export function resumedNext(m: WorkerMachine, ts: TaskState): void {
   m.recommend(ts, next);
 }
 
-/** It is wanted from a peer. */
+/** A resumed task must now be fetched from a peer. */
 export function resumedFetch(m: WorkerMachine, ts: TaskState): void {
-  if (ts.previous !== State.FLIGHT) return; // it is resumed towards fetch already
+  if (ts.previous !== State.FLIGHT) return; // its next state is already `FETCH`
   if (ts.done) resumedNext(m, ts);
   else restore(m, ts, State.FLIGHT);
 }
 
-/** It is not wanted after all. */
+/** A resumed task is cancelled again. */
 export function resumedReleased(m: WorkerMachine, ts: TaskState): void {
   assertTask(!ts.done, ts, "is released at the end of what was cancelled");
   ts.next = State.NONE;
   toCancelled(m, ts);
 }
 
-/** Forgets that the task was cancelled to begin with. */
+/** Moves a cancelled or resumed task to `state`, and clears its cancellation. */
 function restore(m: WorkerMachine, ts: TaskState, state: State): void {
   assertTask(ts.previous !== State.NONE, ts, "was not cancelled");
   m.setState(ts, state);

@@ -1,6 +1,6 @@
 /**
  * Transitions of tasks that this worker computes. Mirrors `_transition_*` of
- * distributed/worker_state_machine.py; functions that differ say how.
+ * distributed/worker_state_machine.py; differences are noted on each function.
  *
  * @module
  */
@@ -16,25 +16,25 @@ import { isEnding, toCancelled, toReleased } from "./transitions_release.ts";
 
 const NO_KEYS: readonly Key[] = [];
 const NO_METADATA: Readonly<Record<string, unknown>> = {};
-// Pickle of the string "object": what is said of the type of a result that another worker computed.
+// The pickled string "object": the type reported for a result that another worker computed.
 const UNKNOWN_TYPE: Uint8Array = Uint8Array.of(0x80, 4, 0x8c, 6, 0x6f, 0x62, 0x6a, 0x65, 0x63, 0x74, 0x2e);
 
-/** Waits for the dependencies that are not here. */
+/** Makes a task wait for its missing inputs, and recommends fetching them. */
 export function releasedWaiting(m: WorkerMachine, ts: TaskState): void { // hot: per task
   assertTask(ts.run !== null, ts, "is to wait, and has nothing to run");
   for (const dependency of ts.dependencies) {
     if (dependency.state === State.MEMORY) continue;
     ts.addWaitingFor(dependency);
-    // Ours: the scheduler sends a task while this worker makes its input, which no other has.
+    // Unlike Dask's, this scheduler may send a task while this worker is still computing its input.
     if (dependency.whoHas.size === 0 && dependency.isProcessing()) continue;
-    // One in fetch may just have lost its last holder, and is recommended to be missing.
+    // Skip a dependency in `FETCH`: it may have just lost its last holder, and be recommended for `MISSING`.
     if (dependency.state !== State.FETCH && !isEnding(dependency)) m.recommend(dependency, State.FETCH);
   }
   if (ts.waitingForData.size === 0) m.recommend(ts, State.READY);
   m.setState(ts, State.WAITING);
 }
 
-/** Adds a task to those that are ready. */
+/** Queues a task as ready, or recommends `CONSTRAINED` if it requires resources. */
 export function waitingReady(m: WorkerMachine, ts: TaskState): void { // hot: per task
   assertTask(ts.waitingForData.size === 0, ts, "is ready before its dependencies");
   if (ts.resources !== null) {
@@ -45,14 +45,14 @@ export function waitingReady(m: WorkerMachine, ts: TaskState): void { // hot: pe
   m.ready.push(ts);
 }
 
-/** Adds a task to those that are ready and need abstract resources. */
+/** Queues a ready task that requires abstract resources. */
 export function waitingConstrained(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.resources !== null, ts, "needs no resources");
   m.setState(ts, State.CONSTRAINED);
   m.constrained.push(ts);
 }
 
-/** Hands a task to the executor. */
+/** Sends a task to the executor. */
 export function readyExecuting(m: WorkerMachine, ts: TaskState): void { // hot: per task
   const { run } = ts;
   assertTask(run !== null, ts, "is ready and has nothing to run");
@@ -86,7 +86,7 @@ function keysOf(tasks: readonly TaskState[]): readonly Key[] {
   });
 }
 
-/** Ours: a task that was handed to the executor came back before it began. */
+/** Requeues a task that was withdrawn from the executor before it started. Not in Dask. */
 export function executingReady(m: WorkerMachine, ts: TaskState): void {
   assertTask(!m.executing.has(ts), ts, "is ready, and the executor has it");
   if (isComplete(ts)) {
@@ -103,14 +103,14 @@ function isComplete(ts: TaskState): boolean {
   return true;
 }
 
-/** Notes the result of a task. */
+/** Records a task's result, and reports it to the scheduler. */
 export function executingMemory(m: WorkerMachine, ts: TaskState, payload: Payload): void { // hot: per task
   assertTask(ts.done, ts, "is in memory before it has ended");
   toMemory(m, ts);
   sendTaskFinished(m, ts, payload);
 }
 
-/** Frees the slot of a task that goes on; it keeps its resources. */
+/** Frees the slot of a task that seceded. The task keeps its resources. */
 export function executingLongRunning(m: WorkerMachine, ts: TaskState, payload: Payload): void {
   assertTask(payload?.op === "secede", ts, "leaves its slot without a word");
   assertTask(m.executing.delete(ts), ts, "leaves a slot that it does not have");
@@ -120,7 +120,7 @@ export function executingLongRunning(m: WorkerMachine, ts: TaskState, payload: P
   sendLongRunning(m, ts, payload.compute_duration);
 }
 
-/** Tells the scheduler that `ts` takes no slot. `seconds`: how long it had one, if it just left it. */
+/** Reports that `ts` has seceded. `seconds` is its run time before seceding; null if reported before. */
 export function sendLongRunning(m: WorkerMachine, ts: TaskState, seconds: number | null): void {
   const { key, runId: run_id } = ts;
   m.instructions.push({
@@ -132,7 +132,7 @@ export function sendLongRunning(m: WorkerMachine, ts: TaskState, seconds: number
   });
 }
 
-/** Asks the scheduler to assign the task again, because the task or the scheduler wants that. */
+/** Asks the scheduler to assign the task again, because it asked to be rescheduled or was recalled. */
 export function executingRescheduled(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.done, ts, "is placed anew before it has ended");
   const message: Reschedule = { op: "reschedule", key: ts.key, stimulus_id: m.stimulusId };
@@ -161,8 +161,8 @@ export function executingError(m: WorkerMachine, ts: TaskState, payload: Payload
 }
 
 /**
- * Cancels a running task, and waits for its end. Ours: the executor returns it if it has not begun, and stops
- * it if it does not end.
+ * Cancels a running task, which stays `CANCELLED` until it leaves the executor. Unlike in Dask, it is
+ * withdrawn if it has not started, and interrupted if it does not finish soon.
  */
 export function executingReleased(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.executingRunId !== null, ts, "is executing, and the executor does not have it");
@@ -172,7 +172,7 @@ export function executingReleased(m: WorkerMachine, ts: TaskState): void {
   m.instructions.push({ op: "withdraw", key: ts.key });
 }
 
-/** Notes that the result is here. */
+/** Moves a task to `MEMORY`, and recommends `READY` for dependents that now have all their inputs. */
 export function toMemory(m: WorkerMachine, ts: TaskState): void { // hot: per task
   assertTask(ts.nbytes >= 0, ts, "is here, and has no size");
   assertTask(ts.executingRunId === null, ts, "is here, and the executor has it");
@@ -188,7 +188,7 @@ export function toMemory(m: WorkerMachine, ts: TaskState): void { // hot: per ta
   }
 }
 
-/** Tells the scheduler that the result of `ts` is here. */
+/** Sends `task-finished` for `ts` to the scheduler. */
 export function sendTaskFinished(m: WorkerMachine, ts: TaskState, payload: Payload): void { // hot: per task
   assertTask(ts.state === State.MEMORY, ts, "is said to be finished, and its result is not here");
   const success = payload?.op === "execute-success" ? payload : null;

@@ -1,6 +1,6 @@
 /**
  * Transitions of tasks whose results are fetched from peers. Mirrors `_transition_*` of
- * distributed/worker_state_machine.py; functions that differ say how.
+ * distributed/worker_state_machine.py; differences are noted on each function.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import { State, type TaskState } from "./task_state.ts";
 import { releasedWaiting, toMemory } from "./transitions_execute.ts";
 import { toCancelled } from "./transitions_release.ts";
 
-/** Adds a task to those that have to be fetched. Without a known holder it is missing. */
+/** Queues a task for fetching, or recommends `MISSING` if no holder is known. */
 export function toFetch(m: WorkerMachine, ts: TaskState): void {
   if (ts.whoHas.size === 0) {
     m.recommend(ts, State.MISSING);
@@ -23,7 +23,7 @@ export function toFetch(m: WorkerMachine, ts: TaskState): void {
   for (const worker of ts.whoHas) m.addNeeded(ts, worker);
 }
 
-/** Notes that no peer is known to hold it. */
+/** Moves a task with no known holder to `MISSING`. */
 export function toMissing(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.whoHas.size === 0, ts, "is missing although peers hold it");
   assertTask(!m.inFlightTasks.has(ts), ts, "is missing while it is on its way");
@@ -32,7 +32,7 @@ export function toMissing(m: WorkerMachine, ts: TaskState): void {
   ts.done = false;
 }
 
-/** Notes that it is being gathered from `comingFrom`. */
+/** Marks a task as being fetched from `comingFrom`. */
 export function fetchFlight(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.comingFrom !== null, ts, "is gathered from nowhere");
   m.setState(ts, State.FLIGHT);
@@ -40,7 +40,7 @@ export function fetchFlight(m: WorkerMachine, ts: TaskState): void {
   m.inFlightTasks.add(ts);
 }
 
-/** Notes a result that arrived. */
+/** Records a fetched result, and reports the replica to the scheduler. */
 export function flightMemory(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.done, ts, "is in memory before its transfer ended");
   toMemory(m, ts);
@@ -52,7 +52,7 @@ export function flightFetch(m: WorkerMachine, ts: TaskState): void {
   if (ts.done) toFetch(m, ts);
 }
 
-/** A transfer can't be stopped, so this waits for its end. */
+/** Cancels a task in flight. A transfer cannot be aborted, so the task stays `CANCELLED` until it ends. */
 export function flightReleased(m: WorkerMachine, ts: TaskState): void {
   assertTask(!ts.done, ts, "is released at the end of its transfer");
   const transfer = ts.comingFrom === null ? undefined : m.inFlightWorkers.get(ts.comingFrom);
@@ -68,13 +68,13 @@ export function missingFetch(m: WorkerMachine, ts: TaskState): void {
   toFetch(m, ts);
 }
 
-/** Has to compute a missing result. */
+/** A missing result must now be computed on this worker instead. */
 export function missingWaiting(m: WorkerMachine, ts: TaskState): void {
   m.purge(ts);
   releasedWaiting(m, ts);
 }
 
-/** Notes a value that a client sent. The client tells the scheduler (`_transition_released_memory`). */
+/** Records a scattered value. The client, not the worker, reports it (`_transition_released_memory`). */
 export function receiveData(m: WorkerMachine, ts: TaskState): void {
   const { nbytes } = ts;
   m.purge(ts);
@@ -82,11 +82,11 @@ export function receiveData(m: WorkerMachine, ts: TaskState): void {
   toMemory(m, ts);
 }
 
-/** Tells the scheduler of a replica. */
+/** Reports a new replica to the scheduler. */
 export function sendAddKeys(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.state === State.MEMORY, ts, "is said to be here, and is not");
   ts.wasAdded = true;
-  // Dask sends a message per key.
+  // Batch all keys of one stimulus into one message; Dask sends one per key.
   if (m.addedKeys === null) {
     m.addedKeys = [];
     m.instructions.push({ op: "add-keys", keys: m.addedKeys, stimulus_id: m.stimulusId });

@@ -1,6 +1,6 @@
 /**
  * Transitions that release and forget tasks. Mirrors `_transition_*` of distributed/worker_state_machine.py;
- * functions that differ say how.
+ * differences are noted on each function.
  *
  * @module
  */
@@ -10,8 +10,8 @@ import type { WorkerMachine } from "./machine.ts";
 import { State, type TaskState } from "./task_state.ts";
 
 /**
- * Whether the current stimulus has an outcome of the task that was not handled yet. It has to be handled
- * first.
+ * Whether the task's execution or transfer has just ended, and its recommendation is still pending. That
+ * recommendation must not be overwritten.
  */
 export function isEnding(ts: TaskState): boolean {
   return ts.done && ts.recommended !== State.NONE;
@@ -43,7 +43,7 @@ export function releasedForgotten(m: WorkerMachine, ts: TaskState): void {
   m.forget(ts);
 }
 
-/** Drops a result. Ours: dependents that were about to run wait again. Dask's assertions fail there. */
+/** Drops a result. Ready dependents go back to `WAITING`; Dask fails an assertion in that case. */
 export function memoryReleased(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.nbytes <= m.nbytes, ts, "has a result that is larger than all results together");
   m.nbytes -= ts.nbytes;

@@ -1,6 +1,6 @@
 /**
- * Keeps less urgent tasks from being fed ahead between two steps of a chain, which would lose its thread to
- * them (`docs/decisions/0145-urgent-tasks-find-a-thread.md`).
+ * Stops lower-priority tasks from being prefetched between two steps of a high-priority chain, where they
+ * would take the thread that the next step needs.
  *
  * @module
  */
@@ -12,22 +12,22 @@ import { State, type TaskState, urgencyOf } from "./task_state.ts";
 /** The tasks of a worker, by key. */
 type Tasks = Pick<ReadonlyMap<Key, TaskState>, "get">;
 
-/** The last task that was handed to the executor, and for which another waits on this worker. */
+/** Tracks the current chain step: the last task sent to the executor that has a dependent on this worker. */
 export class UrgentChain {
   readonly #tasks: Tasks;
-  /** By its key, so that a task that is forgotten can be collected. */
+  /** Key of the current step. Not a reference, so that a forgotten task can be garbage-collected. */
   #step: Key | undefined = undefined;
   #urgency = Infinity;
-  /** From then on the step counts as long. */
+  /** Time after which the step counts as long, and no longer blocks prefetching. */
   #until = -Infinity;
-  /** Whether the last task that was less urgent would not have held the chain up. */
+  /** Whether the last lower-priority task was too short to delay the chain. */
   #areOthersShort = false;
 
   constructor(tasks: Tasks) {
     this.#tasks = tasks;
   }
 
-  /** Notes a task that the executor gets. */
+  /** Records a task that is sent to the executor. */
   handedOut(ts: TaskState, now: number): void { // hot: per task
     if (ts.dependents.size === 0 || this.wouldBreak(ts, now)) return;
     this.#step = ts.key;
@@ -35,12 +35,12 @@ export class UrgentChain {
     this.#until = now + NEXT_SECONDS;
   }
 
-  /** Notes the seconds that a task took. */
+  /** Records the duration of a finished task. */
   ended(ts: TaskState, seconds: number): void { // hot: per task
     if (urgencyOf(ts) > this.#urgency) this.#areOthersShort = seconds < AHEAD_SECONDS;
   }
 
-  /** Whether `ts`, if it waited in a thread, could begin there before the next step. */
+  /** Whether prefetching `ts` could let it start before the chain's next step. */
   wouldBreak(ts: TaskState, now: number): boolean { // hot: per task
     if (this.#step === undefined || this.#areOthersShort || urgencyOf(ts) <= this.#urgency) return false;
     return now < this.#until && this.#tasks.get(this.#step)?.state === State.EXECUTING;

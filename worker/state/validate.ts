@@ -1,5 +1,5 @@
 /**
- * Invariants between stimuli. Mirrors `validate_task` and `validate_state` of
+ * The invariants that hold between stimuli. Mirrors `validate_task` and `validate_state` of
  * distributed/worker_state_machine.py.
  *
  * @module
@@ -10,9 +10,9 @@ import type { WorkerMachine } from "./machine.ts";
 import { State, stateName, type TaskState } from "./task_state.ts";
 
 /**
- * Checks that all tasks and collections of `m` agree with each other.
+ * Checks that all tasks and collections of `m` are consistent.
  *
- * @throws {AssertionError} If they do not; with the story of the task, if it is one.
+ * @throws {AssertionError} If they are not. The message includes the story of the offending task, if any.
  */
 export function validateMachine(m: WorkerMachine): void {
   assert(m.recommendations.pop() === undefined, "There are recommendations left");
@@ -39,9 +39,9 @@ export function validateMachine(m: WorkerMachine): void {
 }
 
 /**
- * Checks a task, its links, and the collections that it is in.
+ * Checks one task, its edges, and its membership in collections.
  *
- * @throws {AssertionError} If they contradict each other; with the story of the task.
+ * @throws {AssertionError} If they are inconsistent. The message includes the task's story.
  */
 function validateTask(m: WorkerMachine, ts: TaskState): void {
   try {

@@ -1,19 +1,21 @@
 /**
- * State machine of a worker: stimuli in, effects out. No I/O, no clock, no randomness of its own. It knows
- * tasks and sizes of results; the shell keeps the results themselves.
+ * The worker's state machine: stimuli in, effects out. It has no I/O, clock or source of randomness. It
+ * tracks tasks and the sizes of results; the results themselves are in the store.
  *
- * Mirrors `WorkerState` of distributed/worker_state_machine.py (2026.8). Added: {@linkcode Withdraw}, so that
- * more tasks than there are threads may be handed out; {@linkcode Abandon}, so that none of them waits behind
- * a cancelled one that does not end; `recall-tasks`, which this package's scheduler sends in place of
- * `steal-request`; time, instead of events for each thing that waits for some. Further differences are marked
- * "Ours" where they are.
+ * Mirrors `WorkerState` of distributed/worker_state_machine.py (2026.8), with these additions:
+ * - {@linkcode Withdraw}, so that the executor can hold more tasks than it has threads;
+ * - {@linkcode Abandon}, so that no task waits behind a cancelled one that does not stop;
+ * - `recall-tasks`, which this package's scheduler sends instead of `steal-request`;
+ * - a single `tick` with deadlines, instead of one event type per timer.
  *
- * Contract with the shell:
- * - instructions are done in order, and all of them before the next stimulus is handled;
- * - a result is stored before its `execute-success`, `gather-success` or `update-data` is handled, and
- *   deleted at `drop-data`;
- * - every `execute` and `gather-dep` ends as exactly one stimulus;
- * - `tick` is said at the next deadline.
+ * Other differences from Dask are noted where they occur.
+ *
+ * The driver must:
+ * - carry out all instructions in order before it passes in the next stimulus;
+ * - store a result before its `execute-success`, `gather-success` or `update-data`, and delete it on
+ *   `drop-data`;
+ * - answer every `execute` and `gather-dep` with exactly one stimulus;
+ * - send `tick` at the next deadline.
  *
  * @module
  */
@@ -36,24 +38,25 @@ import { validateMachine } from "./validate.ts";
 
 export type { WorkerStateOptions, WorkerStateSnapshot };
 
-/** Seconds of ready tasks with which a worker stays busy, though its scheduler hears late of an end. */
+/**
+ * With more than this many seconds of ready work, delaying `task-finished` does not leave the worker idle.
+ */
 const BACKLOG_SECONDS = 0.02;
 
-/** Tasks and decisions of one worker. */
+/** The state machine of one worker. */
 export class WorkerState {
   readonly #machine: WorkerMachine;
 
-  /** Makes a running state machine without tasks. */
+  /** Creates an unpaused state machine with no tasks. */
   constructor(options: WorkerStateOptions) {
     this.#machine = new WorkerMachine(options);
   }
 
   /**
-   * Handles stimuli in order. This is the only way to change the state. Tasks are handed out and transfers
-   * begin after the last stimulus, so that priority decides, and one request to a peer is for all of them.
+   * Handles stimuli in order. This is the only way to change the state. Tasks and transfers start only after
+   * the last stimulus, so that priority decides their order and requests to a peer are batched.
    *
-   * @param stimuli What happened.
-   * @param now Seconds since any moment; never goes back.
+   * @param now Monotonic time in seconds, from any origin.
    */
   handle(stimuli: readonly Stimulus[], now: number): WorkerEffects { // hot: per batch
     const m = this.#machine;
@@ -80,22 +83,22 @@ export class WorkerState {
     return this.#machine.tasks.size;
   }
 
-  /** Bytes of all results that are here. */
+  /** Total size of all results on this worker, in bytes. */
   get nbytes(): number {
     return this.#machine.nbytes;
   }
 
-  /** Number of keys that the scheduler told this worker to free. */
+  /** Number of keys that the scheduler has asked this worker to free so far. */
   get frees(): number {
     return this.#machine.frees;
   }
 
-  /** Bytes of running transfers from peers. */
+  /** Total bytes in flight from peers. */
   get transferIncomingBytes(): number {
     return this.#machine.transferIncomingBytes;
   }
 
-  /** Number of running requests to peers. */
+  /** Number of requests to peers in flight. */
   get transferIncomingCount(): number {
     return this.#machine.inFlightWorkers.size;
   }
@@ -105,13 +108,15 @@ export class WorkerState {
     return this.#machine.transferIncomingCountTotal;
   }
 
-  /** Whether the worker has enough to do after a task: one that takes its result, or many others. */
+  /**
+   * Whether the worker stays busy after task `key`, with one of its dependents or a backlog of ready tasks.
+   */
   goesOnAfter(key: Key): boolean { // hot: per task
     const { feedAhead, ready, tasks } = this.#machine;
     const ts = tasks.get(key);
     const next = ready.peek();
     if (ts === undefined) return false;
-    // What follows a more urgent task must not wait behind the others.
+    // Ignore a backlog of lower priority: this task's dependents must not wait behind it.
     const hasBacklog = next !== undefined && urgencyOf(next) <= urgencyOf(ts) &&
       ready.size >= feedAhead.slots;
     if (hasBacklog && feedAhead.secondsFor(ready.size) > BACKLOG_SECONDS) return true;
@@ -125,19 +130,19 @@ export class WorkerState {
     return ts === undefined ? undefined : STATE_NAMES[ts.state];
   }
 
-  /** Run spec and number of the run of a task that the executor has. */
+  /** Returns the run spec and attempt number of a running task. */
   executingTask(key: Key): { readonly runSpec: RunSpec; readonly attempt: number } | undefined {
     const ts = this.#machine.tasks.get(key);
     if (ts === undefined || ts.run === null || !ts.isRunning()) return undefined;
     return { runSpec: ts.run.spec, attempt: ts.run.attempt };
   }
 
-  /** Bytes of every result that is here. */
+  /** Yields the key and size of each result on this worker. */
   *data(): IterableIterator<[key: Key, nbytes: number]> {
     for (const ts of this.#machine.tasks.values()) if (ts.state === State.MEMORY) yield [ts.key, ts.nbytes];
   }
 
-  /** Seconds since the executor got each wanted task, by key. */
+  /** Maps each running task that is not cancelled to the seconds since it was sent to the executor. */
   executing(now: number): Record<Key, number> {
     const seconds: Record<Key, number> = {};
     const { executing, longRunning } = this.#machine;
@@ -147,7 +152,7 @@ export class WorkerState {
     return seconds;
   }
 
-  /** Seconds since their cancellation by key, for cancelled tasks that still hold a thread at `now`. */
+  /** Maps each cancelled task that still occupies a thread to the seconds since its cancellation. */
   heldThreads(now: number): Record<string, number> {
     return heldThreads(this.#machine, now);
   }
@@ -167,7 +172,7 @@ export class WorkerState {
     return this.#machine.story.of(keyOrStimulus);
   }
 
-  /** Returns what happened to tasks since the last call; see `Story.takeNews`. */
+  /** Returns the story entries added since the last call; see `Story.takeNews`. */
   takeNews(): readonly StoryEntry<StateName>[] {
     return this.#machine.story.takeNews();
   }

@@ -1,121 +1,123 @@
 /**
- * Decides when a nanny starts, ends and kills the process of its worker: stimuli in, effects out, no clock.
- * Source: `distributed/nanny.py`; unlike there, a worker that hangs is replaced, one that dies again and
- * again is started less often, and one that can't start, or lost its scheduler, ends its nanny.
+ * A pure state machine that decides when a nanny spawns, closes and kills its worker's process: stimuli in,
+ * effects out. Source: `distributed/nanny.py`. Unlike in Dask, a hung worker is replaced, a crash-looping
+ * worker is restarted with back-off, and a worker that cannot start or has lost its scheduler closes its
+ * nanny.
  *
- * Time is a number of ticks, one a second. A nanny that is stopped, as by a closed laptop, does not tick, so
- * it does not take the silence of that time for the worker's.
+ * Time is counted in ticks, one per second. A suspended nanny, as on a closed laptop, does not tick, so it
+ * does not mistake that time for a hung worker.
  *
  * @module
  */
 
-/** Something that happened. */
+/** An input event of the {@linkcode Supervisor}. */
 export type NannyStimulus =
-  /** The nanny begins. */
+  /** The nanny has started. */
   | { readonly op: "start" }
-  /** No process could be started. `mayPass`: the system lacks something just now. */
+  /** Spawning a process failed. `mayPass` is true if the error may be transient. */
   | { readonly op: "spawn-failed"; readonly reason: string; readonly mayPass: boolean }
   /** The worker is registered with its scheduler. */
   | { readonly op: "up"; readonly memoryLimit: number }
-  /** The worker's main thread runs. `memory`: bytes that its process uses. */
+  /** A heartbeat from the worker's main thread. `memory` is the process's usage in bytes. */
   | { readonly op: "alive"; readonly memory: number }
-  /** The worker was told by others to end for good. */
+  /** The worker is closing at someone else's request, and must not be restarted. */
   | { readonly op: "leaving" }
-  /** The process got a signal to end that is not from here. */
+  /** The process received a termination signal that the nanny did not send. */
   | { readonly op: "signalled" }
-  /** The process has ended; `signal` is null if no signal ended it. */
+  /** The process has exited; `signal` is null unless a signal killed it. */
   | { readonly op: "exit"; readonly code: number; readonly signal: string | null }
-  /** Somebody wants a new process in place of this one. */
+  /** A restart was requested. */
   | { readonly op: "restart"; readonly reason: string }
-  /** The nanny is to end. `isGraceful`: the worker may move its results to others first. */
+  /** The nanny must close. If `isGraceful`, the worker may first move its results to other workers. */
   | { readonly op: "close"; readonly isGraceful: boolean }
   /** A second has passed. */
   | { readonly op: "tick" };
 
-/** What is to be done. */
+/** An action for the nanny's shell to carry out. */
 export type NannyEffect =
   /** Start a process. */
   | {
     readonly op: "spawn";
-    /** Whether it takes the place of another one. */
+    /** Whether the process replaces an earlier one. */
     readonly isReplacement: boolean;
-    /** Whether that one got a signal to end: if this one gets one, too, a task may send them. */
+    /**
+     * Whether the earlier process received a termination signal. If this one does too, a task may be the
+     * sender.
+     */
     readonly followsSignalled: boolean;
   }
   /** Ask the worker to close. */
   | { readonly op: "ask-to-close"; readonly isGraceful: boolean }
   /** Kill the process. */
   | { readonly op: "kill" }
-  /** The nanny ends, with this exit code. */
+  /** Close the nanny with this exit code. */
   | { readonly op: "end"; readonly code: number }
-  /** The worker uses too much memory, and is killed. */
+  /** Report that the worker exceeded its memory limit; a `kill` follows. */
   | { readonly op: "memory-exceeded"; readonly memory: number }
-  /** Tell the operator. */
+  /** Write to the log. */
   | { readonly op: "log"; readonly level: "info" | "warning" | "error"; readonly text: string };
 
 /** Limits of a {@linkcode Supervisor}. */
 export interface SupervisorOptions {
-  /** Part of the memory limit at which the process is killed (`distributed.worker.memory.terminate`). */
+  /** Fraction of the memory limit at which the process is killed (`distributed.worker.memory.terminate`). */
   readonly terminate: number;
-  /** Seconds without a sign of life after which the process is killed. */
+  /** Seconds without a heartbeat after which the process is killed. */
   readonly hangSeconds: number;
 }
 
 /** Exit codes of a worker's process. The first three are those of `docs/guides/supervisors.md`. */
 export const ExitCode = { refused: 1, usage: 2, schedulerLost: 3, crashed: 4 } as const;
-/** With these, a worker says that another one would fare no better. */
+/** Exit codes which mean that a restart would not help. */
 const FINAL_CODES: readonly number[] = [ExitCode.refused, ExitCode.usage, ExitCode.schedulerLost];
-/**
- * Seconds in which a process may load its modules, which can be far away, and give its first sign of life.
- */
+/** Seconds allowed until a process's first heartbeat. Its modules may have to be downloaded. */
 const LOADING_SECONDS = 600;
-/** Seconds that a worker has to close, as in Dask (`WorkerProcess.kill`), and to do so gracefully. */
+/** Seconds allowed for a worker to close, as in Dask's `WorkerProcess.kill`, and for a graceful close. */
 const CLOSING_SECONDS = 4;
 const GRACEFUL_SECONDS = 15;
-/** Seconds after which a worker is taken for a healthy one. */
+/** Uptime in seconds after which a worker counts as healthy, which resets the back-off. */
 const HEALTHY_SECONDS = 60;
-/** Maximum seconds between a death and the next start. */
+/** Maximum back-off before a restart, in seconds. */
 const PAUSE_MAX = 60;
 
-/** A worker's process as its nanny sees it. */
+/** The lifecycle phase of the worker's process. */
 type Phase = "waiting" | "loading" | "running" | "closing" | "over";
 
-/** Watches one worker. */
+/** Supervises one worker process at a time. */
 export class Supervisor {
   readonly #options: SupervisorOptions;
   #effects: NannyEffect[] = [];
   #phase: Phase = "waiting";
-  /** Whether another process follows this one. */
+  /** Whether the process is restarted when it exits. */
   #isWanted = true;
-  /** Whether the nanny was told to end. */
+  /** Whether the nanny was asked to close. */
   #isEnding = false;
-  /** Whether the process was told to close, so that its end is no death. */
+  /** Whether the process was asked to close, so that its exit does not count as a death. */
   #wasTold = false;
-  /** Whether the process gave a sign of life. */
+  /** Whether the process has sent its first heartbeat. */
   #hasLoaded = false;
-  /** Bytes at which the process is killed. */
+  /** Memory usage in bytes above which the process is killed. */
   #memoryMax = Infinity;
-  /** Ticks since the process began, … */
+  /** Ticks since the process was spawned. */
   #age = 0;
-  /** … since its last sign of life, … */
+  /** Ticks since the last heartbeat. */
   #silence = 0;
-  /** … and until it is killed, or until the next one starts. */
+  /** Ticks until a closing process is killed, or until the next process is spawned. */
   #countdown = 0;
-  /** Number of failures in a row: deaths of workers that were not healthy, and starts that were refused. */
+  /** Number of consecutive failures: deaths before `HEALTHY_SECONDS`, and failed spawns. */
   #deaths = 0;
-  /** Whether there was a process. */
+  /** Whether any spawn has been requested yet. */
   #hasSpawned = false;
-  /** Whether the last one that was asked for takes the place of another. */
+  /** Whether the most recently requested process replaces an earlier one. */
   #isReplacement = false;
-  /** Whether the last one got a signal to end. */
+  /** Whether the most recent process received a termination signal. */
   #wasSignalled = false;
 
-  /** Nothing happens before `start`. */
+  /** Creates a supervisor that does nothing until the `start` stimulus. */
   constructor(options: SupervisorOptions) {
     this.#options = options;
   }
 
-  /** Handles what happened. Returns what is to be done, in order. */
+  /** Handles a stimulus. Returns the effects to carry out, in order. */
   handle(stimulus: NannyStimulus): readonly NannyEffect[] {
     if (this.#phase !== "over") this.#take(stimulus);
     const effects = this.#effects;
@@ -138,7 +140,7 @@ export class Supervisor {
       case "alive":
         return this.#onAlive(stimulus.memory);
       case "leaving":
-        // What was asked for meanwhile counts more, such as a restart of all workers.
+        // A pending request from the nanny, such as a cluster-wide restart, takes precedence.
         if (!this.#wasTold) this.#isWanted = false;
         return;
       case "signalled":
@@ -147,7 +149,7 @@ export class Supervisor {
       case "exit":
         return this.#onExit(stimulus.code, stimulus.signal);
       case "restart":
-        if (this.#isEnding || !this.#hasSpawned) return; // the first is as new as can be
+        if (this.#isEnding || !this.#hasSpawned) return; // nothing to restart before the first spawn
         if (this.#phase === "waiting") return this.#spawn();
         this.#isWanted = true;
         return this.#close(false, stimulus.reason);
@@ -182,7 +184,7 @@ export class Supervisor {
   #close(isGraceful: boolean, reason: string): void {
     this.#wasTold = true;
     const seconds = isGraceful ? GRACEFUL_SECONDS : CLOSING_SECONDS;
-    if (this.#phase === "closing" && this.#countdown <= seconds) return; // it ends as soon as that already
+    if (this.#phase === "closing" && this.#countdown <= seconds) return; // an earlier deadline is already set
     this.#phase = "closing";
     this.#countdown = seconds;
     this.#log("info", `Nanny asking worker to close. Reason: ${reason}`);
@@ -214,24 +216,24 @@ export class Supervisor {
     }
   }
 
-  /** What follows is decided when the process has ended. */
+  /** Kills the process. `#onExit` decides what happens next. */
   #kill(): void {
     this.#phase = "closing";
-    this.#countdown = CLOSING_SECONDS; // then once more
+    this.#countdown = CLOSING_SECONDS; // kill again if it has not exited by then
     this.#effects.push({ op: "kill" });
   }
 
   #onExit(code: number, signal: string | null): void {
     const wasTold = this.#wasTold;
     if (!this.#isWanted) return this.#end(0);
-    // Deno ends with 1, too, when it panics. A worker that is up never does.
+    // Deno also exits with 1 when it panics. A registered worker never uses that code itself.
     const isPanic = code === ExitCode.refused && this.#phase === "running";
     if (!wasTold && signal === null && FINAL_CODES.includes(code) && !isPanic) {
       this.#log("error", `Worker ended with ${code}, and is not started again`);
       return this.#end(code);
     }
     const how = signal === null ? `exited with status ${code}` : `was killed by ${signal}`;
-    // With 0, a worker that was up has ended in order, as at the end of its lifetime.
+    // Exit code 0 from a registered worker is an orderly exit, such as at the end of its lifetime.
     const isDeath = !wasTold && (code !== 0 || signal !== null || this.#phase === "loading");
     if (isDeath) this.#log("warning", `Worker process ${how}`);
     this.#deaths = !isDeath || this.#age >= HEALTHY_SECONDS ? 0 : this.#deaths + 1;
@@ -244,7 +246,10 @@ export class Supervisor {
     this.#log("warning", `Restarting worker in ${this.#countdown} s: it died ${this.#deaths} times in a row`);
   }
 
-  /** The system may lack memory, processes or descriptors for a while, often for what ended the last one. */
+  /**
+   * Retries a failed respawn: the system may briefly lack memory, processes or file descriptors, often for
+   * the same reason that killed the previous worker.
+   */
   #onSpawnFailed(reason: string, mayPass: boolean): void {
     if (!mayPass || !this.#isReplacement) {
       this.#log("error", reason);
@@ -266,7 +271,7 @@ export class Supervisor {
   }
 }
 
-/** Seconds until the next start: none after the first failure in a row, then 2, 4, 8, … */
+/** Returns the back-off in seconds: none after the first consecutive failure, then 2, 4, 8, … */
 function pauseAfter(failures: number): number {
   return failures <= 1 ? 0 : Math.min(2 ** (failures - 1), PAUSE_MAX);
 }
