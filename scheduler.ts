@@ -1,5 +1,5 @@
 /**
- * The scheduler: a program when it is run, a library when it is imported.
+ * Entry point of the scheduler: a command when run, a library when imported.
  *
  * ```sh
  * deno run --allow-net --allow-read jsr:@dask/distributed/scheduler \

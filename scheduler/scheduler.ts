@@ -63,17 +63,17 @@ export class Scheduler implements AsyncDisposable {
     checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
     needsDeno("Scheduler.start");
     const all = { ...options, config: options.config ?? currentConfig() };
-    // It is loaded here, because most programs that import this package start no scheduler.
+    // Loaded lazily, because most programs that import this package start no scheduler.
     const { SchedulerShell } = await whileSeeding(import("./shell.ts"), all.security, all.config);
     return new Scheduler(await SchedulerShell.start(all));
   }
 
-  /** `Scheduler-<uuid>`. */
+  /** Unique id of the form `Scheduler-<uuid>`. */
   get id(): string {
     return this.#shell.id;
   }
 
-  /** Resolves when the scheduler has ended, by `close` or by itself; rejects if it failed. */
+  /** Resolves when the scheduler has closed, by `close` or by itself; rejects if it failed. */
   get finished(): Promise<void> {
     return this.#shell.finished;
   }
@@ -88,18 +88,18 @@ export class Scheduler implements AsyncDisposable {
     return this.#shell.dashboardLink;
   }
 
-  /** Returns facts about the scheduler and its workers, as the operation `identity` does. */
+  /** Returns information about the scheduler and its workers, as the operation `identity` does. */
   identity(): WithDeprecatedFields<SchedulerIdentity> {
     return camelCased(this.#shell.identity());
   }
 
-  /** Open links of this scheduler. */
+  /** Lists the scheduler's open connections. */
   links(): LinkFacts[] {
     return this.#shell.links();
   }
 
   /**
-   * Empties workers, so that no result is lost, and removes them.
+   * Moves the results of workers to other workers, so that none is lost, and then removes the workers.
    *
    * @returns The workers that were retired, by address. A worker whose results no other worker can hold keeps
    * running.
@@ -114,18 +114,19 @@ export class Scheduler implements AsyncDisposable {
   }
 
   /**
-   * Reads certificates, keys and revocation lists again. New links use the new contents; links to peers that
-   * are no longer trusted are closed. Changed files are also noticed without this call, within seconds.
+   * Reloads certificates, keys and revocation lists. New connections use the new contents; connections to
+   * peers that are no longer trusted are closed. Changed files are also detected without this call, within
+   * seconds.
    *
-   * @param security Replaces the record that was given at the start. Default: that record, with its files as
-   * they are now.
+   * @param security Replaces the `Security` that was given at start-up. Default: reload the files of that
+   * one.
    * @throws {SecurityError} If a file can't be used; the old contents stay in use.
    */
   reloadSecurity(security?: Security): Promise<void> {
     return this.#shell.reloadSecurity(security);
   }
 
-  /** Tells clients and workers that the scheduler ends, then closes. Idempotent. */
+  /** Notifies clients and workers, then closes the scheduler. Idempotent. */
   close(): Promise<void> {
     return this.#shell.close();
   }

@@ -11,7 +11,7 @@ import type { SchedulerIdentity } from "../protocol/messages/types/facts.ts";
 
 const logger = getLogger("distributed.scheduler");
 
-/** A written file. Disposing of it removes it, unless another scheduler has replaced it. */
+/** A scheduler file on disk. Disposing removes the file, unless another scheduler has overwritten it. */
 export class SchedulerFile implements Disposable {
   readonly #path: string;
   readonly #id: string;
@@ -24,7 +24,7 @@ export class SchedulerFile implements Disposable {
   /**
    * Checks that the file can be written, before the scheduler starts.
    *
-   * @throws {Deno.errors.NotCapable} If the program may not write there. It does not prompt for permission.
+   * @throws {Deno.errors.NotCapable} If the process lacks write permission. It does not prompt for it.
    */
   static check(path: string): void {
     if (Deno.permissions.querySync({ name: "write", path }).state === "granted") return;
@@ -47,7 +47,7 @@ export class SchedulerFile implements Disposable {
     return new SchedulerFile(path, identity.id);
   }
 
-  /** Removes it. */
+  /** Removes the file, unless it now belongs to another scheduler. */
   [Symbol.dispose](): void {
     try {
       const isReadable = Deno.permissions.querySync({ name: "read", path: this.#path }).state === "granted";

@@ -1,5 +1,5 @@
 /**
- * The plugins of a scheduler, which its program or operator gave it.
+ * Runs the scheduler's own plugins: those from the `plugins` option and from preload modules.
  *
  * @module
  */
@@ -14,24 +14,23 @@ import type { SchedulerEvent } from "./state/model/effects.ts";
 
 const logger = getLogger("distributed.scheduler");
 
-/** The scheduler that has the plugins. */
+/** What plugins need from the scheduler. */
 export interface PluginHost {
-  /** `Scheduler-<uuid>`. */
+  /** Id of the scheduler: `Scheduler-<uuid>`. */
   readonly id: string;
-  /** Its time. */
+  /** Clock for timeouts. */
   readonly clock: Clock;
-  /** Its address, which is known when it listens. */
+  /** Returns the scheduler's address, which is known once it listens. */
   address(): Address;
-  /** Closes it soon. */
+  /** Closes the scheduler on a later event-loop turn. */
   close(): void;
 }
 
-/** Tells plugins what happens. */
+/** Calls the hooks of scheduler plugins. */
 export class SchedulerPlugins {
   readonly #set: PluginSet<PluginScheduler, SchedulerPlugin>;
   readonly #source: TransitionSource;
 
-  /** Makes an empty set. */
   constructor({ id, clock, address, close }: PluginHost, source: TransitionSource) {
     const seen: PluginScheduler = {
       id,
@@ -44,18 +43,18 @@ export class SchedulerPlugins {
     this.#source = source;
   }
 
-  /** Whether there are none. */
+  /** Whether there are no plugins. */
   get isEmpty(): boolean {
     return this.#set.isEmpty;
   }
 
-  /** Sets plugins up. `signal` ends the wait. */
+  /** Sets up the plugins. `signal` cancels the wait. */
   async start(plugins: readonly SchedulerPlugin[], signal?: AbortSignal): Promise<void> {
     await this.#set.start(plugins, signal);
     passTransitions(this.#source, this.#set);
   }
 
-  /** Tells plugins of peers that come and go. */
+  /** Notifies plugins of clients and workers that join or leave. */
   onEvent(event: SchedulerEvent): void {
     switch (event.event) {
       case "client-added":
@@ -69,12 +68,12 @@ export class SchedulerPlugins {
     }
   }
 
-  /** Tells plugins that a client restarts the cluster. */
+  /** Notifies plugins that a client is restarting the cluster. */
   onRestart(): void {
     this.#set.call("restart");
   }
 
-  /** Tears all down. */
+  /** Tears down all plugins. */
   async close(): Promise<void> {
     await this.#set.close();
   }

@@ -1,7 +1,7 @@
 /**
- * The scheduler's shell: it puts the parts of a scheduler together, starts them and ends them. All state and
- * decisions are in `scheduler/state/`. `performer.ts` runs the state machine, `streams.ts` serves clients and
- * workers, and `operations.ts` answers requests.
+ * The scheduler's shell: it wires the components of a scheduler together, starts them and closes them. All
+ * state and decisions are in `scheduler/state/`. `driver/` runs the state machine, `streams/` serves the
+ * streams of clients and workers, and `handlers/` answers requests.
  *
  * @module
  */
@@ -73,16 +73,16 @@ import type { WorkerFacts } from "./state/model/worker_state.ts";
 
 const logger = getLogger("distributed.scheduler");
 
-/** Milliseconds that goodbyes to peers may take. */
+/** Timeout in milliseconds for closing the peers' streams gracefully. */
 const GOODBYE_MS = 2000;
 
-/** Surroundings of a shell, replaced in tests and simulations. */
+/** Dependencies of a shell that tests and simulations replace. */
 export interface SchedulerParts {
-  /** Whether the scheduler is all that its program runs. Default: false. */
+  /** Whether the scheduler is the only thing that runs in its process. Default: false. */
   readonly isAlone?: boolean;
-  /** Time, ids and links. Default: the real ones. */
+  /** Clock, id source and network. Default: the real ones. */
   readonly platform?: Platform;
-  /** Creates the machine. */
+  /** Creates the state machine. */
   readonly makeState?: (options: SchedulerStateOptions) => SchedulerState;
   /** Called with each line of a recording of all stimuli. */
   readonly onRecord?: (line: string) => void;
@@ -90,9 +90,9 @@ export interface SchedulerParts {
 
 /** A running scheduler. */
 export class SchedulerShell {
-  /** `Scheduler-<uuid>`. */
+  /** Unique id of the form `Scheduler-<uuid>`. */
   readonly id: string;
-  /** Resolves when the scheduler has ended, by `close` or by itself; rejects if it failed. */
+  /** Resolves when the scheduler has closed, by `close` or by itself; rejects if it failed. */
   readonly finished: Promise<void>;
   readonly #finish: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #platform: Platform;
@@ -101,7 +101,7 @@ export class SchedulerShell {
   readonly #peers = new Peers();
   readonly #server: Server;
   readonly #pool: ConnectionPool;
-  /** Aborted when it begins to close. */
+  /** Aborted when the scheduler starts to close. */
   readonly #ending = new AbortController();
   readonly #gatherer: Gatherer;
   readonly #scatterRelay: ScatterRelay;
@@ -112,7 +112,7 @@ export class SchedulerShell {
   readonly #plugins: SchedulerPlugins;
   readonly #errands: Errands;
   #listener: Listener | undefined;
-  /** What others are told, if that is not the listener's address. */
+  /** The advertised address, if it differs from the listener's. */
   #contact: Address | undefined;
   #http: HttpSides | undefined;
   #ticks: Ticks | undefined;
@@ -130,7 +130,7 @@ export class SchedulerShell {
     this.id = `Scheduler-${platform.ids.uuid()}`;
     this.#started = clock.time();
     this.finished = this.#finish.promise;
-    this.finished.catch(() => {}); // callers that wait for it see it
+    this.finished.catch(() => {}); // not an unhandled rejection if nobody awaits it
     this.#state = makeState({ ...settings.state, encodeError: (error) => encodeError(error, withoutFrames) });
     this.#credentials = new Credentials(links.context);
     this.#pool = new ConnectionPool({ ...links, expect: "worker", platform });
@@ -151,7 +151,7 @@ export class SchedulerShell {
       holders: (keys) => state.whoHas(keys),
       onLacking: (worker, keys) => performer.handle([{ op: "lacking", worker, keys }]),
       onUnreachable: (worker, keys, reason) => {
-        // From outside of the workers' network, that says nothing about the worker.
+        // If the scheduler is outside the workers' network, this is not the worker's fault.
         if (verifiesContact) performer.handle([{ op: "unreachable", worker, keys, reason }]);
       },
     }, platform);
@@ -296,11 +296,11 @@ export class SchedulerShell {
     }, nWorkers);
   }
 
-  /** Exports what `/metrics` has, if OpenTelemetry is on. */
+  /** Exports the metrics of `/metrics` through OpenTelemetry, if that is enabled. */
   #exportNumbers(): void {
     if (meter() === undefined) return;
     const ticks = this.#exporting.use(new Ticks(this.#platform.clock));
-    const { signal } = new AbortController(); // they end with the scheduler
+    const { signal } = new AbortController(); // never aborted: closing rejects pending requests
     const scheduler: NumberedScheduler = {
       ticks,
       state: this.#state,
@@ -341,7 +341,7 @@ export class SchedulerShell {
     this.#http = await HttpSides.start(options, { links, config, routes, place: [host, 8787], linkOf });
   }
 
-  /** Open links. */
+  /** Lists the open connections. */
   links(): LinkFacts[] {
     return linksOf(this.#server.comms(), this.#pool.openComms);
   }
@@ -358,7 +358,7 @@ export class SchedulerShell {
     return this.#credentials.reload(security);
   }
 
-  /** Tells clients and workers that the scheduler ends, then closes. Idempotent. */
+  /** Notifies clients and workers, then closes the scheduler. Idempotent. */
   close(): Promise<void> {
     return this.#closing ??= this.#close();
   }
@@ -366,7 +366,7 @@ export class SchedulerShell {
   async #close(): Promise<void> {
     this.#performer.stop();
     this.#ending.abort(closingError());
-    this.#file?.[Symbol.dispose](); // first: the program may be ended during a teardown
+    this.#file?.[Symbol.dispose](); // first, in case the process is killed during plugin teardown
     if (!this.#plugins.isEmpty) await this.#plugins.close();
     this.#ticks?.[Symbol.dispose]();
     this.#exporting.dispose();
@@ -424,7 +424,10 @@ export class SchedulerShell {
   }
 }
 
-/** A dashboard without a proper link is better than none (`distributed/scheduler.py`, `start_unsafe`). */
+/**
+ * Reads the dashboard's link template. An invalid one is only a warning, as in `start_unsafe` of
+ * `distributed/scheduler.py`.
+ */
 function linksFrom(config: Config): ReturnType<typeof dashboardLinks> {
   try {
     return dashboardLinks(config);

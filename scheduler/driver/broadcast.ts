@@ -1,5 +1,6 @@
 /**
- * Asks workers or their nannies, and joins the answers (`distributed/scheduler.py`, `broadcast`).
+ * Sends a request to many workers or their nannies, and collects the replies (`distributed/scheduler.py`,
+ * `broadcast`).
  *
  * @module
  */
@@ -20,26 +21,29 @@ import type { SchedulerState } from "../state/scheduler_state.ts";
 export interface BroadcastHost {
   /** Connections to workers and nannies. */
   readonly pool: Pick<ConnectionPool, "call">;
-  /** The state machine, which is only read. */
+  /** The state machine, for reading only. */
   readonly state: SchedulerState;
-  /** Notes what peers fail at. */
+  /** Logs failures of peers. */
   readonly log: Pick<PeerLog, "about">;
 }
 
-/** A worker that is asked, and where: at its own address, or that of its nanny. */
+/** The target of a request: a worker, or its nanny. */
 export interface Recipient {
-  /** Address of the worker, for the answer. */
+  /** Address of the worker, under which the reply is listed. */
   readonly worker: Address;
-  /** Address that is asked. */
+  /** Address to which the request is sent: the worker's or its nanny's. */
   readonly address: Address;
 }
 
 const NOTHING = Symbol("nothing");
 
-/** What Python's clients ask for with a pickle, or compare with their own packages. */
+/**
+ * Operations that a Python client can only use on Python workers: `run` carries a pickle, and `versions` is
+ * compared with the client's Python packages.
+ */
 const OF_PYTHON: ReadonlySet<string> = new Set(["run", "versions"]);
 
-/** Asks many at once. */
+/** Sends requests to many workers concurrently. */
 export class Broadcast {
   readonly #host: BroadcastHost;
 
@@ -47,7 +51,7 @@ export class Broadcast {
     this.#host = host;
   }
 
-  /** Returns Python's workers, or their nannies. */
+  /** Returns the Python workers, or their nannies. */
   python(isNanny: boolean): Recipient[] {
     return this.ofRuntime("python", isNanny);
   }
@@ -58,11 +62,11 @@ export class Broadcast {
   }
 
   /**
-   * Returns workers by address or name, and those of hosts. Without both: all that have the operation. What
-   * only Python's workers have is asked of them alone, or a cluster of both kinds could do nothing of it; so
-   * is what a client says or expects in its own language.
+   * Returns the workers that match `workers` (addresses or names) or `hosts`. If both are null, returns all
+   * workers that support the operation, so that a broadcast also works in a mixed cluster: Python-only
+   * operations go to Python workers, and `run` goes to workers of the client's runtime.
    *
-   * @param asker Runtime of the client that asks.
+   * @param asker Runtime of the requesting client.
    */
   recipients(
     op: string,
@@ -88,7 +92,7 @@ export class Broadcast {
     return recipientsOf([...chosen, ...members.filter(({ address }) => named.has(address))], isNanny);
   }
 
-  /** Asks all at once. */
+  /** Sends a request to all recipients concurrently. Returns the replies by worker address. */
   async askAll(
     { op, ...fields }: RawMessage,
     recipients: readonly Recipient[],
@@ -111,7 +115,7 @@ export class Broadcast {
   }
 }
 
-/** Whether workers of this package have an operation. */
+/** Whether Deno workers implement an operation. */
 function hasOperation(op: string): boolean {
   const rows: OperationTable = WORKER_OPERATIONS;
   const row = Object.hasOwn(rows, op) ? rows[op] : undefined;
@@ -128,7 +132,7 @@ function recipientsOf(
   });
 }
 
-/** The error that Python's own scheduler would give. */
+/** Returns the error that Dask's scheduler would raise for an unreachable worker. */
 function unreachableError(address: Address, cause: unknown): Error {
   const isUnreached = cause instanceof TimeoutError;
   const text = isUnreached ? `Timed out trying to connect to ${address}: ${cause.message}` : messageOf(cause);

@@ -1,6 +1,6 @@
 /**
- * Checks that a worker can be reached at the address that it gives to others. A worker that can't would take
- * tasks, and nobody could fetch their results.
+ * Checks that a registering worker is reachable at its contact address. An unreachable worker would accept
+ * tasks, but nobody could fetch their results.
  *
  * @module
  */
@@ -25,17 +25,17 @@ const logger = getLogger("distributed.scheduler");
 
 /** The setting that turns the check off. */
 export const VERIFY_CONTACT_ADDRESS = "distributed.scheduler.verify-contact-address";
-/** Milliseconds that a worker has to answer. Its address may need a moment to lead to it. */
+/** Milliseconds that a worker has to answer. Its address may take a moment to become routable. */
 const ANSWER_MS = 10_000;
-/** Milliseconds of these in which it has to take the link; so that it is known what was in the way. */
+/** Connect timeout in milliseconds. Shorter than `ANSWER_MS`, so that the error tells which step failed. */
 const CONNECT_MS = 8000;
 
 /**
- * Returns why others can't reach a worker at `address`; undefined if they can.
+ * Returns why a worker is unreachable at `address`; undefined if it is reachable.
  *
- * @param asks Certificate with which it registers.
- * @param link Rejects when the worker's own link ends, which makes the question needless.
- * @param signal Gives up.
+ * @param asks Certificate with which the worker registers.
+ * @param link Rejects when the worker's registration connection closes, which cancels the check.
+ * @param signal Cancels the check.
  */
 export async function contactFailure(
   address: Address,
@@ -70,8 +70,9 @@ export async function contactFailure(
 }
 
 /**
- * Returns what is wrong if somebody answers with another certificate. It may not say who it is: a worker that
- * looks for its scheduler has no name yet, and others could take its address.
+ * Returns a failure message if the peer at the address has another certificate than the registering worker.
+ * The `identity` request is not enough: a worker that is still looking for its scheduler has no name yet, so
+ * others could claim its address.
  */
 function otherOwner(comm: Comm, asks: PeerCertificate | undefined): string | undefined {
   const answers = comm.tls?.peer;
@@ -82,20 +83,20 @@ function otherOwner(comm: Comm, asks: PeerCertificate | undefined): string | und
   return failure(comm.peerAddress, reason);
 }
 
-/** Returns what is wrong if another worker answers. */
+/** Returns a failure message if the peer at the address identifies itself as another worker. */
 async function strangerAt(
   comm: Comm,
   { name, server_id }: RegisterWorker,
   signal: AbortSignal | undefined,
 ): Promise<string | undefined> {
-  // A Python worker answers nobody before it is registered.
+  // A Python worker answers no requests until it is registered.
   if (isPython(comm.peerInfo)) return undefined;
   try {
     const { id } = await call(comm, WORKER_OPERATIONS.identity, {}, signal);
     const isSame = id === name || id === server_id;
     return isSame ? undefined : failure(comm.peerAddress, `another worker answers there, "${id}"`);
   } catch (error) {
-    if (error instanceof RpcError) return undefined; // a worker that does not say who it is
+    if (error instanceof RpcError) return undefined; // the worker refuses `identity` requests
     throw error;
   }
 }
@@ -106,7 +107,7 @@ function failure(address: Address, reason: string): string {
     `it is outside of the workers' network, set "${VERIFY_CONTACT_ADDRESS}" to false`;
 }
 
-/** Whether a worker refuses the scheduler's certificate: others may have one that it accepts. */
+/** Whether the worker rejected the scheduler's certificate. It may still accept those of other peers. */
 function isRefusedByWorker(error: unknown): boolean {
   if (!(error instanceof CommAuthError)) return false;
   return !(error.cause instanceof TlsRefusedError) || error.cause.side === "peer";

@@ -1,5 +1,5 @@
 /**
- * Function bodies that clients send.
+ * Verifies the hashes of the function bodies that clients send.
  *
  * @module
  */

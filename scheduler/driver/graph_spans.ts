@@ -1,7 +1,7 @@
 /**
- * Spans of tasks at the scheduler: from the arrival of their graph until a worker is told to run them. They
- * show how long tasks waited for their inputs, and for a worker. The state machine knows nothing of them: the
- * identity of a span is an annotation like others, and is exchanged on the way in and out.
+ * OpenTelemetry spans for the time that a task spends at the scheduler: from the arrival of its graph until
+ * it is sent to a worker. They show how long tasks waited for their inputs and for a worker. The state
+ * machine is unaware of them: the trace context is an ordinary annotation, rewritten on the way in and out.
  *
  * @module
  */
@@ -19,7 +19,7 @@ import type { ClientMessage } from "../state/model/stimulus.ts";
 
 type Annotations = Readonly<Record<string, unknown>>;
 
-/** Makes the spans of one scheduler. */
+/** Creates the task spans of one scheduler. */
 export class GraphSpans {
   readonly #tracing: Tracing;
   readonly #clock: Clock;
@@ -33,13 +33,13 @@ export class GraphSpans {
     this.#clock = clock;
   }
 
-  /** Returns undefined if no spans are wanted. */
+  /** Returns undefined if tracing is off. */
   static open(clock: Clock): GraphSpans | undefined {
     const tracing = Tracing.open();
     return tracing === undefined ? undefined : new GraphSpans(tracing, clock);
   }
 
-  /** Notes when graphs came. A graph that belongs to no trace begins one. */
+  /** Stamps graphs with their arrival time. Starts a trace for a graph that has none. */
   came(client: ClientId, messages: readonly ClientMessage[]): readonly ClientMessage[] {
     return messages.map((message) => {
       if (message.op === "update-graph") {
@@ -61,7 +61,7 @@ export class GraphSpans {
     });
   }
 
-  /** Returns what marks the annotations of one graph. Tasks share them, and still do so afterwards. */
+  /** Returns a function that stamps the annotations of one graph. Shared annotation objects stay shared. */
   #marker(client: ClientId): (annotations: Annotations | null) => Annotations {
     const time = this.#clock.time() * 1000;
     const marked = new Map<Annotations | null, Annotations>();
@@ -83,7 +83,7 @@ export class GraphSpans {
     return traceparent;
   }
 
-  /** Ends the spans of tasks that a worker is told to run, below which it continues. */
+  /** Ends the spans of tasks that are sent to a worker, and makes them the parents of the worker's spans. */
   placed(worker: Address, commands: readonly SchedulerCommand[]): readonly SchedulerCommand[] {
     return commands.map((command) => command.op === "compute-task" ? this.#place(worker, command) : command);
   }

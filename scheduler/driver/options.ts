@@ -38,7 +38,7 @@ import { VERIFY_CONTACT_ADDRESS } from "./contact.ts";
 import { memoryPolicies } from "./policies.ts";
 import type { StandardOptions } from "./standard_state.ts";
 
-/** What {@linkcode SchedulerOptions} must be. */
+/** Validators for {@linkcode SchedulerOptions}. */
 export const SCHEDULER_OPTIONS: Kinds<SchedulerOptions> = {
   host: text(0, 1000),
   port: PORT,
@@ -64,8 +64,8 @@ export const SCHEDULER_OPTIONS: Kinds<SchedulerOptions> = {
 export interface SchedulerOptions extends HttpOptions {
   /**
    * Host name or IP address to listen on; can also have a scheme and a port, as in `tls://[::1]:8786`.
-   * Default: all interfaces. Without TLS it is only this machine, unless `protocol`, `host` or
-   * `distributed.comm.default-scheme` asks for plain text.
+   * Default: all interfaces. Without TLS the default is loopback only, unless `protocol`, `host` or
+   * `distributed.comm.default-scheme` explicitly asks for plain text.
    */
   host?: string;
   /** Port to listen on, 0 for any. Default: 8786. */
@@ -76,23 +76,23 @@ export interface SchedulerOptions extends HttpOptions {
    */
   protocol?: "tcp" | "tls" | "inproc";
   /**
-   * Address that others are told, such as `tls://scheduler.example:8786`, if they can't use the one to
-   * listen on. Without a scheme or a port, those of the listener. Default:
+   * Address to advertise to workers and clients, such as `tls://scheduler.example:8786`, if they can't use
+   * the listen address. A missing scheme or port is taken from the listener. Default:
    * `distributed.scheduler.contact-address`, else the address of this machine.
    */
   contactAddress?: string;
-  /** Limits on links, handshakes and messages of peers. Default for each: `distributed.comm.limits`. */
+  /** Limits on peers' connections, handshakes and messages. Default for each: `distributed.comm.limits`. */
   limits?: LinkLimits;
   /** Certificates and policy. Default for each field: `Security.fromConfig(config)`. */
   security?: Security;
   /**
-   * Time without unfinished tasks after which the scheduler closes: milliseconds, or a text such as `"1h"`.
+   * Time without unfinished tasks after which the scheduler closes: milliseconds, or a string such as `"1h"`.
    * 0: never. Default: `distributed.scheduler.idle-timeout`, never.
    */
   idleTimeout?: number | string;
   /**
-   * Time after which a silent worker is removed; at least ten heartbeats. Milliseconds, or a text such as
-   * `"5m"`; null: never. Default: `distributed.scheduler.worker-ttl`, 5 minutes.
+   * Time without a heartbeat after which a worker is removed; at least ten heartbeat intervals. Milliseconds,
+   * or a string such as `"5m"`; null: never. Default: `distributed.scheduler.worker-ttl`, 5 minutes.
    */
   workerTtl?: number | string | null;
   /**
@@ -107,7 +107,7 @@ export interface SchedulerOptions extends HttpOptions {
   validate?: boolean;
   /**
    * File to which the scheduler writes its address and identity as JSON, for workers and clients of the same
-   * user account. It is removed at the end. Default: none.
+   * user account. It is removed when the scheduler closes. Default: none.
    */
   schedulerFile?: string;
   /**
@@ -116,17 +116,17 @@ export interface SchedulerOptions extends HttpOptions {
    * account can read it. Recording slows the scheduler down, and the file grows without limit. Default: none.
    */
   record?: string;
-  /** Plugins. */
+  /** Plugins to run in the scheduler. Default: none. */
   plugins?: readonly SchedulerPlugin[];
   /**
-   * Paths or URLs of modules to load at the start. If they export functions `daskSetup(scheduler, argv)` and
-   * `daskTeardown(scheduler, argv)`, these are called as those of a plugin. Default: the setting
+   * Paths or URLs of modules to load at start-up. If a module exports `daskSetup(scheduler, argv)` or
+   * `daskTeardown(scheduler, argv)`, they are called like a plugin's setup and teardown. Default: the setting
    * `distributed.scheduler.preload`.
    */
   preload?: readonly string[];
-  /** The `argv` of these functions. Default: the setting `distributed.scheduler.preload-argv`. */
+  /** The `argv` passed to preload modules. Default: the setting `distributed.scheduler.preload-argv`. */
   preloadArgv?: readonly string[];
-  /** When it is aborted, the start is given up. */
+  /** Cancels the start-up when aborted. */
   signal?: AbortSignal;
   /** Configuration. Default: Dask's files and environment variables, as far as permissions allow. */
   config?: Config;
@@ -136,15 +136,15 @@ export interface SchedulerOptions extends HttpOptions {
 export interface SchedulerSettings {
   /** Where to listen. */
   readonly place: Place;
-  /** What others are told instead of the listener's address; whole, or a host. */
+  /** Address or host to advertise instead of the listener's address. */
   readonly contactAddress: string | undefined;
   /** Names of operations that are refused. */
   readonly blockedHandlers: readonly string[];
   /** Limits on peers. */
   readonly limits: FullLinkLimits;
-  /** Whether workers are refused that can't be reached at their address. */
+  /** Whether to refuse workers that are unreachable at their contact address. */
   readonly verifiesContact: boolean;
-  /** Seconds for which clients are waited for whose links broke. */
+  /** Seconds that a disconnected client has to reconnect. */
   readonly clientTtl: number;
   /** Options of the state machine. */
   readonly state: StandardOptions;
@@ -159,10 +159,10 @@ const DEFAULT_PORT = 8786;
 /**
  * Fills in defaults from `config`.
  *
- * @throws {ConfigError} If a setting can't be used.
- * @throws {TypeError} If an option is of no use without another one.
- * @throws {DistributedError} With code `PLAIN_TEXT`, if it would serve other machines in plain text, and
- * no option or setting asks for that.
+ * @throws {ConfigError} If a setting is invalid.
+ * @throws {TypeError} If an option requires another one that is missing.
+ * @throws {DistributedError} With code `PLAIN_TEXT`, if the scheduler would serve other machines in plain
+ * text, and no option or setting asks for that.
  */
 export function schedulerSettings(options: SchedulerOptions, config: Config): SchedulerSettings {
   checkHttpOptions(options);
@@ -229,7 +229,7 @@ function seconds(timeout: number | string | null | undefined): number {
   return timeoutMs(timeout ?? undefined) / 1000;
 }
 
-/** Seconds; `Infinity` if nothing is to be stolen. */
+/** Returns the seconds between rounds of work stealing; `Infinity` if stealing is off. */
 function stealingInterval(config: Config): number {
   if (config.boolean(`${SCHEDULER}.work-stealing`) === false) return Infinity;
   return Math.max(config.seconds(`${SCHEDULER}.work-stealing-interval`) ?? 0.1, 0.01);

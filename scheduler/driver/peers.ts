@@ -1,5 +1,5 @@
 /**
- * A scheduler's links to its workers and clients, one record for each.
+ * The registry of a scheduler's connected workers and clients, and the streams that send messages to them.
  *
  * @module
  */
@@ -33,31 +33,33 @@ export function runtimeOfPeer({ peerInfo }: Pick<Comm, "peerInfo">): Runtime {
   return isPython(peerInfo) ? "python" : "deno";
 }
 
-/** A peer, and the stream of `Message`s to it. */
+/** A registered peer, and the stream of `Message`s to it. */
 export interface Peer<Message> {
-  /** The link on which it registered. */
+  /** The connection on which the peer registered. */
   readonly comm: Comm;
-  /** Sends messages to it. */
+  /** Sends batches of messages to the peer. */
   readonly stream: BatchedSend<Message>;
 }
 
-/** A worker. */
+/** A registered worker. */
 export interface WorkerPeer extends Peer<SchedulerCommand> {
-  /** Number of its heartbeats, which come over another link. */
+  /** Number of heartbeats received. They arrive on a separate connection. */
   heartbeats: number;
 }
 
-/** A client. */
+/** A registered client. */
 export interface ClientPeer extends Peer<ClientReport | StreamStart> {
-  /** Proves that a sign of life is its own. */
+  /** Authenticates the heartbeats of the client's heartbeat thread. */
   readonly secret: string;
-  /** The link of its thread that gives signs of life while the program is busy. */
+  /**
+   * Connection of the client's heartbeat thread, which keeps sending while user code blocks the event loop.
+   */
   pulse: Comm | undefined;
-  /** Number of those signs of life. */
+  /** Number of heartbeats received from the heartbeat thread. */
   pulses: number;
-  /** Whether it is waited for if the link breaks. */
+  /** Whether the client may reconnect and resume its session if the connection breaks. */
   readonly mayReturn: boolean;
-  /** Says which reports wait for others; only clients of Python have one. */
+  /** Decides which reports are delayed for batching; only for Python clients. */
   readonly patience: ReportPatience | undefined;
 }
 
@@ -94,8 +96,10 @@ export function workerPeer(
 }
 
 /**
- * Only orders to free results wait for other messages; they have the field `quiet`. The others cancel a task,
- * or free a scattered value, which can't be given again before. Orders to Python's workers lack that field.
+ * Returns the policy for which commands to a worker may be delayed for batching. A `free-keys` command is
+ * delayed only if it has the field `quiet`. Otherwise it cancels a task, or frees a scattered value that
+ * can't be scattered again until then. Commands to Python workers lack that field, so they use the default
+ * policy.
  */
 export function workerPatience(runtime: Runtime, clock: Clock): Patience<SchedulerCommand> {
   const usual = patienceWith<SchedulerCommand>(WORKER_COMMANDS, clock);
@@ -111,8 +115,8 @@ function logLost({ op }: { readonly op: string }, error: Error): void {
 }
 
 /**
- * The registered peers. A peer that was replaced by another is not in it, although its stream may last for a
- * while.
+ * The registered peers. A peer that was replaced by a newer registration is not listed, although its stream
+ * may stay open for a while.
  */
 export class Peers {
   /** Workers by address. */
@@ -125,7 +129,7 @@ export class Peers {
     sendAll(this.workers.get(address)?.stream, commands);
   }
 
-  /** Sends a worker at once what waits for other messages. Returns whether it is one of Python's. */
+  /** Flushes the delayed commands to a worker. Returns whether it is a connected Python worker. */
   hurry(address: Address): boolean {
     const peer = this.workers.get(address);
     if (peer === undefined || peer.stream.closed) return false;
@@ -133,15 +137,15 @@ export class Peers {
     return isPython(peer.comm.peerInfo);
   }
 
-  /** Whether a client is registered, and one of Python's. */
+  /** Whether `client` is a registered Python client. */
   isPythonClient(client: ClientId): boolean {
     const peer = this.clients.get(client);
     return peer !== undefined && isPython(peer.comm.peerInfo);
   }
 
   /**
-   * Sends messages to a client; ignored if it is not registered. A client that reads slowly gets no results
-   * in reports; it can fetch them later.
+   * Sends messages to a client; ignored if it is not registered. If the client reads slowly, results are left
+   * out of the reports; it can fetch them later.
    */
   tellClient(client: ClientId, reports: readonly ClientReport[]): void {
     const peer = this.clients.get(client);
@@ -150,7 +154,7 @@ export class Peers {
     sendAll(stream, stream?.isBehind === true ? own.map(withoutResult) : own);
   }
 
-  /** Ends the link of a worker of this package, which registers again. */
+  /** Closes the connection of a Deno worker, which then registers again. Returns false for other workers. */
   cutOff(address: Address): boolean {
     const peer = this.workers.get(address);
     if (peer === undefined || isPython(peer.comm.peerInfo)) return false;
@@ -159,13 +163,13 @@ export class Peers {
     return true;
   }
 
-  /** Says goodbye to all peers. Resolves when they have read it, or when `signal` is aborted. */
+  /** Closes all peers' streams gracefully. Resolves when they are flushed, or when `signal` is aborted. */
   async sayGoodbye(signal: AbortSignal | undefined): Promise<void> {
     for (const address of this.workers.keys()) {
       this.tellWorker(address, [{ op: "close", reason: "scheduler-close" }]);
     }
     for (const [client, { comm }] of this.clients) {
-      // Python's would never look for the next scheduler if they were told.
+      // After this message, a Python client would never try to reconnect to a restarted scheduler.
       if (!isPython(comm.peerInfo)) this.tellClient(client, [{ op: "stream-closed" }]);
     }
     const streams = [...this.workers.values(), ...this.clients.values()].map(({ stream }) => stream);
@@ -174,15 +178,16 @@ export class Peers {
 }
 
 function sendAll<Message>(stream: BatchedSend<Message> | undefined, messages: readonly Message[]): void {
-  if (stream === undefined || stream.closed) return; // its end is being handled
+  if (stream === undefined || stream.closed) return; // the disconnect is already being handled
   try {
     for (const message of messages) stream.send(message); // hot: per message
   } catch (error) {
-    if (!(error instanceof CommClosed)) throw error; // too much waited: it was dropped and logged
+    // the backlog overflowed; the peer was dropped and logged
+    if (!(error instanceof CommClosed)) throw error;
   }
 }
 
-/** Returns a report with Dask's fields alone: Python's clients drop messages with others. */
+/** Strips the fields that Dask lacks from a report: Python clients drop messages with unknown fields. */
 function forPython(report: ClientReport): ClientReport {
   switch (report.op) {
     case "key-in-memory": {

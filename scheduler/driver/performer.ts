@@ -1,7 +1,7 @@
 /**
- * The acting half of a scheduler's shell: it passes stimuli to the state machine, then sends, answers and
- * tells what comes out. One timer serves all deadlines of the machine. Time limits and pauses of a single
- * request or link are with that request or link (`docs/architecture.md`, "Timers").
+ * Drives the scheduler's state machine: passes stimuli to it, then carries out its effects by sending
+ * messages, answering requests and emitting events. One timer serves all deadlines of the state machine.
+ * Timeouts and delays of a single request or connection are handled there (`docs/architecture.md`, "Timers").
  *
  * @module
  */
@@ -20,45 +20,45 @@ import type { ExtensionRequest } from "../state/model/requests.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { ClientMessage, SchedulerStimulus, WaitForWorkers } from "../state/model/stimulus.ts";
 
-/** Seconds by which the time must outrun the monotonic clock to count as set ahead. */
+/** Minimum seconds by which the wall clock must outrun the monotonic clock to count as a forward jump. */
 const STEP_SECONDS = 1;
 
-/** What to wait for. */
+/** Arguments of {@linkcode Performer.waitForWorkers}: how many workers, which ones, and for how long. */
 export type WorkersWanted = Omit<WaitForWorkers, "op" | "ask">;
 
-/** A stimulus that is answered, without the number of the answer. */
+/** A stimulus that expects an answer, without its request id (`ask`). */
 type Question<Op extends Answer["op"]> = Omit<
   Extract<SchedulerStimulus, { readonly op: Op; readonly ask: number }>,
   "ask"
 >;
 
-/** Parts of a {@linkcode Performer}. */
+/** Dependencies of a {@linkcode Performer}. */
 export interface PerformerParts {
   /** The state machine. */
   readonly state: SchedulerState;
-  /** Time. */
+  /** Source of time and timers. */
   readonly clock: Clock;
-  /** Takes messages to workers and clients. */
+  /** Sends messages to workers and clients. */
   readonly peers: Pick<Peers, "tellWorker" | "tellClient">;
-  /** Makes the spans of tasks, if they are wanted. */
+  /** Creates task spans; undefined if tracing is off. */
   readonly spans?: GraphSpans | undefined;
   /** Records all stimuli. */
   readonly recorder: Recorder | undefined;
   /** Called with each event. */
   readonly onEvent: (event: SchedulerEvent) => void;
-  /** Called with a bug: the state machine threw. */
+  /** Called if the state machine throws, which is a bug. */
   readonly onFailure: (error: unknown) => void;
 }
 
 /** Runs the state machine of one scheduler. */
 export class Performer {
   readonly #parts: PerformerParts;
-  /** Callers that wait for an answer, by its number. */
+  /** Callers that wait for an answer, by request id. */
   readonly #waiting = new Map<number, PromiseWithResolvers<Answer>>();
   #asks = 0;
   #deadline: number | null = null;
   #cancelTimer: (() => void) | undefined;
-  /** The time less the monotonic clock, in seconds, at the last stimuli. */
+  /** Wall clock minus monotonic clock, in seconds, at the previous batch of stimuli. Detects clock jumps. */
   #origin = Infinity;
   #isStopped = false;
   #onTransition: ((entry: StoryEntry<string>) => void) | undefined;
@@ -67,7 +67,7 @@ export class Performer {
     this.#parts = parts;
   }
 
-  /** Whether stimuli are ignored, because the scheduler closes. */
+  /** Whether stimuli are ignored, because the scheduler is closing. */
   get isStopped(): boolean {
     return this.#isStopped;
   }
@@ -78,22 +78,22 @@ export class Performer {
     if (effects !== undefined) this.#perform(effects);
   }
 
-  /** Passes on what a client said. */
+  /** Passes a client's messages to the state machine. */
   readonly clientSays = (client: ClientId, messages: readonly ClientMessage[]): void => {
     const { spans } = this.#parts;
     this.handle([{ op: "client-messages", client, messages: spans?.came(client, messages) ?? messages }]);
   };
 
-  /** Passes on what a worker said. */
+  /** Passes a worker's messages to the state machine. */
   workerSays(worker: Address, messages: readonly WorkerStreamMessage[]): void {
     this.handle([{ op: "worker-messages", worker, messages }]);
   }
 
   /**
-   * Asks a question that the machine answers at once.
+   * Makes a request that the state machine answers synchronously.
    *
    * @param onAnswer Called before the other effects are carried out.
-   * @throws {DistributedError} If the scheduler closes.
+   * @throws {DistributedError} If the scheduler is closing.
    */
   ask<Op extends Answer["op"]>(
     question: Question<Op>,
@@ -110,7 +110,7 @@ export class Performer {
     return answer;
   }
 
-  /** Asks a question that the machine may answer later. Stops waiting when `signal` is aborted. */
+  /** Makes a request that the state machine may answer later. Stops waiting when `signal` is aborted. */
   async askLater<Op extends Answer["op"]>(
     question: Question<Op>,
     signal?: AbortSignal,
@@ -140,12 +140,12 @@ export class Performer {
     return (await this.askLater<"wait-for-workers">(question, signal)).workers;
   }
 
-  /** Waits until a worker has confirmed that it freed values, or has had long enough. */
+  /** Waits until a worker has confirmed that it freed `keys`, or until the wait times out. */
   async waitUntilFreed(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<void> {
     await this.askLater<"wait-until-freed">({ op: "wait-until-freed", worker, keys }, signal);
   }
 
-  /** Has an extension answer a request. Its errors are those of Python's scheduler. */
+  /** Sends a request to an extension. Errors have the class names that Dask's scheduler uses. */
   async request(request: ExtensionRequest, signal: AbortSignal): Promise<unknown> {
     const { reply, error } = await this.askLater<"request">({ op: "request", request }, signal);
     if (error !== undefined) throw Object.assign(new Error(error.message), { name: error.name });
@@ -154,7 +154,7 @@ export class Performer {
 
   /** Calls `onTransition`, which must not throw, with each transition from now on. */
   watchTransitions(onTransition: (entry: StoryEntry<string>) => void): void {
-    this.#parts.state.takeNews(); // it begins to collect them
+    this.#parts.state.takeNews(); // the first call starts the collection of transitions
     this.#onTransition = onTransition;
   }
 
@@ -164,7 +164,7 @@ export class Performer {
     this.#cancelTimer?.();
   }
 
-  /** Tells those who still wait that there will be no answer. */
+  /** Rejects all pending requests. */
   rejectWaits(): void {
     for (const { reject } of this.#waiting.values()) reject(closingError());
     this.#waiting.clear();
@@ -216,7 +216,7 @@ export class Performer {
   }
 }
 
-/** Returns the error of what a scheduler no longer does because it closes. */
+/** Returns the error for requests that are refused because the scheduler is closing. */
 export function closingError(): DistributedError {
   return new DistributedError("SCHEDULER_CLOSING", "Cannot answer: the scheduler closes");
 }

@@ -1,6 +1,6 @@
 /**
- * Which policies the active memory manager follows (`active-memory-manager.policies`). Dask's are classes of
- * Python, given by their names. Those that Dask comes with are built in here.
+ * Parses the setting `active-memory-manager.policies`. It names Python classes, of which the two that ship
+ * with Dask are built in here.
  *
  * @module
  */
@@ -14,9 +14,9 @@ const KEY = "distributed.scheduler.active-memory-manager.policies";
 const MODULE = "distributed.active_memory_manager.";
 
 /**
- * Reads the policies.
+ * Reads the active memory manager's policies from the configuration.
  *
- * @throws {ConfigError} If one is unknown, or has wrong arguments.
+ * @throws {ConfigError} If a policy is unknown, or has wrong arguments.
  */
 export function memoryPolicies(config: Config): MemoryPolicies {
   const given: unknown = config.get(KEY) ?? [];

@@ -21,7 +21,7 @@ const logger = getLogger("distributed.scheduler");
 
 /** Minimum number of stimuli between two digests of the whole state. */
 export const DIGEST_EVERY = 100;
-/** Digests are so rare that they look at this many tasks for each stimulus, at most. */
+/** Spaces out digests so that they cost at most this number of task visits per stimulus, on average. */
 const TASKS_PER_STIMULUS = 5;
 
 /** The part of the machine that a recorder needs. */
@@ -35,21 +35,21 @@ export function digestOf(snapshot: SchedulerSnapshot): string {
   return createHash("sha256").update(JSON.stringify(snapshot, withoutBigInts)).digest("hex");
 }
 
-/** JSON has none, and what workers say of themselves may hold some. */
+/** JSON can't represent bigints, and the info that workers report may contain some. */
 function withoutBigInts(_name: string, value: unknown): unknown {
   return typeof value === "bigint" ? `${value}n` : value;
 }
 
 /** Encodes stimuli as lines of text. */
 export class Recorder {
-  /** The first line, until it is written. */
+  /** The header line; undefined once it is written. */
   #head: JournalEntry | undefined;
   readonly #write: (line: string) => void;
   #count = 0;
   #nextDigest = DIGEST_EVERY;
   #isOver = false;
 
-  /** @param write Called with each line, without a line break; for the first time with the first stimulus. */
+  /** @param write Called with each line, without a line break. Not called until the first stimulus. */
   constructor(options: RecordedOptions, write: (line: string) => void) {
     this.#head = { journal: JOURNAL_VERSION, version: VERSION, options };
     this.#write = write;
@@ -57,8 +57,8 @@ export class Recorder {
 
   /**
    * Records stimuli before they are handled, so that a stimulus that breaks an invariant is in the file, too.
-   * Recording ends, with an error in the log, if they can't be written down, such as a message that would be
-   * longer than a text can be.
+   * If they can't be encoded, for example because the line would exceed the maximum string length, recording
+   * stops and an error is logged.
    */
   record(stimuli: readonly SchedulerStimulus[], now: number, machine: Recorded): void {
     if (this.#isOver) return;
@@ -88,8 +88,8 @@ export class Recorder {
 }
 
 /**
- * A file of lines. Only this user account can read it, because it contains functions, arguments and results
- * of all clients.
+ * The file to which a recording is written. Only this user account can read it, because it contains
+ * functions, arguments and results of all clients.
  */
 export class JournalFile implements Disposable {
   readonly #path: string;
@@ -105,7 +105,7 @@ export class JournalFile implements Disposable {
   /**
    * Checks that the file can be written, before the scheduler starts.
    *
-   * @throws {Deno.errors.NotCapable} If the program may not write there. It does not prompt for permission.
+   * @throws {Deno.errors.NotCapable} If the process lacks write permission. It does not prompt for it.
    */
   static check(path: string): void {
     if (Deno.permissions.querySync({ name: "write", path }).state === "granted") return;
@@ -113,8 +113,8 @@ export class JournalFile implements Disposable {
   }
 
   /**
-   * Opens the file. The first line that is written replaces what is there, so a scheduler that can't start
-   * leaves an earlier recording as it was.
+   * Opens the file. It is truncated only by the first write, so a scheduler that fails to start leaves an
+   * earlier recording intact.
    */
   static async open(path: string): Promise<JournalFile> {
     JournalFile.check(path);

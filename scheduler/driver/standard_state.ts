@@ -1,5 +1,5 @@
 /**
- * The state machine of schedulers.
+ * Builds the scheduler's state machine with the standard set of extensions.
  *
  * @module
  */
@@ -36,8 +36,8 @@ const REBALANCE: RebalanceLimits = { senderMin: 0.3, recipientMax: 0.6, gap: 0.1
 const MEMORY_MANAGER: MemoryManagerOptions = { start: true, interval: 2, reducesReplicas: true, emptied: [] };
 
 /**
- * Tasks of a chain that a worker is given ahead. If they take a millisecond or more, that covers the round
- * trips within a cluster.
+ * Maximum number of tasks of a chain that are sent to a worker ahead of time. If each takes 1 ms or more,
+ * that hides the round trips within a cluster.
  */
 const FOLLOWERS = 16;
 
@@ -47,19 +47,19 @@ const TASK_STREAM_LENGTH = 100_000;
 export interface StandardOptions extends SchedulerStateOptions {
   /** Seconds after which a task fails that no worker can run (`no-workers-timeout`). Default: never. */
   readonly noWorkersTimeout?: number;
-  /** When memory counts as used unevenly (`distributed.worker.memory.rebalance`). */
+  /** Memory thresholds for `rebalance` (`distributed.worker.memory.rebalance`). */
   readonly rebalance?: RebalanceLimits;
-  /** Number of runs of tasks that are remembered, once somebody asks for them (`task-stream-length`). */
+  /** Maximum number of records in the task stream, which starts on first use (`task-stream-length`). */
   readonly taskStreamLength?: number;
   /** Seconds until events of a client or worker that left are forgotten (`events-cleanup-delay`). */
   readonly eventsCleanupDelay?: number;
-  /** Number of tasks up to which the dashboard's graph has each of them (`graph-max-items`). */
+  /** Maximum number of tasks in the dashboard's graph; above it, groups are shown (`graph-max-items`). */
   readonly graphItems?: number;
-  /** When copies of results are dropped (`distributed.scheduler.active-memory-manager`). */
+  /** Options of the active memory manager (`distributed.scheduler.active-memory-manager`). */
   readonly memoryManager?: MemoryManagerOptions;
 }
 
-/** Makes a state machine with the extensions of this package. */
+/** Creates a state machine with the standard extensions. */
 export function standardState(options: StandardOptions): SchedulerState {
   return new SchedulerState(...standardArguments(options));
 }
@@ -75,7 +75,7 @@ export function standardArguments(
   return [{ followersMax: FOLLOWERS, ...options }, standardExtensions(options, functions)];
 }
 
-/** Makes the extensions of this package. */
+/** Creates the standard extensions. */
 export function standardExtensions(options: StandardOptions, functions = new FunctionBodies()): Extension[] {
   return [
     functions,

@@ -1,5 +1,5 @@
 /**
- * Passes calls of actors on to their worker, for clients that can't reach it.
+ * Relays actor calls to the actor's worker, for clients that can't reach that worker directly.
  *
  * @module
  */
@@ -21,13 +21,13 @@ interface RelayHost {
   readonly state: Pick<SchedulerState, "holdersOf">;
 }
 
-/** Yields the parts of the worker's answer. It reads the next when one was sent on, so none pile up here. */
+/** Yields the parts of the worker's reply. Reads the next part only after the previous one was forwarded. */
 export async function* relayCalls(
   { pool, state }: RelayHost,
   { op: _, worker, ...request }: RelayedCalls,
   signal: AbortSignal,
 ): AsyncGenerator<ActorReplies> {
-  // A client must not make the scheduler dial whom it likes.
+  // A client must not be able to make the scheduler dial an arbitrary address.
   if (!state.holdersOf(request.actor).includes(worker)) {
     return yield { replies: [{ status: "lost" }], hasMore: false };
   }
@@ -39,7 +39,7 @@ export async function* relayCalls(
     next.resolve(part);
     return orAborted(sent.promise, given);
   };
-  // No `Promise.race` with this one: that would keep every part until the last.
+  // Don't `Promise.race` against this promise: that would retain every part until the call ends.
   const calling = pool.call(
     worker,
     WORKER_OPERATIONS.actor_execute,
@@ -53,7 +53,7 @@ export async function* relayCalls(
     for (;;) {
       const part = await next.promise;
       next = Promise.withResolvers();
-      next.promise.catch(() => {}); // it is awaited only when this part was sent
+      next.promise.catch(() => {}); // awaited only after the current part is forwarded
       yield part;
       if (!part.hasMore) return;
       sent.resolve();

@@ -6,16 +6,15 @@
 
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack_encode.ts";
 
-/** How the file is written: MessagePack, compressed by gzip, or text. */
+/** Format of a dump: gzipped MessagePack, or YAML. */
 export type DumpFormat = "msgpack" | "yaml";
 
 const SUFFIXES: Readonly<Record<DumpFormat, string>> = { msgpack: ".msgpack.gz", yaml: ".yaml" };
 
 /**
- * Writes what `state` returns to a path, or to a `file://` URL. The suffix of the format is added if it is
- * missing.
+ * Writes the result of `state` to a path or a `file://` URL. The format's suffix is added if it is missing.
  *
- * @throws {Error} If it is no file of this machine, or may not be written.
+ * @throws {Error} If the URL is not local, or the scheduler lacks write permission.
  */
 export async function writeDump(url: string, format: string, state: () => Promise<unknown>): Promise<void> {
   const suffix = Object.hasOwn(SUFFIXES, format) ? SUFFIXES[format as DumpFormat] : undefined;
@@ -58,7 +57,7 @@ async function gzip(bytes: Uint8Array): Promise<Uint8Array> {
   return new Uint8Array(await new Response(stream).arrayBuffer());
 }
 
-/** Every JSON is YAML. */
+/** Encodes the YAML format as JSON, which is a subset of YAML. */
 function encodeJson(state: unknown): Uint8Array {
   const plain = (_name: string, value: unknown): unknown => {
     if (typeof value === "bigint") return Number(value);

@@ -1,6 +1,6 @@
 /**
- * Messages of a link on which nobody registered (`distributed/core.py`, `connection_stream`). Each names the
- * client or the worker for which it speaks; only administrators may send them.
+ * Serves stream messages on a connection without a registration (`distributed/core.py`, `connection_stream`).
+ * Each message names the client or worker on whose behalf it is sent, so only administrators may use this.
  *
  * @module
  */
@@ -20,7 +20,7 @@ const peers = PeerLog.warnings(getLogger("distributed.scheduler"));
 
 type StreamReceiver = Pick<OperationHost, "graphs" | "performer">;
 
-/** Passes messages on until the link ends. */
+/** Forwards messages to the state machine until the connection closes. */
 export async function serveConnectionStream(comm: Comm, receiver: StreamReceiver): Promise<void> {
   const onSkipped = tellSkipped(peers, comm, comm.peerAddress);
   await handleStream(comm, (batch) => {
@@ -28,7 +28,7 @@ export async function serveConnectionStream(comm: Comm, receiver: StreamReceiver
   });
 }
 
-/** Returns false if no client or worker is named, or the operation is unknown. */
+/** Forwards one message. Returns false if it names no client or worker, or its operation is unknown. */
 function passOn(message: RawMessage, receiver: StreamReceiver): boolean {
   const { client, worker } = message as Readonly<Record<"client" | "worker", unknown>>;
   if (typeof client === "string") {

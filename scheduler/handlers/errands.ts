@@ -1,5 +1,5 @@
 /**
- * Requests for which the scheduler asks workers or their nannies on behalf of clients.
+ * Fan-out requests: client requests that the scheduler answers by querying workers or their nannies.
  *
  * @module
  */
@@ -17,15 +17,15 @@ import { runtimeOfPeer } from "../driver/peers.ts";
 import { ShippedPlugins } from "../streams/shipped_plugins.ts";
 import { type RestartHost, restartWorkers } from "./restart.ts";
 
-/** What errands need from their scheduler. */
+/** What fan-out requests need from the scheduler. */
 export interface ErrandHost extends BroadcastHost, RestartHost {
-  /** Returns the whole state of the scheduler, without fields of some names. */
+  /** Returns the scheduler's whole state, without the fields named in `exclude`. */
   describe(exclude: readonly string[], signal: AbortSignal): Promise<unknown>;
 }
 
-/** Serves requests that need answers of workers. */
+/** Serves fan-out requests. */
 export class Errands {
-  /** Asks workers. */
+  /** Sends requests to workers. */
   readonly broadcast: Broadcast;
   /** Plugins of workers and nannies. */
   readonly plugins: ShippedPlugins;
@@ -69,7 +69,7 @@ export class Errands {
     };
   }
 
-  /** Returns what runs in the threads of workers, by worker and task. Without keys: everything. */
+  /** Returns the call stacks of running tasks, by worker and key. With null keys, those of all tasks. */
   callStacks(keys: readonly Key[] | null, signal: AbortSignal): Promise<ByWorker> {
     return this.#measurements.callStack(keys, signal);
   }
@@ -90,10 +90,10 @@ export class Errands {
   }
 
   /**
-   * Versions of software. What depends on the versions of Python's packages in Dask's scheduler is done here
-   * by a Python worker, so it is that worker's that count.
+   * Returns the package versions that the scheduler reports to Python clients. They are those of a Python
+   * worker, because a worker does the work that depends on Python packages in Dask's scheduler.
    *
-   * @param packages Packages that a worker does not tell of by itself.
+   * @param packages Packages to report in addition to the default ones.
    */
   async #versions(packages: readonly string[], signal: AbortSignal): Promise<unknown> {
     const [known] = this.#host.state.versionsOf("python");
@@ -104,9 +104,9 @@ export class Errands {
     return Object.values(told)[0] ?? known ?? { host: {}, packages: {} };
   }
 
-  /** Returns the state of all roles, for finding bugs. */
+  /** Returns the state of the scheduler and its workers, for debugging. */
   async #dump(exclude: readonly string[], signal: AbortSignal): Promise<unknown> {
-    const all = this.broadcast.python(false); // workers of this package lack these operations
+    const all = this.broadcast.python(false); // Deno workers lack these operations
     const [workers, versions] = await Promise.all([
       this.broadcast.askAll({ op: "dump_state", exclude }, all, "return", signal),
       this.broadcast.askAll({ op: "versions" }, all, "ignore", signal),

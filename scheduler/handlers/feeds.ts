@@ -1,5 +1,6 @@
 /**
- * Tells clients of something from time to time, on a link of its own (`distributed/scheduler.py`, `feed`).
+ * Feeds: periodic reports to a client on a dedicated connection, such as for progress bars
+ * (`distributed/scheduler.py`, `feed`).
  *
  * @module
  */
@@ -16,31 +17,31 @@ import type { ExtensionRequest } from "../state/model/requests.ts";
 import { progressFor, runsFor } from "../driver/onlookers.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
-/** Milliseconds between two messages, at least. */
+/** Minimum milliseconds between two messages. */
 const PAUSE_MIN = 10;
-/** Share of the scheduler's time that a feed may take. */
+/** Maximum fraction of the scheduler's time that one feed may take. */
 const SHARE_MAX = 0.1;
 
 /** What a feed needs from its scheduler. */
 export interface FeedHost {
-  /** The state machine, which is only read. */
+  /** The state machine, for reading only. */
   readonly state: SchedulerState;
-  /** Time. */
+  /** Source of time and timers. */
   readonly clock: Clock;
-  /** Has an extension answer a request. */
+  /** Sends a request to an extension of the state machine. */
   request(request: ExtensionRequest, signal: AbortSignal): Promise<unknown>;
 }
 
 type OpenedSource = Exclude<FeedSource, { readonly kind: "refused" }>;
 
-/** Something that can be asked again and again. */
+/** Produces the messages of a feed. */
 interface Source extends AsyncDisposable {
   next(): unknown;
-  /** Waits between two messages, if the next one can be due early. */
+  /** Replaces the sleep between two messages, for a source whose next message can be due early. */
   pause?(milliseconds: number): Promise<unknown>;
 }
 
-/** Sends messages until the link or the scheduler ends. */
+/** Sends a feed's messages until the connection or the scheduler closes. */
 export async function serveFeed(
   { setup: source, interval }: Feed,
   comm: Comm,
@@ -52,7 +53,7 @@ export async function serveFeed(
   try {
     await using opened = await open(source, comm, signal, host);
     for (;;) {
-      await turnOf(comm); // an observer can have many feeds
+      await turnOf(comm); // yield to other peers: one observer can have many feeds
       signal.throwIfAborted();
       const begin = clock.now();
       const message = await charged(comm, () => opened.next());
@@ -68,7 +69,7 @@ export async function serveFeed(
   }
 }
 
-/** The error in the form in which progress bars show the error of a task. */
+/** Formats a refusal like a task's error, so that progress bars display it. */
 function refusalOf(reason: string): unknown {
   const error = Object.assign(new Error(reason), { name: "NotImplementedError" });
   return { ...errorReply(error, "error"), all: {}, remaining: {} };
@@ -98,8 +99,8 @@ async function openProgress(
         ? host.request({ op: "progress_wait", id, seconds: milliseconds / 1000 }, signal)
         : host.clock.sleep(milliseconds, signal),
     [Symbol.asyncDispose]: async () => {
-      const lasting = new AbortController().signal; // that of the link may be the reason for the end
-      await host.request({ op: "progress_end", id }, lasting).catch(() => {}); // the scheduler closes
+      const lasting = new AbortController().signal; // the connection's signal may be aborted already
+      await host.request({ op: "progress_end", id }, lasting).catch(() => {}); // the scheduler is closing
     },
   };
 }
@@ -116,7 +117,7 @@ async function eventsSince(host: FeedHost, comm: Comm, signal: AbortSignal): Pro
   };
 }
 
-/** Number of tasks by name, in all and by state, and the bytes of their results (`progress_stream.py`). */
+/** Returns task counts by prefix, in total and by state, and the bytes of results (`progress_stream.py`). */
 function counts(state: SchedulerState): unknown {
   const names = Object.entries(state.prefixStates());
   const numbers = (count: (states: Readonly<Record<string, number>>) => number) => {

@@ -26,7 +26,7 @@ const logger = getLogger("distributed.scheduler");
  * forbidden.
  */
 const UNREACHABLE = [CommClosed, CommAuthError, TimeoutError, SecurityError];
-/** Limits for dialling a worker that could not be reached before: clients repeat their requests. */
+/** Shorter dial limits for a worker that was unreachable before, because clients retry their requests. */
 const AGAIN: DialLimits = { timeout: 2000, tries: 1 };
 /** Maximum number of keys in a log line. */
 const KEYS_LOGGED = 10;
@@ -39,7 +39,7 @@ export interface GatherHost {
   readonly state: Pick<SchedulerState, "freesOf" | "willFree">;
   /** Returns the addresses of the workers that hold each key now; an empty list for an unknown key. */
   holders(keys: readonly Key[]): ReadonlyMap<Key, readonly Address[]>;
-  /** Called when a worker lacks keys that it should hold. */
+  /** Called when a worker is missing keys that it should hold. */
   onLacking(worker: Address, keys: readonly Key[]): void;
   /** Called when keys can't be fetched from a worker, and trying again does not help. */
   onUnreachable(worker: Address, keys: readonly Key[], reason: string): void;
@@ -50,7 +50,7 @@ export class Gatherer {
   readonly #host: GatherHost;
   readonly #platform: Pick<Platform, "clock" | "ids">;
   readonly #log: PeerLog;
-  /** Why unreachable workers did not answer the last time. Each is logged once. */
+  /** The last error of each unreachable worker, so that it is logged only once. */
   readonly #unreachable = new Map<Address, unknown>();
 
   constructor(host: GatherHost, platform: Pick<Platform, "clock" | "ids"> = systemPlatform) {
@@ -68,7 +68,7 @@ export class Gatherer {
    * Collects `keys` from their holders. If a holder can't be reached, the next one is asked. A busy holder is
    * asked again until it answers or `signal` is aborted.
    *
-   * @param serializers Families of values that the client can read; null for all.
+   * @param serializers Serializers that the client can read; null for all.
    */
   async gather(
     keys: readonly Key[],
@@ -77,7 +77,7 @@ export class Gatherer {
   ): Promise<GatherReply> {
     let wasReached = true;
     const { state } = this.#host;
-    /** How many orders to free a key each worker had been given when it was asked. */
+    /** Number of `free-keys` commands that each worker had been sent when it was asked. */
     const frees = new Map<Address, number>();
     const { data, missing } = await gatherFromWorkers(keys, {
       holders: (wanted) => this.#host.holders(wanted),
@@ -92,7 +92,7 @@ export class Gatherer {
         return got;
       },
       onLacking: (worker, lacking) => {
-        // A value that was freed meanwhile may have been scattered again: the answer is not about that copy.
+        // Ignore keys that were freed meanwhile: they may have been scattered again after this reply.
         const lost = lacking.filter((key) => !state.willFree(worker, key, frees.get(worker) ?? 0));
         if (lost.length > 0) this.#host.onLacking(worker, lost);
       },

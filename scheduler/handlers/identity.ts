@@ -1,5 +1,5 @@
 /**
- * A scheduler's answer to `identity`, in Dask's spelling.
+ * Builds the scheduler's reply to `identity`, with Dask's field names.
  *
  * @module
  */
@@ -13,19 +13,19 @@ import type {
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { WorkerFacts } from "../state/model/worker_state.ts";
 
-/** Facts of a scheduler that its state machine does not need. */
+/** The parts of a scheduler's identity that its state machine does not hold. */
 export interface SchedulerFacts {
-  /** `Scheduler-<uuid>`. */
+  /** Id of the scheduler: `Scheduler-<uuid>`. */
   readonly id: string;
   /** Contact address. */
   readonly address: Address;
   /** Seconds since the epoch. */
   readonly started: number;
-  /** Ports of HTTP services. */
+  /** Start time, in seconds since the epoch. */
   readonly services: Readonly<Record<string, number>>;
   /** URL of the dashboard; undefined if there is none. */
   readonly dashboardLink: string | undefined;
-  /** Certificates and refusals; undefined without TLS. */
+  /** Certificate info and counts of refused peers; undefined without TLS. */
   readonly security: SecurityFacts | undefined;
 }
 
@@ -56,7 +56,7 @@ export function schedulerIdentity(
   };
 }
 
-/** Returns the facts of one worker. */
+/** Returns a worker's entry in the reply to `identity`. */
 export function workerIdentity(worker: WorkerFacts): WorkerIdentity {
   const { metrics } = worker;
   return {

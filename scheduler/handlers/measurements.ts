@@ -1,6 +1,5 @@
 /**
- * What workers measure, for one worker or for all together: call stacks, profiles, benchmarks of
- * their machines.
+ * Collects call stacks, profiles and hardware benchmarks from workers.
  *
  * @module
  */
@@ -18,15 +17,15 @@ import type { SchedulerState } from "../state/scheduler_state.ts";
 
 /** What {@linkcode Measurements} need from their scheduler. */
 export interface MeasurementHost {
-  /** Asks workers. */
+  /** Sends requests to workers. */
   readonly broadcast: Broadcast;
   /** Connections to workers. */
   readonly pool: Pick<ConnectionPool, "call">;
-  /** The state machine, which is only read. */
+  /** The state machine, for reading only. */
   readonly state: SchedulerState;
 }
 
-/** Collects measurements. */
+/** Handles `call_stack`, `profile` and `benchmark_hardware`. */
 export class Measurements {
   readonly #host: MeasurementHost;
 
@@ -51,7 +50,7 @@ export class Measurements {
     return this.#host.broadcast.recipients(op, null, null, false);
   }
 
-  /** Returns what runs in the threads of workers, by worker and task. Without keys: everything. */
+  /** Returns the call stacks of running tasks, by worker and key. With null keys, those of all tasks. */
   async callStack(keys: readonly Key[] | null, signal: AbortSignal): Promise<ByWorker> {
     const able = new Set(this.#able("call_stack").map(({ worker }) => worker));
     const running = [...this.#host.state.runningFor(keys)].filter(([address]) => able.has(address));
@@ -79,7 +78,7 @@ export class Measurements {
     return isMerged ? mergeProfiles(Object.values(profiles) as Profile[]) : profiles;
   }
 
-  /** Mean seconds or bytes per second by size, of all workers (`benchmark_hardware`). */
+  /** Runs the disk, memory and network benchmarks. Returns the mean over all workers, by payload size. */
   async #benchmark(signal: AbortSignal): Promise<unknown> {
     const workers = this.#able("benchmark_disk");
     const disk = await this.#host.broadcast.askAll({ op: "benchmark_disk" }, workers, "raise", signal);
@@ -98,7 +97,7 @@ export class Measurements {
   }
 }
 
-/** Returns stacks under canonical keys: Python's workers send a map if a key is not a string. */
+/** Returns stacks by canonical key. Python workers send a `Map` if a key is not a string. */
 function stacksByTask(answer: unknown): Readonly<Record<Key, unknown>> {
   return typeof answer === "object" && answer !== null ? keyedFromWire(answer) ?? {} : {};
 }

@@ -1,5 +1,5 @@
 /**
- * Serves those who only want to know what a scheduler does: progress bars, tools for clusters, dumps.
+ * Serves read-only observers of the scheduler: progress bars, cluster managers and state dumps.
  *
  * @module
  */
@@ -18,7 +18,7 @@ export interface ObserverHost extends FeedHost {
   identity(nWorkers: number): SchedulerIdentity;
 }
 
-/** The observers of a scheduler. */
+/** Serves feeds, worker status subscriptions and state dumps. */
 export class Observers {
   readonly #host: ObserverHost;
   readonly #workerStatus: WorkerStatusStreams;
@@ -28,23 +28,23 @@ export class Observers {
     this.#workerStatus = new WorkerStatusStreams(() => forPython(host.identity(-1), host.state));
   }
 
-  /** Tells of something from time to time, until the link ends. */
+  /** Sends a periodic feed until the connection closes. */
   feed(request: Feed, comm: Comm, signal: AbortSignal): Promise<void> {
     return serveFeed(request, comm, signal, this.#host);
   }
 
-  /** Tells which workers join and leave, until the link ends. */
+  /** Reports workers that join and leave, until the connection closes. */
   tellWorkerStatus(comm: Comm, signal: AbortSignal): Promise<void> {
     return this.#workerStatus.serve(comm, signal);
   }
 
-  /** Something happened. */
+  /** Forwards worker arrivals and departures to subscribers. */
   onEvent(event: SchedulerEvent): void {
     if (event.event === "worker-added") this.#workerStatus.joined(event.worker);
     else if (event.event === "worker-removed") this.#workerStatus.left(event.worker);
   }
 
-  /** Describes all that the scheduler knows, as Dask's does, without the fields of the names in `exclude`. */
+  /** Dumps the scheduler's state in Dask's format, without the fields named in `exclude`. */
   async describe(
     exclude: readonly string[],
     signal: AbortSignal,
@@ -56,7 +56,7 @@ export class Observers {
       ...this.#host.identity(0),
       status: "running",
       events,
-      extensions: {}, // what they know can be asked for
+      extensions: {}, // their state is available through their own requests
       ...this.#host.state.dump(exclude),
     };
     return Object.fromEntries(Object.entries(described).filter(([name]) => !exclude.includes(name)));

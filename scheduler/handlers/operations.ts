@@ -54,7 +54,7 @@ import type { RetireOptions } from "../state/model/retirement.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { WorkerFacts } from "../state/model/worker_state.ts";
 
-/** What Python can read, by Dask's names (`distributed/protocol/serialize.py`). */
+/** Serializers that Python clients can read, by Dask's names (`distributed/protocol/serialize.py`). */
 const PYTHON_SERIALIZERS: readonly string[] = ["dask", "pickle"];
 
 /** What the handlers need from their scheduler. */
@@ -67,32 +67,32 @@ export interface OperationHost {
   readonly peers: Peers;
   /** Connections to nannies and workers. */
   readonly pool: Pick<ConnectionPool, "call">;
-  /** Time. */
+  /** Source of time and timers. */
   readonly clock: Clock;
   /** Serves clients and workers that register. */
   readonly streams: Streams;
-  /** Notices peers that vanish. */
+  /** Detects peers that vanish without closing their connection. */
   readonly watch: PeerWatch;
   /** Collects results from workers. */
   readonly gatherer: Gatherer;
   /** Stores values on workers. */
   readonly scatterRelay: ScatterRelay;
-  /** Takes messages of clients. */
+  /** Receives clients' stream messages. */
   readonly graphs: GraphQueue;
-  /** Serves those who only want to know. */
+  /** Serves feeds, worker status subscriptions and state dumps. */
   readonly observers: Observers;
-  /** Handlers of requests that need answers of workers. */
+  /** Serves the requests that fan out to workers. */
   readonly errands: Errands;
   /**
-   * Moves the results of workers to other workers, then removes the workers. Returns facts about the workers
-   * that could be emptied.
+   * Moves the results of workers to other workers, then removes the workers. Returns info on the workers that
+   * were drained.
    */
   retire(options: RetireOptions, signal: AbortSignal): Promise<Record<Address, WorkerFacts>>;
   /** Describes the scheduler and at most `nWorkers` workers; -1 for all. */
   identity(nWorkers: number): SchedulerIdentity;
-  /** Open links. */
+  /** Lists the open connections. */
   links(): LinkFacts[];
-  /** Counts a request that its sender may not use. */
+  /** Counts a request that was denied for lack of permission. */
   countRefusal(): void;
   /** Called before all tasks are cancelled and all workers restart. */
   onRestart(): void;
@@ -208,7 +208,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
   };
 }
 
-/** Python's `performance_report` begins with a function for the scheduler, too. */
+/** Refuses `run_function` and `performance_report`, which both run Python code on the scheduler. */
 function runsNoPython(): never {
   const text =
     "This scheduler runs no Python, so run_on_scheduler and performance_report can't work. client.run runs " +
@@ -226,8 +226,8 @@ function forwarded(host: OperationHost): Handlers<Named<typeof COORDINATION>> {
 }
 
 /**
- * Workers speak for themselves alone: about what they have, the shuffles that they join, the tasks that they
- * run.
+ * Returns the handlers of operations that a worker may use only for itself: its own resources, the shuffles
+ * that it joins, and the tasks that it runs.
  */
 function ofWorkers(
   host: OperationHost,
@@ -254,7 +254,7 @@ function ofWorkers(
   };
 }
 
-/** Checks that a peer with the role of a worker runs the task that it speaks about. */
+/** Checks that a peer with the worker role is running the task that its request names. */
 function checkRuns(host: OperationHost, comm: Comm, op: string, key: Key): void {
   if (comm.tls?.peer.grant?.role !== "worker") return;
   const worker = host.state.runnerOf(key);
@@ -262,14 +262,14 @@ function checkRuns(host: OperationHost, comm: Comm, op: string, key: Key): void 
   speaksFor(host, comm, op, worker);
 }
 
-/** Checks that the peer of `comm` may speak for the worker at `address`. Throws if not. */
+/** Throws unless the peer of `comm` may act on behalf of the worker at `address`. */
 function speaksFor(host: OperationHost, comm: Comm, op: string, address: Address): void {
   checkSpeaksFor(comm, op, address, host.peers.workers.get(address)?.comm, host.countRefusal);
 }
 
 /**
- * Keeps the link open until the nanny's first worker has started, so that it has the plugins of that time.
- * The nanny then says so and closes the link.
+ * Registers a nanny. The connection stays open until the nanny's first worker has started, so that a plugin
+ * that is registered meanwhile waits for it. The nanny then confirms the start and closes the connection.
  */
 async function serveNanny(comm: Comm, plugins: ShippedPlugins): Promise<void> {
   using _start = plugins.nannyStarts();
@@ -282,7 +282,7 @@ function updateData(host: OperationHost, message: UpdateData): null {
   if (!host.state.hasClient(message.client)) {
     throw new MessageError(`Cannot take values for client "${message.client}": it is not connected`);
   }
-  const { number: _, ...values } = message; // it counts only on the client's own stream
+  const { number: _, ...values } = message; // sequence numbers apply only to the client's own stream
   host.performer.clientSays(message.client, [values]);
   host.graphs.dropReleasesOf(message.client, Object.keys(values.who_has) as Key[]);
   return null;
@@ -298,7 +298,7 @@ function heartbeatWorker(
   return host.watch.heartbeat(address, host.performer.ask<"heartbeat">(heartbeat).reply, host.clock.time());
 }
 
-/** Handles a worker's goodbye; its stream ends right after. */
+/** Handles a worker's graceful close; its stream ends right after. */
 function unregister(host: OperationHost, { address, stimulus_id }: Unregister, comm: Comm): null {
   speaksFor(host, comm, "unregister", address);
   const stimulusId = stimulus_id ?? `unregister-${host.clock.time()}`;

@@ -1,7 +1,7 @@
 /**
- * The second half of a restart: all workers restart, by their nannies if they have one. Without a nanny, a
- * worker of this package loses its link, drops its tasks and results, and registers again with new threads; a
- * Python worker is closed, as in Dask.
+ * Restarts workers, for `restart` and `restart_workers`. A worker with a nanny is restarted by the nanny.
+ * Without one, a Deno worker is disconnected, drops its tasks and results, and registers again with new
+ * threads; a Python worker is closed, as in Dask.
  *
  * @module
  */
@@ -24,30 +24,30 @@ const logger = getLogger("distributed.scheduler");
 
 /** Maximum number of workers that an error names. */
 const NAMES_SHOWN = 10;
-/** Time that a nanny has to replace a silent worker, as in Dask. */
+/** Seconds that a nanny has to replace an unresponsive worker, as in Dask. */
 const SILENT_RESTART_SECONDS = 30;
 
 /** What a restart needs from its scheduler. */
 export interface RestartHost {
   /** Connections to nannies. */
   readonly pool: Pick<ConnectionPool, "call">;
-  /** The state machine, which is only read. */
+  /** The state machine, for reading only. */
   readonly state: SchedulerState;
   /** Runs the state machine. */
   readonly performer: Performer;
   /** Registered peers. */
   readonly peers: Pick<Peers, "cutOff">;
-  /** Time. */
+  /** Source of time and timers. */
   readonly clock: Clock;
 }
 
-/** What a restart of all workers needs, which are removed before their nannies are asked. */
+/** What a restart of the whole cluster needs. It removes the workers before it contacts their nannies. */
 export interface ClusterRestartHost extends RestartHost {
-  /** Answers heartbeats. */
+  /** Keeps answering the heartbeats of removed workers until their nannies restart them. */
   readonly watch: Pick<PeerWatch, "leaveToNanny">;
 }
 
-/** The time-out of a restart, which nannies and the wait for their workers share. */
+/** The deadline of a restart. It covers both the requests to nannies and the wait for the new workers. */
 class Patience extends Deadline {
   readonly #clock: Clock;
   readonly #end: number;
@@ -60,13 +60,13 @@ class Patience extends Deadline {
     this.#end = clock.now() + timeout;
   }
 
-  /** Seconds that are left; null: no time-out. */
+  /** Remaining seconds; null if there is no timeout. */
   get left(): number | null {
     return this.#end === Infinity ? null : Math.max(this.#end - this.#clock.now(), 0) / 1000;
   }
 }
 
-/** Cancels all tasks and restarts all workers; waits until they are back, if that is wanted. */
+/** Cancels all tasks and restarts all workers. With `wait_for_workers`, waits until they are back. */
 export async function restart(
   { timeout, wait_for_workers: isWaiting }: Restart,
   signal: AbortSignal,
@@ -77,7 +77,8 @@ export async function restart(
   if (!isWaiting) return null;
   const wanted = { count, among: null, timeout: patience.left };
   if (await host.performer.waitForWorkers(wanted, signal) !== null) {
-    // Nannies hear of their workers later than the scheduler. The workers are back even if one never answers.
+    // Nannies learn of their new workers after the scheduler does. The restart has succeeded even if one
+    // never replies.
     await orAborted(nannies, patience.signal).catch(() => signal.throwIfAborted());
     return null;
   }
@@ -87,7 +88,7 @@ export async function restart(
   );
 }
 
-/** Names the workers that only somebody else can start again. */
+/** Returns the part of an error message that lists the workers that were closed for lack of a nanny. */
 function lossOf(closed: readonly string[]): string {
   if (closed.length === 0) return "";
   const shown = closed.slice(0, NAMES_SHOWN).map((name) => `"${name}"`).join(", ");
@@ -96,9 +97,9 @@ function lossOf(closed: readonly string[]): string {
 }
 
 /**
- * Returns the number of workers that are to come back; as in Dask, also those that nobody restarts. `nannies`
- * resolves when all nannies have their new workers, or have given up. `closed` has the names of those that
- * nobody restarts.
+ * Starts the restart of all workers. `count` is the number of workers to wait for; as in Dask, it includes
+ * those that nobody restarts, whose names are in `closed`. `nannies` resolves when every nanny has started
+ * its new worker, or has failed.
  */
 function begin(
   host: ClusterRestartHost,
@@ -125,8 +126,8 @@ function begin(
 }
 
 /**
- * Has a nanny replace a worker that the scheduler does not hear of. Python's nannies don't notice by
- * themselves that a worker hangs.
+ * Asks a nanny to replace a worker that stopped sending heartbeats. Python nannies don't detect a hung worker
+ * themselves.
  */
 export async function replaceSilent(pool: RestartHost["pool"], nanny: Address): Promise<void> {
   await restartNanny({ pool }, nanny, SILENT_RESTART_SECONDS, "scheduler-check-worker-ttl");
@@ -144,8 +145,8 @@ async function restartNanny(
 }
 
 /**
- * Restarts some workers. Returns what became of each: a Python worker without a nanny is closed, and nobody
- * waits for it.
+ * Restarts some workers, and returns the outcome for each. A Python worker without a nanny is closed, and not
+ * waited for.
  */
 export async function restartWorkers(
   { workers, timeout, wait_for_workers: isWaiting, on_error: onError }: ReturnType<
@@ -195,7 +196,7 @@ export async function restartWorkers(
         "returned",
     );
   }
-  // A new worker may have another address. As in Dask, it is known by its nanny; without one, by its name.
+  // A restarted worker may have another address. As in Dask, match it by its nanny, or else by its name.
   const present = new Set(state.members().map(({ nanny, name }) => nanny ?? name));
   for (const { address, nanny, name } of chosen) {
     if (byWorker[address] === "OK" && !present.has(nanny ?? name)) byWorker[address] = "timed out";

@@ -1,5 +1,6 @@
 /**
- * Stores values on workers for clients that are far from them, or can't reach them (`Scheduler.scatter`).
+ * Relays scattered values to workers, for clients that are far from the workers or can't reach them
+ * (`Scheduler.scatter`).
  *
  * @module
  */
@@ -27,24 +28,24 @@ import type { Performer } from "../driver/performer.ts";
 import { ScatterSources, type Source } from "./scatter_sources.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
-/** How often a worker is given values that it frees at once, because they were released before. */
+/** Maximum attempts to store values that a worker frees at once because of an earlier release. */
 const TRIES = 5;
 
-/** Pauses between questions whether a worker has carried out orders, each twice as long as the one before. */
+/** Exponential back-off, in milliseconds, for polling whether a worker has processed its `free-keys`. */
 const PAUSE_MS = { first: 2, last: 2 ** 14 };
 
-/** Milliseconds within which a client of Python has sent its releases. It sends its stream every 10 ms. */
+/** Milliseconds to wait for a Python client's pending releases. It flushes its stream every 10 ms. */
 const RELEASES_MS = 30;
 
 /** Maximum seconds for which a request waits for workers. */
 const WAIT_MAX = 3600;
 
-/** The workers that took each value, and how many orders to free a key each had carried out by then. */
+/** For each key, the workers that stored it, and how many `free-keys` each had processed by then. */
 type Holders = ReadonlyMap<Key, Map<Address, number>>;
 
 /**
- * Gives values to a worker, and resolves to whether it took them. They are not sent if `fetch` brings them
- * there.
+ * Stores values on a worker, and resolves to whether that succeeded. If `fetch` gets them there from another
+ * worker, the scheduler does not send them.
  */
 type Give = (worker: Address, values: Values, fetch?: () => Promise<boolean>) => Promise<boolean>;
 
@@ -52,11 +53,11 @@ type Give = (worker: Address, values: Values, fetch?: () => Promise<boolean>) =>
 export interface ScatterHost {
   /** Connections to workers. */
   readonly pool: Pick<ConnectionPool, "call" | "openComms">;
-  /** Time. */
+  /** Source of time and timers. */
   readonly clock: Clock;
   /** Aborted when the scheduler closes. */
   readonly closing: AbortSignal;
-  /** The state machine, which is only read. */
+  /** The state machine, for reading only. */
   readonly state: SchedulerState;
   /** Runs the state machine. */
   readonly performer: Performer;
@@ -67,25 +68,28 @@ export interface ScatterHost {
 /** Stores values on workers. */
 export class ScatterRelay {
   readonly #host: ScatterHost;
-  /** Number of values so far: each begins with the next worker. */
+  /** Round-robin counter: the number of values scattered so far. */
   #turn = 0;
-  /** For each worker that is being given values, whether it was retired meanwhile. */
+  /** The transfers in progress, and whether their worker has retired meanwhile. */
   readonly #giving = new Set<{ readonly worker: Address; isRetired: boolean }>();
 
   constructor(host: ScatterHost) {
     this.#host = host;
   }
 
-  /** A worker has left in good order. Its values go to others; if it died, they may be what killed it. */
+  /**
+   * Marks transfers to a retired worker as safe to retry elsewhere. If a worker crashes instead, the values
+   * may be the cause.
+   */
   workerRetired(worker: Address): void {
     for (const giving of this.#giving) giving.isRetired ||= giving.worker === worker;
   }
 
   /**
-   * Stores the values of a request, each on one worker or several, and notes that the client wants them.
+   * Stores the values of a request, each on one worker or several, and records that the client wants them.
    * Returns their keys.
    *
-   * @throws {TimeoutError} If no worker runs in time.
+   * @throws {TimeoutError} If no worker is available in time.
    * @throws If a worker can't be reached; with `typescript`, if none can.
    */
   async scatter(request: Scatter, signal: AbortSignal): Promise<Key[]> {
@@ -135,8 +139,8 @@ export class ScatterRelay {
     };
     const copies = copiesOf(broadcast, running.length);
     using atEnd = new DisposableStack();
-    // While one worker took its values, another may have left, or been told to free an equal value.
-    // `#give` can't see that. Its own tries come first, so that a worker that fails in them is passed over.
+    // While one worker stored its values, another may have left, or been told to free the same key. `#give`
+    // can't see that, so retry here. Its own retries come first, so that a worker that fails them is skipped.
     for (let tries = 1; tries <= TRIES; tries++) {
       const passOn = this.#passingOn(data, running, copies, give, atEnd);
       await scatterToWorkers(data, running, copies, turn, passOn);
@@ -162,7 +166,7 @@ export class ScatterRelay {
     return this.#host.state.holdersOf(key).length > 0;
   }
 
-  /** Lets a client have the values that workers hold already, and stores only the others. */
+  /** Reuses the values that workers already hold, and stores only the others. */
   async #scatterWithHeld(request: Scatter, signal: AbortSignal): Promise<Key[]> {
     const { client, data } = request;
     const keys = Object.keys(data) as Key[];
@@ -174,7 +178,7 @@ export class ScatterRelay {
     return held.concat(await this.scatter({ ...request, data: Object.fromEntries(others) }, signal));
   }
 
-  /** Returns `give`, with workers of Python that fetch a large broadcast from each other. */
+  /** Wraps `give` so that Python workers fetch a large broadcast from each other. */
   #passingOn(
     data: Values,
     running: readonly Address[],
@@ -200,11 +204,11 @@ export class ScatterRelay {
   }
 
   /**
-   * Has a worker of Python fetch values from another. Returns whether it has all of them in time. Unlike
-   * `acquire-replicas`, `gather` stores them as `update_data` does: no transfer is left in its state machine,
-   * where it would swallow the same value when that is given again.
+   * Makes a Python worker fetch values from another worker. Returns whether it got all of them in time.
+   * Unlike `acquire-replicas`, `gather` stores them as `update_data` does: it leaves no transfer in the
+   * worker's state machine, which would discard the same value if it were scattered again.
    *
-   * @param atEnd Disposed of when the state machine has been told who took the values.
+   * @param atEnd Disposed of after the scheduler's state machine has learned which workers hold the values.
    */
   async #fetch(worker: Address, values: Values, source: Address, atEnd: DisposableStack): Promise<boolean> {
     const { pool, clock, closing, performer } = this.#host;
@@ -217,15 +221,17 @@ export class ScatterRelay {
     } catch (error) {
       if (error instanceof RpcError) return false;
       if (!(error instanceof TimeoutError)) throw error;
-      // Nothing stops the worker. What it gets after a release would stay there for ever. It may get
-      // nothing, so it does not count as a holder for that.
+      // The fetch can't be cancelled, and a value that arrives after its release would leak. The fetch may
+      // also fail, so the worker is not recorded as a holder; check its data when the fetch finishes.
       const check = { op: "check-data", keys, stimulus_id: `late-gather-${clock.now()}` } as const;
       atEnd.defer(() => void fetching.then(() => performer.workerSays(worker, [check]), () => {}));
       return false;
     }
   }
 
-  /** Takes out the workers that were told to free a value since. Returns whether a value is now lost. */
+  /**
+   * Removes the holders that were told to free their value meanwhile. Returns whether a value is now lost.
+   */
   #dropFreed(holders: Holders): boolean {
     const { state } = this.#host;
     let isAnyLost = false;
@@ -243,10 +249,10 @@ export class ScatterRelay {
   }
 
   /**
-   * Stores values on a worker. Returns false if it has left, or frees them at once. It goes on when the
-   * client has given up: else nobody would know whether the worker has the values.
+   * Stores values on a worker. Returns false if the worker has left, or frees them at once. It continues even
+   * if the client cancels, because otherwise nobody would know whether the worker has the values.
    *
-   * @param onTaken Called after each try, with the number of orders that the worker had carried out.
+   * @param onTaken Called after each attempt, with the number of `free-keys` that the worker had processed.
    * @param fetch See {@linkcode Give}.
    */
   async #give(
@@ -261,7 +267,7 @@ export class ScatterRelay {
     const [signal, dial] = limit === undefined ? [closing] : [limit.signal ?? closing, SCATTER_DIAL];
     for (let tries = 1; tries <= TRIES; tries++) {
       await this.#settle(worker, values, tries > 1, signal);
-      if (!state.takesValues(worker)) return false; // if it has left, a dial would be tried for a long time
+      if (!state.takesValues(worker)) return false; // dialling a departed worker would take long
       const before = state.freesOf(worker);
       const taken = await fetch?.()
         ? undefined
@@ -274,9 +280,9 @@ export class ScatterRelay {
   }
 
   /**
-   * Waits until a worker has freed a key, before it is given the same key again. One of Python is always
-   * waited for, as it does not say how many orders it had carried out. One of this package says so, and is
-   * waited for only after a try in vain (`isAgain`).
+   * Waits until a worker has freed a key, before the same key is stored there again. A Python worker is
+   * always waited for, because it does not report how many `free-keys` it has processed. A Deno worker does,
+   * so it is waited for only after a failed attempt (`isAgain`).
    */
   async #settle(worker: Address, values: Values, isAgain: boolean, signal: AbortSignal): Promise<void> {
     const { performer, state, peers } = this.#host;
@@ -288,8 +294,8 @@ export class ScatterRelay {
   }
 
   /**
-   * Waits until a worker has carried out the orders so far, or has had long enough. It is asked for their
-   * number, with no values: it would never confirm an order that finds nothing to free.
+   * Waits until a worker has processed all `free-keys` sent so far, or the back-off runs out. It polls their
+   * count with an empty `update_data`, because a worker never confirms a command that finds nothing to free.
    */
   async #catchUp(worker: Address, signal: AbortSignal): Promise<void> {
     const { pool, state, clock } = this.#host;

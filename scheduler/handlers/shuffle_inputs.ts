@@ -9,25 +9,25 @@ import type { Address, RawMessage } from "../../protocol/messages/types/common.t
 import type { Broadcast } from "../driver/broadcast.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
-/** How often workers are told that the inputs of a shuffle are complete, and no other one takes note. */
+/** Maximum number of consecutive rounds in which no further worker acknowledges. */
 const INPUTS_TRIES = 5;
-/** Milliseconds before workers whose request failed are asked again: no event tells when they can answer. */
+/** Milliseconds between two rounds. No event signals when a worker can answer again. */
 const INPUTS_PAUSE = 200;
 
 /** What {@linkcode endInputs} needs from the scheduler. */
 export interface ShuffleHost {
-  /** Asks workers. */
+  /** Sends requests to workers. */
   readonly broadcast: Broadcast;
-  /** The state machine, which is only read. */
+  /** The state machine, for reading only. */
   readonly state: SchedulerState;
-  /** Time. */
+  /** Source of time and timers. */
   readonly clock: Clock;
 }
 
 /**
- * Tells the workers of a shuffle that all inputs were sent. Each answers when it has passed on what it has.
+ * Tells the workers of a shuffle that all inputs were sent. Each replies after flushing its outgoing data.
  *
- * @throws {Error} If one can't be reached, or fails.
+ * @throws {Error} If a worker can't be reached, or fails.
  */
 export async function endInputs(
   run: RawMessage,
@@ -41,7 +41,7 @@ export async function endInputs(
     const failed = left.filter(({ worker }) => answers[worker] !== null);
     if (failed.length < left.length) tries = INPUTS_TRIES;
     const known = new Set(state.members("python").map(({ address }) => address));
-    // The shuffle begins anew if one of them left.
+    // Ignore workers that left: the shuffle restarts in that case.
     const [first] = left = failed.filter(({ worker }) => known.has(worker));
     if (first === undefined) return;
     if (tries === 1) {

@@ -1,6 +1,6 @@
 /**
- * The dashboard: a page, the stream of what it shows, and answers to what people click on. All readers get
- * the same bytes, so that ten of them cost the scheduler hardly more than one.
+ * The dashboard's HTTP routes: static files, the stream of updates, and JSON for detail views. All viewers
+ * get the same encoded updates, so ten viewers cost the scheduler hardly more than one.
  *
  * @module
  */
@@ -15,25 +15,27 @@ import { isOfTasks } from "../../protocol/messages/streams/scheduler_worker.ts";
 import { Pictures, type PictureSource } from "./pictures.ts";
 import type { ExtensionRequest } from "../state/model/requests.ts";
 
-/** Milliseconds for which a graph counts as new: thousands of tasks are in it. */
+/** Milliseconds for which the task graph is cached, because it can have thousands of tasks. */
 const GRAPH_MS = 1500;
-/** Lines of a log, and events of a topic, that are shown. */
+/** Maximum number of log lines, or of events per topic, that are shown. */
 const LINES = 500;
 
-/** What the dashboard reads. */
+/** What the dashboard needs from the scheduler. */
 export interface PicturedScheduler extends PictureSource {
   /** Describes the scheduler and at most `nWorkers` workers; -1 for all. */
   identity(nWorkers: number): SchedulerIdentity;
-  /** Open links. */
+  /** Lists the open connections. */
   links(): LinkFacts[];
   /** Returns the latest lines of a worker's log. */
   workerLog(worker: Address, signal: AbortSignal): Promise<unknown>;
 }
 
-/** A search reads up to 100,000 keys. Five a second take some hundredths of the scheduler's time. */
+/**
+ * Rate-limit cost of a search, which scans up to 100,000 keys. Five a second take a few percent of the CPU.
+ */
 const SEARCH_COST = 40;
 
-/** Returns the answers by path. */
+/** Returns the HTTP routes by path. */
 export function dashboardRoutes(scheduler: PicturedScheduler): Routes {
   const pictures = new Pictures(scheduler);
   const graph = latest(scheduler.clock, GRAPH_MS, async (signal) => {
@@ -67,7 +69,7 @@ export function dashboardRoutes(scheduler: PicturedScheduler): Routes {
       cost: SEARCH_COST,
     },
     "/dashboard/task.json": ask((query) => ({ op: "task_page", key: keyIn(query) })),
-    // An error can have arguments and results in it, and what is printed, too.
+    // Errors and printed output can contain arguments and results, so they need more than `observe` access.
     "/dashboard/error.json": {
       ...ask((query) => ({ op: "task_error", key: keyIn(query) })),
       access: "submit",
@@ -100,7 +102,7 @@ export function dashboardRoutes(scheduler: PicturedScheduler): Routes {
   };
 }
 
-/** They are loaded when somebody looks. */
+/** Returns the route of a static file. The files are loaded on the first request. */
 function file(name: PageFile): Route {
   return {
     access: "observe",
@@ -119,7 +121,9 @@ function keyIn(query: URLSearchParams): Key {
   return (query.get("key") ?? "") as Key;
 }
 
-/** Sends pictures until the page is closed. A page that comes back gets what it has missed. */
+/**
+ * Streams updates as server-sent events until the page closes. A page that reconnects gets those it missed.
+ */
 function stream(
   scheduler: PicturedScheduler,
   pictures: Pictures,

@@ -1,6 +1,6 @@
 /**
- * Pages about workers and tasks, at Dask's paths (`distributed/http/scheduler/info.py`): plain tables, for a
- * look at one thing. A page needs the same access level as the operation that returns the same facts.
+ * Plain HTML pages about single workers and tasks, at Dask's paths (`distributed/http/scheduler/info.py`). A
+ * page needs the same access level as the operation that returns the same data.
  *
  * @module
  */
@@ -26,32 +26,32 @@ import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { TaskFacts, TaskRef } from "../state/views/task_facts.ts";
 import type { TaskFailure } from "../state/model/task_details.ts";
 
-/** Rows of a table. */
+/** Maximum number of rows in a table. */
 const ROWS = 1000;
 
-/** From all pages but `/info` to the first one. */
+/** Relative path to the site's root, from every page except `/info`. */
 const ROOT = "../../";
 
-/** What the pages look at. */
+/** What the info pages need from the scheduler. */
 export interface InfoScheduler {
-  /** Time. */
+  /** Source of time and timers. */
   readonly clock: Clock;
-  /** The state machine, which is only read. */
+  /** The state machine, for reading only. */
   readonly state: Pick<
     SchedulerState,
     "taskFacts" | "latestFailures" | "processing" | "hasWhat" | "hasWorker"
   >;
   /** Answer to `identity`, with at most `nWorkers` workers; -1 for all. */
   identity(nWorkers?: number): SchedulerIdentity;
-  /** Has an extension answer a request. */
+  /** Sends a request to an extension of the state machine. */
   request(request: ExtensionRequest, signal: AbortSignal): Promise<unknown>;
-  /** What runs in the threads of workers, by worker and task; null: all. */
+  /** Returns the call stacks of running tasks, by worker and key. With null keys, those of all tasks. */
   callStacks(keys: readonly Key[] | null, signal: AbortSignal): Promise<unknown>;
   /** Latest lines of a worker's log. */
   workerLog(worker: Address, signal: AbortSignal): Promise<unknown>;
 }
 
-/** Returns the answers by path. */
+/** Returns the HTTP routes by path. */
 export function infoRoutes(scheduler: InfoScheduler): Routes {
   const { state } = scheduler;
   const page = (access: ClientAccess, answer: Route["answer"]): Route => ({ access, answer });
@@ -235,7 +235,7 @@ function exceptionsPage({ state }: InfoScheduler): Response {
   return htmlPage("Exceptions", ROOT, failed.length === 0 ? markup`<p>No task has failed.</p>` : failed);
 }
 
-/** Lines come with their level, the latest first. */
+/** Renders a log. `lines` holds `[level, text]` pairs, the latest first. */
 function logPage(title: string, lines: unknown): Response {
   const all = Array.isArray(lines) ? lines.map((entry) => Array.isArray(entry) ? String(entry[1]) : "") : [];
   return htmlPage(title, ROOT, markup`<pre>${all.join("\n")}</pre>`);

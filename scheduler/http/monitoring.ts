@@ -1,6 +1,7 @@
 /**
- * What a scheduler tells monitors and programs by HTTP. Paths and fields are Dask's
- * (`distributed/http/scheduler/`, `distributed/http/health.py`). Nothing is changed but by `/api/v1`.
+ * The scheduler's HTTP routes for monitoring and automation: health checks, metrics and JSON. Paths and
+ * fields are Dask's (`distributed/http/scheduler/`, `distributed/http/health.py`). Only routes under
+ * `/api/v1` change state.
  *
  * @module
  */
@@ -14,25 +15,25 @@ import type { Address } from "../../protocol/messages/types/common.ts";
 import { metricsOf, type NumberedScheduler, wantedWorkers } from "./prometheus.ts";
 import type { RetireOptions } from "../state/model/retirement.ts";
 
-/** Milliseconds for which numbers count: to take them looks at each task. */
+/** Milliseconds for which counts and metrics are cached, because collecting them scans every task. */
 const FRESH_MS = 1000;
 
-/** What monitors look at. */
+/** What the monitoring routes need from the scheduler. */
 export interface MonitoredScheduler extends NumberedScheduler {
-  /** Time. */
+  /** Source of time and timers. */
   readonly clock: Clock;
-  /** With what the names of metrics begin; see `comm/http/settings.ts`. */
+  /** Prefix of metric names; see `comm/http/settings.ts`. */
   readonly metricsNamespace: string;
-  /** Why it takes no work now; undefined if it does. */
+  /** Returns why the scheduler is not ready for work; undefined if it is ready. */
   whyNotReady(): string | undefined;
   /** Retires workers. */
   retireWorkers(options: RetireOptions): Promise<Record<Address, unknown>>;
 }
 
-/** Returns the answers by path. */
+/** Returns the HTTP routes by path. */
 export function monitoringRoutes(scheduler: MonitoredScheduler): Routes {
   const { clock } = scheduler;
-  void scheduler.request({ op: "run_totals" }, new AbortController().signal); // counts from now on
+  void scheduler.request({ op: "run_totals" }, new AbortController().signal); // starts the counting
   const numbers = latest(clock, FRESH_MS, (signal) => counts(scheduler, signal));
   const metrics = latest(clock, FRESH_MS, (signal) => metricsText(scheduler, signal));
   return {
@@ -82,7 +83,7 @@ export function monitoringRoutes(scheduler: MonitoredScheduler): Routes {
   };
 }
 
-/** Reads `{"n": 2}` or `{"workers": ["tls://…"]}`. */
+/** Parses the body of a retire request: `{"n": 2}` or `{"workers": ["tls://…"]}`. */
 function retirementOf(body: Uint8Array): RetireOptions {
   const { n, workers } = JSON.parse(new TextDecoder().decode(body)) as { n?: unknown; workers?: unknown };
   if (Number.isSafeInteger(n)) return { n: n as number };

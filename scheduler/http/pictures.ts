@@ -1,5 +1,6 @@
 /**
- * Pictures of the cluster for the dashboard's pages. There is one a second, as long as somebody looks.
+ * Takes snapshots of the cluster for the dashboard, one per second while a page is open. A snapshot has a
+ * sample for the charts (`moment`) and, if due, the tables of workers and tasks (`present`).
  *
  * @module
  */
@@ -8,56 +9,56 @@ import type { Clock } from "../../internal/async/clock.ts";
 import type { Picture } from "../extensions/dashboard/dashboard.ts";
 import type { ExtensionRequest } from "../state/model/requests.ts";
 
-/** Milliseconds between two pictures, at least. */
+/** Minimum milliseconds between two snapshots. */
 const PAUSE_MS = 1000;
-/** Share of the scheduler's time that pictures may take: with very many workers they come less often. */
+/** Maximum fraction of the scheduler's time for snapshots. With very many workers they are less frequent. */
 const SHARE_MAX = 0.02;
 /**
- * Bytes a second, on average, for each reader's table of workers. With a thousand workers it has some 90 kB,
- * and comes every four seconds; charts go on each second.
+ * Average bandwidth per viewer for the tables. With 1,000 workers they have about 90 kB, so they are sent
+ * every four seconds; the charts still update every second.
  */
 const PRESENT_BYTES_PER_SECOND = 25_000;
-/** Moments that are kept, for pages that are opened later, by age in seconds and by bytes. */
+/** Maximum age and total size of the samples that are kept for pages that open later. */
 const KEPT_SECONDS = 120;
 const KEPT_BYTES = 2_000_000;
 
-/** What pictures are taken of. */
+/** What snapshots need from the scheduler. */
 export interface PictureSource {
-  /** Time. */
+  /** Source of time and timers. */
   readonly clock: Clock;
   /** Id of the scheduler. */
   readonly id: string;
-  /** Has an extension answer a request. */
+  /** Sends a request to an extension of the state machine. */
   request(request: ExtensionRequest, signal: AbortSignal): Promise<unknown>;
 }
 
-/** A moment as it is sent. */
+/** A chart sample, encoded as a server-sent event. */
 interface KeptMoment {
   readonly number: number;
   readonly time: number;
   readonly event: Uint8Array;
 }
 
-/** The latest pictures, as events of a stream. */
+/** The latest snapshots, encoded as server-sent events. */
 export class Pictures {
   readonly #source: PictureSource;
   readonly #encoder = new TextEncoder();
   #moments: KeptMoment[] = [];
-  /** How things were at the moment `number`. */
+  /** The latest tables, and the number of the sample with which they were taken. */
   #present: Omit<KeptMoment, "time"> = { number: 0, event: new Uint8Array() };
-  /** When the next one is due. */
+  /** When the tables are due again. */
   #nextPresent = -Infinity;
   #count = 0;
-  /** When the next picture may be taken. */
+  /** Earliest time of the next snapshot. */
   #next = -Infinity;
   #taking: Promise<void> | undefined;
 
-  /** Takes none until somebody looks. */
+  /** No snapshot is taken until a page asks for one. */
   constructor(source: PictureSource) {
     this.#source = source;
   }
 
-  /** Returns the events after the moment `last`, and the number of the latest moment. */
+  /** Returns the events after sample number `last`, and the number of the latest sample. */
   async since(last: number): Promise<{ readonly last: number; readonly events: readonly Uint8Array[] }> {
     if (this.#source.clock.now() >= this.#next) {
       this.#taking ??= this.#take().finally(() => this.#taking = undefined);
@@ -67,13 +68,13 @@ export class Pictures {
     return { last: this.#count, events: events.map(({ event }) => event) };
   }
 
-  /** Waits until there can be another picture. */
+  /** Waits until the next snapshot is due. */
   pause(signal: AbortSignal): Promise<void> {
     const { clock } = this.#source;
     return clock.sleep(Math.max(this.#next - clock.now(), 1), signal);
   }
 
-  /** Returns an event of a stream (`text/event-stream`). A page that comes back names the last `id`. */
+  /** Encodes a server-sent event. A page that reconnects sends the last `id` that it received. */
   event(name: string, data: unknown, id?: string): Uint8Array {
     const lines = [
       `event: ${name}`,

@@ -16,31 +16,31 @@ import type { SchedulerState } from "../state/scheduler_state.ts";
 import { COST_MULTIPLIERS, type MoveTotals } from "../state/model/moving_costs.ts";
 import type { SchedulerTally } from "../state/views/tally.ts";
 
-/** What metrics are made of. */
+/** What collecting metrics needs from the scheduler. */
 export interface NumberedScheduler {
-  /** The state machine, which is only read. */
+  /** The state machine, for reading only. */
   readonly state: Pick<
     SchedulerState,
     "tally" | "prefixStates" | "clientCount" | "isIdle" | "transitionCount"
   >;
-  /** Peers that came and left. */
+  /** Counts of clients and workers that connected and left. */
   readonly attendance: Attendance;
-  /** How late the main thread is. */
+  /** Measures the event-loop delay. */
   readonly ticks: Ticks;
   /** Answer to `identity`, with at most `nWorkers` workers; -1 for all. */
   identity(nWorkers?: number): SchedulerIdentity;
-  /** Has an extension answer a request. */
+  /** Sends a request to an extension of the state machine. */
   request(request: ExtensionRequest, signal: AbortSignal): Promise<unknown>;
 }
 
-/** Counts who came and went. */
+/** Counts the clients and workers that connect and leave. */
 export class Attendance {
   #clientsAdded = 0;
   #clientsRemoved = 0;
   #workersAdded = 0;
   #workersRemoved = 0;
 
-  /** Something happened. */
+  /** Updates the counters for a scheduler event. */
   onEvent({ event }: SchedulerEvent): void {
     if (event === "client-added") this.#clientsAdded++;
     else if (event === "client-removed") this.#clientsRemoved++;
@@ -64,15 +64,15 @@ export class Attendance {
   }
 }
 
-/** What the metrics are made of. */
+/** The raw values from which the metrics are built. */
 export interface Measured {
   /** Answer to `identity`, with all workers. */
   readonly identity: SchedulerIdentity;
   /** Counts of tasks and workers. */
   readonly tally: SchedulerTally;
-  /** Number of tasks in each state, by the name of the tasks. */
+  /** Number of tasks in each state, by task prefix. */
   readonly prefixStates: Readonly<Record<string, Readonly<Record<string, number>>>>;
-  /** How long tasks took in all, by their name. */
+  /** Total run times and run counts, by task prefix. */
   readonly runTotals: ReadonlyMap<string, Readonly<RunTotal>>;
   /** Locks and semaphores. */
   readonly semaphores: readonly SemaphoreFacts[];
@@ -80,9 +80,9 @@ export interface Measured {
   readonly clientCount: number;
   /** Number of workers that the tasks could use. */
   readonly wantedWorkers: number;
-  /** Peers that came and left. */
+  /** Counts of clients and workers that connected and left. */
   readonly attendance: Attendance;
-  /** How late the main thread is. */
+  /** Measures the event-loop delay. */
   readonly ticks: Ticks;
 }
 
@@ -175,7 +175,7 @@ function stateTotals(
 ): Record<string, number> {
   const sums: Record<string, number> = {};
   for (const state of ["released", "waiting", "no-worker", "queued", "processing", "memory", "erred"]) {
-    sums[state] = 0; // a metric without numbers would be missing from pictures
+    sums[state] = 0; // report zeros, or the series would be missing from charts
   }
   for (const states of Object.values(byName)) {
     for (const [state, count] of Object.entries(states)) sums[state] = (sums[state] ?? 0) + count;
@@ -183,7 +183,7 @@ function stateTotals(
   return sums;
 }
 
-/** Returns all metrics, as they are now. */
+/** Collects the current values of all metrics. */
 export async function metricsOf(
   scheduler: NumberedScheduler,
   signal: AbortSignal,

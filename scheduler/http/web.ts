@@ -1,5 +1,5 @@
 /**
- * What a scheduler shows by HTTP: the dashboard, pages about workers and tasks, and what is for monitors.
+ * Combines the scheduler's HTTP routes: the dashboard, the info pages, and monitoring.
  *
  * @module
  */
@@ -9,10 +9,10 @@ import { dashboardRoutes, type PicturedScheduler } from "./dashboard.ts";
 import { infoRoutes, type InfoScheduler } from "./info.ts";
 import { type MonitoredScheduler, monitoringRoutes } from "./monitoring.ts";
 
-/** What is read for it. */
+/** What the HTTP routes need from the scheduler. */
 export type ShownScheduler = InfoScheduler & MonitoredScheduler & PicturedScheduler;
 
-/** Returns the answers by path. */
+/** Returns the HTTP routes by path. */
 export function schedulerRoutes(scheduler: ShownScheduler): Routes {
   return { ...dashboardRoutes(scheduler), ...monitoringRoutes(scheduler), ...infoRoutes(scheduler) };
 }

@@ -1,6 +1,6 @@
 /**
- * Graphs of Python clients whose tasks are still being made. A small graph is ready before a large one that
- * came earlier, and may take a Future of it that another client has passed on.
+ * Tracks the graphs of Python clients that are still being materialized. A small graph can be ready before an
+ * earlier large one, but may depend on one of its Futures that another client passed on.
  *
  * @module
  */
@@ -11,26 +11,26 @@ import type { PickledGraph, PythonGraph } from "../../protocol/messages/types/py
 
 interface Coming {
   readonly client: ClientId;
-  /** Grows with each graph. Graphs wait only for earlier ones, so never in a circle. */
+  /** Arrival number. Graphs wait only for earlier graphs, so they can't deadlock. */
   readonly number: number;
   readonly end: PromiseWithResolvers<void>;
 }
 
-/** The graphs that have come, and were neither delivered nor dropped. */
+/** The graphs that have arrived, but were neither delivered to the state machine nor dropped. */
 export class ComingGraphs {
   readonly #graphs = new Map<PickledGraph, Coming>();
-  /** The first of them that has a Future of each key. */
+  /** For each output key, the first pending graph that has it. */
   readonly #byKey = new TextMap<Key, Coming>();
   #count = 0;
 
-  /** A graph has come. */
+  /** Adds a graph that has arrived. */
   add(client: ClientId, graph: PickledGraph): void {
     const coming = { client, number: this.#count++, end: Promise.withResolvers<void>() };
     this.#graphs.set(graph, coming);
     for (const key of graph.keys) if (!this.#byKey.has(key)) this.#byKey.set(key, coming);
   }
 
-  /** A graph was delivered, or dropped. Idempotent. */
+  /** Removes a graph that was delivered or dropped. Idempotent. */
   delete(graph: PickledGraph): void {
     const coming = this.#graphs.get(graph);
     if (coming === undefined) return;
@@ -39,7 +39,10 @@ export class ComingGraphs {
     coming.end.resolve();
   }
 
-  /** Returns the ends of other clients' earlier graphs that have a task which `made` takes and lacks. */
+  /**
+   * Returns a promise for each earlier pending graph of another client that defines a key which `made` needs
+   * but does not define.
+   */
   neededBy(graph: PickledGraph, made: PythonGraph): Promise<void>[] {
     const own = this.#graphs.get(graph);
     if (own === undefined || this.#graphs.size === 1) return [];

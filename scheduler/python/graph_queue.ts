@@ -1,6 +1,7 @@
 /**
- * Messages of Python clients, in order. A graph has to be turned into tasks by a Python worker first; what
- * its client says after it waits until then. Other clients go on, unless they take its Futures.
+ * Keeps the messages of Python clients in order while their graphs are materialized. A Python worker must
+ * first turn a pickled graph into tasks, and the client's later messages wait until then. Other clients are
+ * not blocked, unless they use that graph's Futures.
  *
  * @module
  */
@@ -19,26 +20,26 @@ import { NoWorkerError } from "../state/model/errors.ts";
 import type { ClientMessage } from "../state/model/stimulus.ts";
 import { ComingGraphs } from "./coming_graphs.ts";
 
-/** Number of workers that are asked before a graph fails. */
+/** Maximum number of attempts to materialize a graph before it fails. */
 const TRIES = 3;
 
-/** Seconds after which a worker that closed a link, and is still there, is asked again. */
+/** Seconds to wait before retrying a worker that closed the connection but is still registered. */
 const LOST_LINK_SECONDS = 1;
 
-/** Seconds without an answer after which a second worker is asked for a few calls. */
+/** Seconds without a reply after which a small graph is also sent to a second worker. */
 const SLOW_SECONDS = 1;
 
-/** Bytes of graphs that a worker gets together. It needs several times as much memory for them. */
+/** Maximum bytes of graphs per request. The worker needs several times that much memory. */
 const BATCH_BYTES = 16 * 2 ** 20;
 
-/** Maximum size of graphs that may be made twice. */
+/** Maximum size of graphs that may be sent to two workers at once. */
 const FEW = { calls: 1000, bytes: 2 ** 20 };
 
 /** What a {@linkcode GraphQueue} needs from its scheduler. */
 export interface GraphQueueHost {
   /** Returns the least busy Python worker that is not among `tried`. */
   chooseWorker(tried: ReadonlySet<Address>): Address | undefined;
-  /** Asks a worker for the tasks of graphs. Throws if it does not give them. */
+  /** Asks a worker to materialize graphs. Throws if the worker fails. */
   materialise(
     graphs: readonly PickledGraph[],
     worker: Address,
@@ -46,44 +47,44 @@ export interface GraphQueueHost {
   ): Promise<readonly (PythonGraph | FailedGraph)[]>;
   /** Passes messages on to the state machine. */
   deliver(client: ClientId, messages: readonly ClientMessage[]): void;
-  /** Called when graphs of a client begin to wait for a Python worker, and with 0 when they no longer do. */
+  /** Reports how many of a client's graphs wait for a Python worker; called with 0 when the wait ends. */
   onWait(client: ClientId, graphs: number): void;
-  /** Called when a worker is asked for the tasks of graphs, and when it has no more to make. */
+  /** Called when a worker starts materializing graphs, and when it has none left. */
   onMaking(worker: Address, isMaking: boolean): void;
   /** Seconds that a graph waits for a worker before it fails (`no-workers-timeout`); can be `Infinity`. */
   readonly noWorkersTimeout: number;
-  /** Measures them. */
+  /** Clock for timeouts. */
   readonly clock: Clock;
 }
 
 /** Messages of a client that were not passed to the state machine yet. */
 interface Mailbox {
-  /** Those that wait for the graphs among them. */
+  /** The batch whose graphs are being materialized. */
   taken: ClientStreamMessage[];
-  /** Those that came since. */
+  /** Messages that arrived after that batch. */
   messages: ClientStreamMessage[];
   readonly gone: AbortController;
-  /** Resolves when all are delivered, or dropped. */
+  /** Resolves when all messages are delivered or dropped. */
   readonly end: PromiseWithResolvers<void>;
 }
 
-/** What a worker is asked for. */
+/** A request to a worker to materialize graphs. */
 interface GraphRequest {
   readonly worker: Address;
   isRetired: boolean;
-  /** Whether the worker that had the graphs before did not make them: they may end this one, too. */
+  /** Whether these graphs already failed on another worker, so they may crash this one, too. */
   readonly isSuspect: boolean;
   readonly end: PromiseWithResolvers<void>;
 }
 
-/** Asks a worker for the tasks of certain graphs, which counts as a try. Throws if it does not give them. */
+/** Makes one attempt to materialize a batch of graphs on a worker. Throws if the worker fails. */
 type Ask = (
   worker: Address,
   isSuspect: boolean,
   signal: AbortSignal,
 ) => Promise<readonly (PythonGraph | FailedGraph)[]>;
 
-/** The messages of all Python clients that wait. */
+/** The pending messages of all Python clients. */
 export class GraphQueue {
   readonly #host: GraphQueueHost;
   readonly #mailboxes = new Map<ClientId, Mailbox>();
@@ -95,7 +96,7 @@ export class GraphQueue {
     this.#host = host;
   }
 
-  /** Takes messages of a client. They are delivered at once if there is nothing to wait for. */
+  /** Receives a client's messages. They are delivered at once if no pickled graph precedes them. */
   receive(client: ClientId, messages: readonly ClientStreamMessage[]): void {
     const mailbox = this.#mailboxes.get(client);
     for (const message of messages) if (isPickled(message)) this.#coming.add(client, message);
@@ -111,20 +112,20 @@ export class GraphQueue {
     }
   }
 
-  /** A Python worker joined: graphs that wait for one can go on. */
+  /** Resumes the graphs that wait for a Python worker. */
   workerJoined(): void {
     this.#arrival.resolve();
     this.#arrival = Promise.withResolvers();
   }
 
-  /** A worker leaves because it was told to, so no graph is to blame that it was working on. */
+  /** Marks a worker's requests as interrupted by retirement, so that they don't count as failed attempts. */
   workerRetired(worker: Address): void {
     for (const request of this.#requests) request.isRetired ||= request.worker === worker;
   }
 
   /**
-   * If a `fire-and-forget` of a client waits, returns when all its messages are delivered or dropped; else
-   * undefined.
+   * If the client has a pending `fire-and-forget`, returns a promise that resolves when all its messages are
+   * delivered or dropped. Otherwise returns undefined.
    */
   whenFiredAreDelivered(client: ClientId): Promise<void> | undefined {
     const mailbox = this.#mailboxes.get(client);
@@ -133,7 +134,9 @@ export class GraphQueue {
     return isFired ? mailbox.end.promise : undefined;
   }
 
-  /** A client has scattered these keys again. Its releases that still wait meant the values before. */
+  /**
+   * Drops the client's pending releases of keys that it has scattered again: they refer to the old values.
+   */
   dropReleasesOf(client: ClientId, keys: readonly Key[]): void {
     const mailbox = this.#mailboxes.get(client);
     if (mailbox === undefined) return;
@@ -146,7 +149,7 @@ export class GraphQueue {
     mailbox.messages = mailbox.messages.map(without);
   }
 
-  /** A client left: what it said and was not delivered is dropped. */
+  /** Drops the undelivered messages of a client that left. */
   forget(client: ClientId): void {
     const mailbox = this.#mailboxes.get(client);
     if (mailbox === undefined) return;
@@ -156,7 +159,7 @@ export class GraphQueue {
     this.#mailboxes.delete(client);
   }
 
-  /** Drops everything. */
+  /** Drops the undelivered messages of all clients. */
   close(): void {
     for (const client of [...this.#mailboxes.keys()]) this.forget(client);
   }
@@ -178,7 +181,10 @@ export class GraphQueue {
     mailbox.end.resolve();
   }
 
-  /** Delivers what was taken, up to a graph that needs those of other clients. Returns the ends of these. */
+  /**
+   * Delivers the batch up to the first graph that depends on other clients' pending graphs. Returns promises
+   * for those graphs.
+   */
   #deliverReady(
     client: ClientId,
     mailbox: Mailbox,
@@ -198,7 +204,9 @@ export class GraphQueue {
     return needed;
   }
 
-  /** Returns the tasks of graphs, or failures. Never throws. `tried`: workers that ended over them. */
+  /**
+   * Returns the tasks of graphs, or failures. Never throws. `tried` holds the workers that already failed.
+   */
   async #materialise(
     client: ClientId,
     graphs: readonly PickledGraph[],
@@ -226,7 +234,7 @@ export class GraphQueue {
       }
     };
     while (tries < TRIES && !hasEndedTwo && !signal.aborted) {
-      // A suspect has a worker without others, so that it is clear which of them ends it.
+      // Never retry two suspect batches on the same worker, so that a crash identifies the culprit.
       const suspects = tries === 0 ? [] : [...this.#requests].filter(({ isSuspect }) => isSuspect);
       const worker = this.#host.chooseWorker(new Set([...tried, ...suspects.map(({ worker }) => worker)]));
       if (worker === undefined) {
@@ -250,7 +258,7 @@ export class GraphQueue {
         if (tries === 0 && areFewCalls(graphs)) return await this.#askTwoIfSlow(worker, tried, ask, signal);
         return await ask(worker, tries > 0, signal);
       } catch {
-        // `ask` has noted why.
+        // `ask` has recorded the reason.
       }
     }
     if (hasEndedTwo) return await this.#oneByOne(client, graphs, signal, tried);
@@ -261,8 +269,8 @@ export class GraphQueue {
   }
 
   /**
-   * Asks a worker, and one more if that takes long: a task may hold Python's lock there. Returns the first
-   * answer. Throws if all that were asked have failed.
+   * Asks a worker, and a second one if the first is slow: a task may hold the GIL there. Returns the first
+   * reply. Throws if every worker that was asked has failed.
    */
   async #askTwoIfSlow(
     worker: Address,
@@ -294,7 +302,7 @@ export class GraphQueue {
     if (!hasMore) this.#host.onMaking(request.worker, false);
   }
 
-  /** Waits until a Python worker joins, or the signal is aborted. Returns whether that took too long. */
+  /** Waits until a Python worker joins, or the signal is aborted. Returns whether the wait timed out. */
   async #isLate(seconds: number, signal: AbortSignal): Promise<boolean> {
     const late = new AbortController();
     const stop = seconds === Infinity ? () => {} : this.#host.clock.timer(seconds * 1000, () => late.abort());
@@ -308,7 +316,7 @@ export class GraphQueue {
     return { op: "failed-graph", keys, exception: pickleError(error), traceback: null };
   }
 
-  /** Two workers ended: one of the graphs may be the reason, and must not take the others with it. */
+  /** Retries each graph separately after a batch crashed two workers, so that one bad graph fails alone. */
   async #oneByOne(
     client: ClientId,
     graphs: readonly PickledGraph[],
@@ -326,8 +334,8 @@ function isPickled(message: ClientStreamMessage): message is PickledGraph {
 }
 
 /**
- * Whether graphs are surely small. Only those of `submit` and `map` come with an order, and have a task for
- * each key. A few bytes of a collection can be millions of tasks.
+ * Whether graphs are certainly small. Only graphs from `submit` and `map` have an `order`, and have one task
+ * per key. A collection of a few bytes can expand to millions of tasks.
  */
 function areFewCalls(graphs: readonly PickledGraph[]): boolean {
   return graphs.every(({ order }) => order !== null) &&
@@ -335,7 +343,7 @@ function areFewCalls(graphs: readonly PickledGraph[]): boolean {
     sum(graphs, ({ expression }) => expression.nbytes) <= FEW.bytes;
 }
 
-/** Returns how many of the first messages are taken together: at least one. */
+/** Returns the number of leading messages that form the next batch; at least one. */
 function batchLength(messages: readonly ClientStreamMessage[]): number {
   let bytes = 0;
   const over = messages.findIndex((one) => isPickled(one) && (bytes += one.expression.nbytes) > BATCH_BYTES);

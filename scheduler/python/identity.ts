@@ -1,5 +1,5 @@
 /**
- * A scheduler's answer to `identity` as Python's clients expect it.
+ * Adapts the scheduler's reply to `identity` for Python clients.
  *
  * @module
  */
@@ -9,8 +9,8 @@ import type { SchedulerIdentity } from "../../protocol/messages/types/facts.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
 /**
- * Names of workers that are numbers are numbers in Python, which compares them by type. And Python's clients
- * can't show themselves without a port of the dashboard; 0 stands for none.
+ * Converts numeric worker names to numbers, because Python compares them by type. Adds dashboard port 0 if
+ * there is no dashboard, because a Python client's `repr` fails without a port.
  */
 export function forPython(
   identity: SchedulerIdentity,

@@ -1,5 +1,6 @@
 /**
- * Turns the graphs of Python clients into rows, with the help of a Python worker.
+ * Materializes the pickled graphs of Python clients: sends them to a Python worker, which returns one row per
+ * task (see `graph_reader/`).
  *
  * @module
  */
@@ -29,13 +30,13 @@ import { rawKey } from "../../protocol/msgpack/keys.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { ALWAYS_FITS_BYTES, APART_BYTES, READ_GRAPHS } from "./graph_reader/source.ts";
 
-/** The function, as the operation `run` wants it. */
+/** The pickled function for the `run` operation. */
 const FUNCTION = encodePickle(new PyObject(EVAL, READ_GRAPHS));
 
-/** The pickle of nothing but an out-of-band buffer: PROTO 5, NEXT_BUFFER, STOP. */
+/** A pickle that consists of one out-of-band buffer: PROTO 5, NEXT_BUFFER, STOP. */
 const ONE_BUFFER = Uint8Array.of(0x80, 5, 0x97, 0x2e);
 
-/** Bytes, or their number among the large ones: first those of the request, then those of the answer. */
+/** Inline bytes, or the index of a large frame. The request's frames come first, then the reply's. */
 type Piece = Uint8Array | number;
 
 /** Answer to one graph, as the worker's function writes it. */
@@ -44,7 +45,7 @@ interface RawAnswer {
   readonly annotations?: readonly Uint8Array[];
   /** Out-of-band buffers of the pickles of tasks, which several can share. */
   readonly buffers?: readonly Piece[];
-  /** What the client says of its collections; null if no task is in a span. */
+  /** The client's span metadata about its collections; null if no task is in a span. */
   readonly metadata?: Uint8Array | null;
   readonly exception?: Uint8Array;
   readonly traceback?: Uint8Array | null;
@@ -89,7 +90,7 @@ export async function materialise(
   const [packed = new Uint8Array(), ...made] = joinFrames(reply.result);
   const answers = decodeMsgpack(packed) as readonly RawAnswer[];
   const large = [...given, ...made];
-  // In memory of their own, so that a task does not keep a whole message.
+  // Copy into separate buffers, so that a task does not retain the whole message.
   const bytesOf = (piece: Piece) => {
     if (typeof piece !== "number") return piece.slice();
     const bytes = large[piece];
@@ -105,7 +106,7 @@ function asOneBuffer(parts: readonly Uint8Array[]): Serialized {
   return new Serialized({ serializer: "pickle", writeable: [false], ...split }, [ONE_BUFFER, ...parts]);
 }
 
-/** Returns what a worker is told of a graph, and adds its large frames to `given`. */
+/** Returns the request entry for a graph, and appends its large frames to `given`. */
 function questionOf(
   { expression, keys, order, annotations, metadata }: PickledGraph,
   given: Uint8Array[],
@@ -150,7 +151,7 @@ function resultOf(
   };
 }
 
-/** Python's `SpanMetadata`. */
+/** Returns the `collections` of a packed `SpanMetadata`. */
 function collectionsIn(packed: Uint8Array): readonly unknown[] {
   const metadata = decodeMsgpack(packed) as { readonly collections?: unknown } | null;
   return Array.isArray(metadata?.collections) ? metadata.collections : [];
@@ -177,7 +178,7 @@ function rowOf(
   };
 }
 
-/** A task for workers of this package, as the worker's function writes it. */
+/** A JavaScript task, as `deno_task` in `deno_task.py` writes it. */
 interface RawNativeTask {
   readonly source: string;
   readonly arguments: unknown;
@@ -195,7 +196,7 @@ function nativeSpec(
   return [hash, ownCopy(argumentsOf(args)), referencesOf(references)];
 }
 
-/** A copy, which does not keep the memory of the whole answer. */
+/** Copies arguments, so that they don't retain the whole reply. */
 function ownCopy(args: TaskArguments): TaskArguments {
   if (args instanceof Uint8Array) return args.slice();
   return new Serialized(args.header, args.frames.map((frame) => frame.slice()));

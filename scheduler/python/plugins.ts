@@ -1,5 +1,6 @@
 /**
- * The plugins of Dask that the scheduler knows: one for Python's workers, and those that need nothing here.
+ * The Dask plugins that the scheduler knows: the shuffle plugin for Python workers, and scheduler plugins
+ * that can be ignored.
  *
  * @module
  */
@@ -9,19 +10,19 @@ import { encodePickle } from "../../protocol/pickle/pickle_encode.ts";
 import { pythonNameOf } from "../../protocol/values/python_values.ts";
 
 /**
- * The plugin with which Python's workers take part in shuffles. Dask's scheduler gives it to each of them.
+ * The plugin that lets Python workers take part in P2P shuffles. Dask's scheduler sends it to every worker.
  */
 export const SHUFFLE_PLUGIN: Uint8Array = encodePickle(
   new PyObject(new PyGlobal("distributed.shuffle._worker_plugin", "ShuffleWorkerPlugin"), []),
 );
 
 /**
- * Scheduler plugins of Dask that need nothing here. `upload_file` gives the scheduler a file that it needs to
- * read graphs; here a worker reads them, and gets the file, too.
+ * Dask scheduler plugins that are no-ops here. `upload_file` gives Dask's scheduler a file that it needs to
+ * unpickle graphs; here a worker unpickles them, and workers receive the file anyway.
  */
 const NEEDLESS = new Set(["distributed.diagnostics.plugin.SchedulerUploadFile"]);
 
-/** Whether a scheduler plugin has nothing to do here. */
+/** Whether a pickled scheduler plugin can be ignored. */
 export function isNeedless(pickle: Uint8Array): boolean {
   try {
     return NEEDLESS.has(pythonNameOf(decodePickle(pickle, [])));

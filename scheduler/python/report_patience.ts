@@ -1,6 +1,6 @@
 /**
- * When reports to a Python client wait for others. A batch costs such a client more than its reports, and
- * with `as_completed` it asks for the results of each batch.
+ * Decides when reports to a Python client are delayed to form larger batches. Such a client has a high fixed
+ * cost per batch, and with `as_completed` it sends one gather request per batch.
  *
  * @module
  */
@@ -9,14 +9,16 @@ import type { Clock } from "../../internal/async/clock.ts";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
 import { type Patience, PATIENCE_MS } from "../../comm/rpc/batched.ts";
 
-/** Batches in quick succession that are sent at once. So the end of a small graph is never late. */
+/**
+ * Number of batches in a burst that are sent without delay, so that a small graph's results are never late.
+ */
 export const PROMPT_BATCHES = 64;
 
-/** Lets news of results wait while there is a flood of it, and the client asks for nothing new. */
+/** Delays `key-in-memory` reports during a long burst, as long as the client submits nothing new. */
 export class ReportPatience implements Patience<{ readonly op: string }> {
   /** See {@linkcode Patience.clock}. */
   readonly clock: Clock;
-  /** Batches of the present flood that were sent at once. */
+  /** Number of batches in the current burst that were sent without delay. */
   #batches = 0;
   #lastReport = -Infinity;
 
@@ -35,7 +37,9 @@ export class ReportPatience implements Patience<{ readonly op: string }> {
     return false;
   }
 
-  /** Notes what the client said. One that submits may wait for each result before it goes on. */
+  /**
+   * Resets the burst when the client sends new work, because it may wait for each result before it continues.
+   */
   hear(messages: readonly Pick<ClientStreamMessage, "op">[]): void {
     if (messages.some(({ op }) => op !== "client-releases-keys" && op !== "heartbeat-client")) {
       this.#batches = 0;

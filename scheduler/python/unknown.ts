@@ -1,7 +1,7 @@
 /**
- * Questions of Python's programs about what the scheduler does not know. They get a `KeyError`, as from
- * Dask's scheduler. Programs in TypeScript ask by their Futures, which may have been given up meanwhile, so
- * they get what is left.
+ * Raises `KeyError`, as Dask's scheduler does, when a Python client names an unknown task or worker.
+ * TypeScript clients ask about their Futures, which may have been released meanwhile, so unknown keys are
+ * skipped for them.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import { keyText } from "../../protocol/msgpack/keys.ts";
 import { RequestError } from "../state/model/requests.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
-/** Throws if a Python program asks about a task that is not known. */
+/** Throws if a Python client names an unknown task. */
 export function checkTasks(
   { peerInfo }: Pick<Comm, "peerInfo">,
   keys: readonly Key[] | null,
@@ -23,7 +23,7 @@ export function checkTasks(
   if (unknown !== undefined) throw new RequestError("KeyError", keyText(unknown));
 }
 
-/** The same for workers. */
+/** Throws if a Python client names an unknown worker. */
 export function checkWorkers(
   { peerInfo }: Pick<Comm, "peerInfo">,
   names: readonly string[] | null,

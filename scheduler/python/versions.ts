@@ -1,5 +1,5 @@
 /**
- * Versions of Python's packages: who is too old for this scheduler, and who differs
+ * Checks the package versions of Python peers: refuses releases that are too old, and reports mismatches
  * (`distributed/versions.py`).
  *
  * @module
@@ -10,10 +10,10 @@ import type { Versions } from "../../protocol/messages/types/facts.ts";
 /** First release of `distributed` whose clients send graphs as expressions, and whose workers read these. */
 const OLDEST = { year: 2025, month: 4 };
 
-/** Packages whose version matters in the scheduler, too. */
+/** Packages for which Dask also compares the scheduler's version. */
 const OF_SCHEDULER = new Set(["cloudpickle", "dask", "distributed", "lz4", "python", "toolz", "tornado"]);
 
-/** Returns why a client or a worker can't be served; undefined if it can, or does not tell its version. */
+/** Returns why a Python peer is too old; undefined if it is new enough, or reports no version. */
 export function tooOld({ packages }: Versions): string | undefined {
   const { distributed: version } = packages as { readonly distributed?: string | null };
   const [, year, month] = /^(\d+)\.(\d+)/.exec(version ?? "") ?? [];
@@ -24,13 +24,12 @@ export function tooOld({ packages }: Versions): string | undefined {
 }
 
 /**
- * Returns a table of the packages that a client or a worker has in another version than the others; an empty
- * text if there are none. It is the table that Dask's scheduler sends, and that its clients and workers show
- * as a warning.
+ * Returns a table of the packages whose versions differ between a peer and the cluster; an empty string if
+ * none do. It is the table that Dask's scheduler sends, and that its clients and workers show as a warning.
  *
- * @param name What the client or worker is called in the table.
- * @param workers Versions of Python's workers. The first one's are taken for the scheduler's, because a
- * worker does here what depends on them in Dask's scheduler.
+ * @param name Column title for the client or worker.
+ * @param workers Versions of the Python workers. The first worker stands in for the scheduler, because here a
+ * worker does the work that depends on these packages.
  */
 export function mismatchedVersions(source: Versions, name: string, workers: readonly Versions[]): string {
   const [scheduler] = workers;

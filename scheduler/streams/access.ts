@@ -1,5 +1,6 @@
 /**
- * Checks of what peers may do. A refusal has the form that the peer expects.
+ * The scheduler's authorization checks that depend on a request's content, such as a worker acting only for
+ * itself. Refusals use the error format that the peer expects.
  *
  * @module
  */
@@ -17,10 +18,10 @@ import { MEMORY_RESTART_TOPIC } from "../../protocol/messages/requests/nanny_ope
 const peers = PeerLog.warnings(getLogger("distributed.scheduler"));
 
 /**
- * Returns why a worker at `address` is refused: the address can't be dialled, belongs to another role, or
- * needs plain text, which is forbidden.
+ * Returns why a worker's contact address is refused: it can't be dialled, is the scheduler's own, or needs
+ * plain text where that is forbidden. Returns undefined if the address is acceptable.
  *
- * @param comm The link on which it registers.
+ * @param comm The connection on which the worker registers.
  * @param own The scheduler's address.
  */
 export function contactRefusal(
@@ -47,12 +48,12 @@ export function contactRefusal(
 }
 
 /**
- * Checks that a peer with the role of a worker speaks only for itself: its certificate must have the same
- * names, subject and alternative names, as the certificate with which that worker registered. So a worker may
- * renew its certificate while it runs, and workers that share one may speak for each other.
+ * Checks that a peer with the worker role acts only for itself: its certificate must have the same subject
+ * and alternative names as the certificate with which that worker registered. So a worker may renew its
+ * certificate while it runs, and workers that share a certificate may act for each other.
  *
  * @param address Address of the worker that the request names.
- * @param registered The link on which that worker registered; undefined if it is unknown.
+ * @param registered The connection on which that worker registered; undefined if it is unknown.
  * @throws {Error} A `PermissionError`, if the names differ.
  */
 export function checkSpeaksFor(
@@ -72,17 +73,17 @@ export function checkSpeaksFor(
 }
 
 /**
- * Whether a nanny can be that of the worker that named it: it is on the same machine. Else a worker could
- * have others replaced, by naming their nannies and falling silent.
+ * Whether the nanny that a worker named is on the worker's machine. Without this check, a worker could get
+ * other workers restarted by naming their nanny and then stopping its heartbeats.
  *
- * @param registered The link on which the worker registered.
+ * @param registered The connection on which the worker registered.
  */
 export function isOwnNanny(
   nanny: Address,
   worker: Address,
   registered: Pick<Comm, "peerAddress" | "tls"> | undefined,
 ): boolean {
-  if (registered?.tls?.peer.grant?.role !== "worker") return true; // it may do such things itself
+  if (registered?.tls?.peer.grant?.role !== "worker") return true; // it may call nannies directly anyway
   const host = hostOf(nanny);
   if (host === hostOf(worker) || host === hostOf(registered.peerAddress)) return true;
   peers.about(
@@ -93,10 +94,10 @@ export function isOwnNanny(
 }
 
 /**
- * Checks that a peer may ask about all keys at once. A worker may ask only about keys that it names: it was
- * told those that it needs, and could pretend to hold any other.
+ * Checks that a peer may list all keys. A worker may ask only about keys that it names: it is told the keys
+ * that it needs, and could falsely claim to hold any other key that it learns of.
  *
- * @throws {Error} A `PermissionError`, if it may not.
+ * @throws {Error} A `PermissionError`, if the peer is a worker.
  */
 export function checkMayList(comm: Comm, op: string, count: () => void): void {
   const peer = comm.tls?.peer;
@@ -106,10 +107,10 @@ export function checkMayList(comm: Comm, op: string, count: () => void): void {
 }
 
 /**
- * Checks that a peer with the role of a worker logs only what nannies log. Workers log on their streams,
- * where their address is added.
+ * Checks that a peer with the worker role uses `log_event` only for the nannies' topic. Workers must log on
+ * their streams, where the scheduler adds their address.
  *
- * @throws {Error} A `PermissionError`, if it names another topic.
+ * @throws {Error} A `PermissionError`, if the peer names another topic.
  */
 export function checkMayLog(comm: Comm, topics: readonly string[], count: () => void): void {
   const peer = comm.tls?.peer;

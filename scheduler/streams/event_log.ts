@@ -1,5 +1,5 @@
 /**
- * Writes the events of a scheduler to its log, in the words of `distributed/scheduler.py`.
+ * Writes the scheduler's events to its log, with the wording of `distributed/scheduler.py`.
  *
  * @module
  */
@@ -125,7 +125,7 @@ function logLoss(address: Address, loss: WorkerLoss, stimulusId: string): void {
   }
 }
 
-/** Returns the first keys and the number of all keys, as text. */
+/** Formats the first keys of a list, and the total count if some are left out. */
 function listed(keys: readonly Key[]): string {
   const shown = keys.slice(0, KEYS_LOGGED).map(keyText).join(", ");
   return keys.length <= KEYS_LOGGED ? `{${shown}}` : `{${shown}, … ${keys.length} in all}`;
@@ -142,7 +142,7 @@ const IPV6_ONLY =
 /**
  * Logs where a scheduler listens.
  *
- * @param isGuessed Whether nobody has named the contact address.
+ * @param isGuessed Whether the contact address was detected rather than configured.
  */
 export function announceAddress(listenAddress: Address, contactAddress: Address, isGuessed: boolean): void {
   logger.info(`State start`);

@@ -1,6 +1,6 @@
 /**
- * What a scheduler does with the messages on the streams of its clients and workers, before the state machine
- * gets them: it parses them, and refuses those that are invalid or not allowed.
+ * Parses the stream messages of clients and workers, and refuses invalid or forbidden ones, before they reach
+ * the state machine.
  *
  * @module
  */
@@ -26,26 +26,26 @@ import type { Performer } from "../driver/performer.ts";
 import type { GraphQueue } from "../python/graph_queue.ts";
 import { tellSkipped } from "./stream_log.ts";
 
-/** A batch of a worker with more messages counts as long work. */
+/** A worker's batch with more messages than this yields to the event loop before it is handled. */
 const QUICK_MESSAGES = 32;
 
 /** What the handling of messages needs from the scheduler. */
 export interface InboxHost {
-  /** Notes what peers do wrong. */
+  /** Logs misbehaviour of peers. */
   readonly log: PeerLog;
-  /** Counts a message that its sender may not send. */
+  /** Counts a message that was denied for lack of permission. */
   readonly countRefusal: () => void;
   /** The registered peers: a stream can outlive the registration of its peer. */
   readonly peers: Peers;
-  /** Takes messages of clients. */
+  /** Receives clients' messages. */
   readonly graphs: GraphQueue;
-  /** Takes messages of workers. */
+  /** Receives workers' messages. */
   readonly performer: Performer;
-  /** Time. */
+  /** Provides the clock. */
   readonly platform: Pick<Platform, "clock">;
 }
 
-/** Returns the handler of a client's batches. `onGoodbye` is called when the client signs off. */
+/** Returns the handler of a client's batches. `onClose` is called when the client closes gracefully. */
 export function clientInbox(
   client: ClientId,
   peer: ClientPeer,
@@ -81,10 +81,10 @@ export function workerInbox(address: Address, peer: WorkerPeer, host: InboxHost)
 }
 
 /**
- * Answers a message that can't be parsed: what its sender waits for is cancelled, with the reason, and the
- * stream goes on.
+ * Handles a message that can't be parsed: cancels the keys that the client waits for, with the reason, and
+ * keeps the stream open.
  *
- * @throws The error, if it is unknown what the sender waits for.
+ * @throws The parse error, if those keys can't be determined.
  */
 function answerInvalid(
   raw: RawMessage,
@@ -101,8 +101,8 @@ function answerInvalid(
 }
 
 /**
- * Returns the messages that the client may send; without `authorization` all of them. A task that it may not
- * run is cancelled, with the reason.
+ * Returns the messages that the client is allowed to send; without `authorization`, all of them. The tasks in
+ * a denied message are cancelled, with the reason.
  */
 function permitted(
   messages: ClientStreamMessage[],
@@ -115,13 +115,13 @@ function permitted(
   return messages.filter((message) => {
     const op = ruleFor(message);
     if (mayUse(CLIENT_STREAM[op].access, grant)) return true;
-    // Python's clients subscribe to these by themselves. Nobody asked, so nobody needs a reason.
+    // Python clients subscribe to these topics automatically, so deny them silently.
     const isUnasked = message.op === "subscribe-topic" && PYTHON_TOPICS.includes(message.topic);
     if (isUnasked && isPython(comm.peerInfo)) return false;
     countRefusal();
     const reason = whyDenied(CLIENT_STREAM[op].access, peer.name, grant);
     log.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${reason}`);
-    if (message.op === "subscribe-topic") { // before the confirmation, which the client takes for a yes
+    if (message.op === "subscribe-topic") { // must precede the acknowledgement, which implies success
       const event = [clock.time(), `Not subscribed: ${reason}`] as const;
       stream.send({
         op: "event",
@@ -137,21 +137,21 @@ function permitted(
   });
 }
 
-/** The operation that says who may send a message. */
+/** Returns the operation whose access rule applies to a message. */
 function ruleFor(message: ClientStreamMessage): keyof typeof CLIENT_STREAM {
   switch (message.op) {
     case "pickled-graph":
       return "update-graph";
     case "fire-and-forget":
       return "client-desires-keys";
-    case "subscribe-topic": // what tasks print is for those who may have their results
+    case "subscribe-topic": // task output needs the same access as results
       return isOfTasks(message.topic) ? "client-desires-keys" : message.op;
     default:
       return message.op;
   }
 }
 
-/** Tells the client that its message was handled, if that has a number: what follows is about it. */
+/** Acknowledges a message that has a sequence number, so that the client relates later reports to it. */
 function confirm(message: object, stream: ClientPeer["stream"]): void {
   const { number } = message as { readonly number?: unknown };
   if (typeof number === "number" && Number.isSafeInteger(number)) stream.send({ op: "heard", number });

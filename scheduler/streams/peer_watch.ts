@@ -1,6 +1,6 @@
 /**
- * Notices workers and clients that vanished without ending their links (`comm/rpc/liveness.ts`). Workers that
- * can be reached, and only say nothing, are up to `worker-ttl` (`state/silence.ts`).
+ * Detects workers and clients that vanished without closing their connections (`comm/rpc/liveness.ts`).
+ * Workers that are reachable but send no heartbeats are left to `worker-ttl` in the state machine.
  *
  * @module
  */
@@ -20,24 +20,24 @@ import type { ClientPeer, Peers, WorkerPeer } from "../driver/peers.ts";
 
 const logger = getLogger("distributed.scheduler");
 
-/** Milliseconds that a client's thread may take until its first sign of life, on a busy machine. */
+/** Milliseconds that a client's heartbeat thread may take to start, on a busy machine. */
 const THREAD_START_MS = 15_000;
 
-/** Workers that were given up and are remembered, so that they can be told if they come back. */
+/** Maximum number of lost workers that are remembered, so that they can be told to rejoin if they return. */
 const LOST_MAX = 1000;
 
-/** Seconds between the heartbeats of a worker that waits for its nanny to end it. */
+/** Heartbeat interval in seconds for a removed worker that its nanny is about to restart. */
 const REPLACED_INTERVAL = 1;
 
 /** Watches the peers of a scheduler. */
 export class PeerWatch {
   readonly #liveness: LivenessMonitor;
   readonly #peers: Peers;
-  /** Workers that were given up, the earliest first. */
+  /** Workers that were declared lost, oldest first. */
   readonly #lost = new Set<Address>();
   /** Workers that were removed, and whose nannies are being asked to restart them. */
   readonly #replaced = new Set<Address>();
-  /** Links that are watched for the clients on their channels. */
+  /** Multiplexed connections that are watched on behalf of the clients on their channels. */
   readonly #carriers = new WeakSet<Comm>();
 
   constructor(liveness: LivenessMonitor, peers: Peers) {
@@ -45,7 +45,7 @@ export class PeerWatch {
     this.#peers = peers;
   }
 
-  /** Watches a worker that has registered. `isReachable`: whether it can be asked at its address. */
+  /** Watches a worker that has registered. `isReachable`: whether the scheduler can probe its address. */
   addWorker(address: Address, peer: WorkerPeer, isReachable: boolean): void {
     this.#lost.delete(address);
     const { comm } = peer;
@@ -55,7 +55,7 @@ export class PeerWatch {
       address: isReachable ? address : undefined,
       isRegular: () => isOurs,
       patience: () => Infinity,
-      // Workers of Python say little on their stream.
+      // Python workers send little on their stream, so count their heartbeats, too.
       signs: () => (comm.receivedBytes ?? 0) + (isOurs ? 0 : peer.heartbeats),
       onGone: (reason) => {
         logger.warning(`${reason.message}. Removing worker ${address}; its tasks will run elsewhere`);
@@ -68,8 +68,8 @@ export class PeerWatch {
   }
 
   /**
-   * Until `restarted` settles, a worker is not told that it is unknown. One of Python would end at that, and
-   * its nanny with it, if the nanny does not have its request yet.
+   * Until `restarted` settles, answers a removed worker's heartbeats with "OK" instead of "missing". A Python
+   * worker would exit on "missing", and take its nanny along if the restart request has not arrived yet.
    */
   async leaveToNanny(address: Address, restarted: Promise<void>): Promise<void> {
     this.#replaced.add(address);
@@ -77,7 +77,8 @@ export class PeerWatch {
   }
 
   /**
-   * Notes a heartbeat. Returns its answer, which tells a worker that was given up that it may come back.
+   * Records a worker's heartbeat, and returns the reply. For a worker that was declared lost, the reply says
+   * that it may rejoin.
    *
    * @param time Seconds since the epoch.
    */
@@ -88,11 +89,11 @@ export class PeerWatch {
       return { status: "OK", time, "heartbeat-interval": REPLACED_INTERVAL };
     }
     if (this.#lost.has(address)) return { ...reply, lost: true };
-    // It still has its stream, so it was removed on purpose, and by this scheduler.
+    // An unknown worker that still has its stream was removed on purpose by this scheduler.
     return reply.status === "missing" && peer !== undefined ? { ...reply, lost: false } : reply;
   }
 
-  /** Watches a client that has registered. Returns what it has to be told. */
+  /** Watches a client that has registered. Returns the fields to add to its `stream-start` message. */
   addClient(client: ClientId, peer: ClientPeer): Pick<StreamStart, "pulse"> {
     const { comm } = peer;
     if (comm.carrier !== undefined) {
@@ -109,7 +110,9 @@ export class PeerWatch {
     return isPython(comm.peerInfo) ? {} : { pulse: peer.secret };
   }
 
-  /** The clients on one link vanish together. They are those of tasks, and may be busy for any time. */
+  /**
+   * Watches a multiplexed connection instead of its clients. These are tasks, which may block for any time.
+   */
   #watchCarrier(comm: Comm): void {
     if (this.#carriers.has(comm)) return;
     this.#carriers.add(comm);
@@ -124,7 +127,9 @@ export class PeerWatch {
     });
   }
 
-  /** Takes a sign of life from a client's own thread for it. Throws {@linkcode MessageError}. */
+  /**
+   * Records a heartbeat from a client's heartbeat thread. Throws {@linkcode MessageError} for a wrong secret.
+   */
   pulse({ client, secret, ends }: ClientPulse, comm: Comm): void {
     const peer = this.#peers.clients.get(client);
     if (peer?.secret !== secret) throw new MessageError(`Client "${client}" is not registered`);
@@ -142,7 +147,10 @@ export class PeerWatch {
     pulse?.abort(reason);
   }
 
-  /** Only a client that has a thread for signs of life gives them while it is busy. */
+  /**
+   * Returns the allowed silence, as a multiple of the timeout. Without a heartbeat thread, a busy client is
+   * silent.
+   */
   #patienceWith({ pulses }: ClientPeer): number {
     if (pulses === 0) return Infinity;
     return pulses === 1 ? THREAD_START_MS / this.#liveness.silenceTimeout : 1;

@@ -1,6 +1,6 @@
 /**
- * Plugins that clients give to workers and nannies, those that are there and those that join later. The
- * scheduler runs none of them.
+ * Stores the worker and nanny plugins that clients register, and sends them to current and future workers and
+ * nannies. The scheduler runs none of them.
  *
  * @module
  */
@@ -22,34 +22,32 @@ type PluginOperation =
   | "register_scheduler_plugin"
   | "unregister_scheduler_plugin";
 
-/** Plugins by name: pickles, or what clients of this package send. */
+/** Serialized plugins by name: pickles, or the encoding of TypeScript clients. */
 export type PluginBytes = Readonly<Record<string, Uint8Array>>;
 
-/** The plugins of one kind of peers, which the scheduler does not read. */
+/** The serialized plugins for one kind of peer. The scheduler does not decode them. */
 class PluginStore {
   readonly #bytes: Map<string, Uint8Array>;
 
-  /** Begins with some. */
   constructor(plugins: PluginBytes = {}) {
     this.#bytes = new Map(Object.entries(plugins));
   }
 
-  /** Whether there is one of this name. */
   has(name: string): boolean {
     return this.#bytes.has(name);
   }
 
-  /** Adds or replaces one. */
+  /** Adds or replaces a plugin. */
   set(name: string, bytes: Uint8Array): void {
     this.#bytes.set(name, bytes.slice()); // a view would keep the whole message
   }
 
-  /** Removes one. Returns false if there is none. */
+  /** Removes a plugin. Returns false if there is none of that name. */
   delete(name: string): boolean {
     return this.#bytes.delete(name);
   }
 
-  /** All of them, for a peer that joins. */
+  /** Returns all plugins, for a peer that joins. */
   all(): PluginBytes {
     return Object.fromEntries(this.#bytes);
   }
@@ -58,7 +56,7 @@ class PluginStore {
 /** Plugins of workers or of nannies, by the runtime that can run them. */
 type Stores = Readonly<Record<Runtime, PluginStore>>;
 
-/** The plugins that clients gave to a cluster. */
+/** The plugins that clients have registered for workers and nannies. */
 export class ShippedPlugins {
   readonly #broadcast: Broadcast;
   readonly #workers: Stores = {
@@ -67,7 +65,7 @@ export class ShippedPlugins {
   };
   readonly #nannies: Stores = { python: new PluginStore(), deno: new PluginStore() };
 
-  /** Nannies whose link is open: they start, and may have got their plugins already. */
+  /** Nannies that are still starting. They may have received their plugins already. */
   readonly #starting = new Set<object>();
   #started = Promise.withResolvers<void>();
 
@@ -75,7 +73,7 @@ export class ShippedPlugins {
     this.#broadcast = broadcast;
   }
 
-  /** A nanny starts, until the result is disposed of. */
+  /** Marks a nanny as starting, until the returned object is disposed of. */
   nannyStarts(): Disposable {
     const nanny = {};
     this.#starting.add(nanny);

@@ -12,7 +12,7 @@ import type { StreamEnd } from "../../comm/rpc/stream.ts";
 /** Maximum number of unknown operations that are logged for each stream. */
 const SKIPPED_TOLD = 10;
 
-/** Returns a function that logs, once for each, the operations of a stream that this scheduler lacks. */
+/** Returns a function that logs each unsupported operation on a stream once. */
 export function tellSkipped(log: PeerLog, comm: Comm, who: string): (op: string) => void {
   const told = new Set<string>();
   return (op) => {
@@ -23,7 +23,7 @@ export function tellSkipped(log: PeerLog, comm: Comm, who: string): (op: string)
   };
 }
 
-/** Logs why a stream ended, if a message of the peer was the reason. */
+/** Logs why a stream ended, if the cause was an invalid message from the peer. */
 export function tellUnreadable(log: PeerLog, { error }: StreamEnd, comm: Comm, who: string): void {
   const cause = faultOf(error);
   if (cause === undefined) return;

@@ -1,5 +1,5 @@
 /**
- * The streams of clients and workers, from the registration to the end.
+ * Serves the streams of clients and workers, from registration to disconnect.
  *
  * @module
  */
@@ -41,21 +41,21 @@ import { tellUnreadable } from "./stream_log.ts";
 
 /** What streams need from their scheduler. */
 export interface StreamsHost extends InboxHost {
-  /** The state machine, which is only read. */
+  /** The state machine, for reading only. */
   readonly state: SchedulerState;
-  /** Notices peers that vanish. */
+  /** Detects peers that vanish without closing their connection. */
   readonly watch: PeerWatch;
-  /** Counts what waits for slow clients. */
+  /** Tracks the bytes that are queued for slow clients. */
   readonly backlogs: Backlogs;
-  /** Time, ids and links. */
+  /** Clock, id source and network. */
   readonly platform: Platform;
-  /** Options of links to workers. */
+  /** Options for connections to workers. */
   readonly links: LinkOptions;
-  /** Whether workers are refused that can't be reached at their address. */
+  /** Whether to refuse workers that are unreachable at their contact address. */
   readonly verifiesContact: boolean;
-  /** `Scheduler-<uuid>`. */
+  /** Id of the scheduler: `Scheduler-<uuid>`. */
   readonly id: string;
-  /** Seconds for which clients are waited for whose links broke. */
+  /** Seconds that a disconnected client has to reconnect. */
   readonly clientTtl: number;
   /** The scheduler's address. */
   address(): Address;
@@ -65,9 +65,9 @@ export interface StreamsHost extends InboxHost {
 
 /** A client that has left, and stays registered until its `fire-and-forget` is delivered. */
 interface DepartedClient {
-  /** Identity of its certificate; null without TLS. */
+  /** Identity of the client's certificate; null without TLS. */
   readonly owner: string | null;
-  /** Resolves when it is no longer registered. */
+  /** Resolves when the client is no longer registered. */
   readonly removed: Promise<void>;
 }
 
@@ -81,8 +81,8 @@ export class Streams {
   }
 
   /**
-   * Registers a client, or lets one go on whose link broke, and serves its stream until that ends. If it ends
-   * without a goodbye, what the client wants is kept for a while.
+   * Registers a client, or resumes its session after a reconnect, and serves its stream until that ends. If
+   * the connection breaks without a graceful close, the client's keys are kept for `clientTtl` seconds.
    */
   async serveClient(request: RegisterClient, comm: Comm): Promise<void> {
     const { client, versions } = request;
@@ -91,12 +91,12 @@ export class Streams {
     if (unfit !== undefined) throw new MessageError(unfit);
     const departed = this.#departed.get(client);
     if (departed?.owner === ownerOf(comm)) {
-      // Python's clients come back under their name, and give up if they are refused or have to wait.
+      // Python clients reconnect under their old name, and give up if they are refused or have to wait.
       graphs.forget(client);
       await departed.removed;
     }
     const seconds = Math.min(request.reconnect ?? 0, this.#host.clientTtl);
-    const mayReturn = seconds > 0 && comm.receivedBytes !== undefined; // a link within a process can't break
+    const mayReturn = seconds > 0 && comm.receivedBytes !== undefined; // in-process connections can't break
     const peer = clientPeer(comm, clock, backlogs, ids.uuid(), mayReturn);
     let [isRegistered, isBroken] = [false, false];
     try {
@@ -118,7 +118,7 @@ export class Streams {
     }
   }
 
-  /** Returns why a client was refused; undefined if it was registered, and told so. */
+  /** Registers a new client and sends it `stream-start`. Returns the reason if it is refused. */
   #addClient(
     { client, versions, task }: RegisterClient,
     peer: ClientPeer,
@@ -146,7 +146,10 @@ export class Streams {
     }).refusal;
   }
 
-  /** The same for a client that is back. Its old link may still be up: the client knows better. */
+  /**
+   * Resumes a client's session, and aborts its old connection if that still looks open. Returns the reason if
+   * it is refused.
+   */
   #resumeClient(
     { client, versions }: RegisterClient,
     secret: string,
@@ -182,15 +185,15 @@ export class Streams {
     peer.stream.send(isPython(peer.comm.peerInfo) ? start : { ...start, ...more });
   }
 
-  /** Tells the client the id of this scheduler, too: one that was started again knows no clients. */
+  /** Sends a refusal. It includes the scheduler's id, so that the client can detect a restarted scheduler. */
   async #refuseClient(comm: Comm, error: string): Promise<void> {
     this.#host.log.about(comm.peerAddress, error);
     await comm.write([{ op: "stream-start", error, id: this.#host.id } satisfies StreamStart]);
   }
 
   /**
-   * A client has left. Tasks that it fired may still wait for their graphs, and need what it wants: it is
-   * then released after them. Its link does not wait for that.
+   * Removes a client that has left. If its fire-and-forget tasks still wait for their graphs, its keys are
+   * released only after these are delivered. Its connection closes without waiting for that.
    */
   async #removeClient(client: ClientId, comm: Comm, saidGoodbye = false): Promise<void> {
     const { peers, graphs, performer } = this.#host;
@@ -204,7 +207,7 @@ export class Streams {
     this.#departed.set(client, { owner: ownerOf(comm), removed });
   }
 
-  /** Releases what a client wanted, bit by bit if it is much, then forgets the client. */
+  /** Releases a client's keys, in chunks if there are many, then removes it from the state machine. */
   async #releaseClient(client: ClientId, comm: Comm, saidGoodbye: boolean): Promise<void> {
     const { graphs, performer, state } = this.#host;
     graphs.forget(client);
@@ -216,7 +219,7 @@ export class Streams {
     performer.handle([{ op: "remove-client", client, saidGoodbye }]);
   }
 
-  /** The link of a client broke: it may come back. */
+  /** Marks a client as disconnected; it may still reconnect. */
   #suspendClient(client: ClientId): void {
     const { peers, performer } = this.#host;
     peers.clients.delete(client);
@@ -227,8 +230,8 @@ export class Streams {
   async serveWorker(registration: RegisterWorker, comm: Comm, signal: AbortSignal): Promise<void> {
     const { performer, peers, log, platform: { clock } } = this.#host;
     const address = await resolveAddress(registration.address);
-    const first = comm.read(); // the worker may go while its address is tried
-    first.catch(() => {}); // seen there, or by the stream
+    const first = comm.read(); // detects a disconnect during the reachability check
+    first.catch(() => {}); // the check or the stream handles the rejection
     const unfit = tooOld(registration.versions) ??
       contactRefusal(address, comm, this.#host.address(), this.#host.links) ??
       await this.#contactFailure(address, registration, comm, first, signal);
@@ -261,7 +264,7 @@ export class Streams {
     }
   }
 
-  /** Notes a worker that was registered. Returns when it was told. */
+  /** Adds a registered worker to the peers. Resolves when the registration reply is sent. */
   #welcome(
     { address, runtime, versions, server_id: id }: RegisterWorker & { readonly runtime: Runtime },
     peer: WorkerPeer,
@@ -282,7 +285,7 @@ export class Streams {
     return reply;
   }
 
-  /** Returns why others can't reach a worker. Other workers are served meanwhile. */
+  /** Returns why a worker is unreachable; undefined if it is reachable. Does not block other workers. */
   async #contactFailure(
     address: Address,
     registration: RegisterWorker,
@@ -307,7 +310,7 @@ function proofOf(secret: string): string {
   return createHash("sha256").update(secret).digest("hex");
 }
 
-/** Identity of a peer by its certificate, which a renewed one keeps; null without TLS. */
+/** Returns the identity in a peer's certificate, which survives renewal; null without TLS. */
 function ownerOf(comm: Comm): string | null {
   return comm.tls?.peer.identity ?? null;
 }

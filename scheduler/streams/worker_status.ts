@@ -1,6 +1,6 @@
 /**
- * Tells observers which workers join and leave (`distributed/scheduler.py`, `WorkerStatusPlugin`). Dask's
- * classes for clusters, such as `SpecCluster`, keep their list of workers by it.
+ * Notifies subscribers of workers that join and leave (`distributed/scheduler.py`, `WorkerStatusPlugin`).
+ * Dask's cluster managers, such as `SpecCluster`, use it to track their workers.
  *
  * @module
  */
@@ -21,7 +21,7 @@ type Change =
   ]
   | readonly [op: "remove", worker: Address];
 
-/** The links on which workers are reported. */
+/** The subscribers' streams. */
 export class WorkerStatusStreams {
   readonly #describe: DescribeWorkers;
   readonly #streams = new Set<BatchedSend<Change>>();
@@ -30,7 +30,7 @@ export class WorkerStatusStreams {
     this.#describe = describe;
   }
 
-  /** Describes the workers, then tells of changes until the link or the scheduler ends. */
+  /** Sends the current workers, then each change, until the connection or the scheduler closes. */
   async serve(comm: Comm, signal: AbortSignal): Promise<void> {
     const identity = this.#describe();
     await using stream = new BatchedSend<Change>(comm);
@@ -46,7 +46,7 @@ export class WorkerStatusStreams {
     }
   }
 
-  /** A worker joined. */
+  /** Notifies subscribers that a worker joined. */
   joined(worker: Address): void {
     if (this.#streams.size === 0) return;
     const { [worker]: description } = this.#describe().workers;
@@ -55,7 +55,7 @@ export class WorkerStatusStreams {
     }
   }
 
-  /** A worker left. */
+  /** Notifies subscribers that a worker left. */
   left(worker: Address): void {
     this.#tell(["remove", worker]);
   }
@@ -65,7 +65,7 @@ export class WorkerStatusStreams {
   }
 }
 
-/** They would be out of date soon. */
+/** Removes the fields of workers that would soon be out of date. */
 function withoutMetrics(workers: SchedulerIdentity["workers"]): SchedulerIdentity["workers"] {
   return Object.fromEntries(
     Object.entries(workers).map(([address, worker]) => {

@@ -1,5 +1,5 @@
 /**
- * Names of the files of the dashboard's page. The files themselves are loaded when somebody looks.
+ * Names of the dashboard's static files. Their contents (`files.ts`) are loaded on the first request.
  *
  * @module
  */

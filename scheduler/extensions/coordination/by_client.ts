@@ -1,5 +1,6 @@
 /**
- * Finds what a client has or waits for. Each task can be a client, so thousands leave while as many wait.
+ * An index of items, such as leases and pending requests, by client. It avoids a full scan when a client
+ * leaves: every task can be a client, so thousands may leave while thousands wait.
  *
  * @module
  */
@@ -7,31 +8,31 @@
 import { KeyTable } from "../../../internal/collections/key_table.ts";
 import type { ClientId } from "../../../protocol/messages/types/common.ts";
 
-/** Items by their client. Those whose client is not known are kept together. */
+/** Items by client. Items without a known client share one entry. */
 export class ByClient<Item> {
-  /** In a `Map`, a client that is taken out and put in again would lengthen its chain each time. */
+  /** Not a `Map`, where each deletion and re-insertion of a key lengthens its hash chain. */
   readonly #items = new KeyTable<string, Set<Item>>();
 
-  /** Notes an item. Idempotent. */
+  /** Adds an item. Idempotent. */
   add(client: ClientId | undefined, item: Item): void {
     const name = nameOf(client);
     this.#items.set(name, (this.#items.get(name) ?? new Set<Item>()).add(item));
   }
 
-  /** Forgets an item. Idempotent. */
+  /** Removes an item. Idempotent. */
   delete(client: ClientId | undefined, item: Item): void {
     const name = nameOf(client);
     const items = this.#items.get(name);
     if (items?.delete(item) === true && items.size === 0) this.#items.delete(name);
   }
 
-  /** Returns the items that a client has now, the oldest first. */
+  /** Returns a copy of a client's items, oldest first. */
   of(client: ClientId | undefined): Item[] {
     return [...this.#items.get(nameOf(client)) ?? []];
   }
 }
 
-/** No client can have the name of those that are not known. */
+/** Returns a client's table key. The suffix keeps it distinct from the key for unknown clients. */
 function nameOf(client: ClientId | undefined): string {
   return client === undefined ? "" : `${client}/`;
 }

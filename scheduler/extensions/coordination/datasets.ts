@@ -15,21 +15,21 @@ import { RequestError } from "../../state/model/requests.ts";
 import { hold, letAllGo, letGo } from "./holder.ts";
 import { goOn, kept, shown, wait } from "./waiters.ts";
 
-/** Number of a client's ids that are remembered after their requests have come. */
+/** Maximum number of flush ids per client that are remembered after their request has arrived. */
 const USED_MAX = 1000;
 
-/** The ids that a client has sent on its stream. */
+/** The flush ids that a client has sent on its stream. */
 class Heard {
-  /** None of these may be forgotten: its request would wait for ever. */
+  /** Ids whose request has not arrived yet. Never evicted, or that request would wait forever. */
   readonly #unused = new TextSet<string>();
-  /** Clients of older releases use an id once for each dataset. */
+  /** Ids whose request has arrived. Kept because clients of older releases reuse an id for each dataset. */
   readonly #used = new TextSet<string>();
 
   add(uid: string): void {
     this.#unused.add(uid);
   }
 
-  /** A request for an id has come. Returns whether the id was heard. */
+  /** Marks an id as used by a request. Returns whether the id has arrived on the stream. */
   use(uid: string): boolean {
     if (!this.#unused.delete(uid)) return this.#used.has(uid);
     this.#used.add(uid);
@@ -39,23 +39,23 @@ class Heard {
   }
 }
 
-/** A request that waits for what its client sent before. */
+/** A request that waits until its flush id arrives on the client's stream. */
 interface Late {
-  /** Null if it is not known. */
+  /** The requesting client; null if unknown. */
   readonly client: ClientId | null;
   readonly ask: number;
   readonly go: () => unknown;
 }
 
 /**
- * The datasets of a scheduler. A request comes over another link than the graphs of its client, and can
- * overtake them. So the client also sends an id on its stream, and the request waits for it. Clients of older
- * releases wait with a request of its own, `publish_wait_flush`.
+ * The datasets of a scheduler. A request arrives on another connection than its client's graphs, and can
+ * overtake them. So the client also sends a flush id on its stream, and the request waits for that id.
+ * Clients of older releases wait with a separate request, `publish_wait_flush`.
  */
 export class Datasets implements Extension {
   readonly #byName = new TextMap<Key, Dataset>();
   readonly #heard = new Map<ClientState, Heard>();
-  /** Requests that wait for an id. */
+  /** Pending requests, by the flush id that they wait for. */
   readonly #late = new TextMap<string, Set<Late>>();
 
   /** Handlers of requests, by operation. */
@@ -86,7 +86,7 @@ export class Datasets implements Extension {
         },
       }),
     publish_wait_flush: (m, { uid }, ask) => {
-      for (const heard of this.#heard.values()) if (heard.use(uid)) return null; // it asks for each dataset
+      for (const heard of this.#heard.values()) if (heard.use(uid)) return null; // sent once per dataset
       return this.#wait(m, uid, { client: null, ask, go: () => null });
     },
     publish_get: (_m, { names, isOne }) => {
@@ -110,7 +110,7 @@ export class Datasets implements Extension {
     },
   };
 
-  /** Requests of a client that left may have come before its graphs, and these don't come any more. */
+  /** Fails the client's pending requests: the graphs that they wait for will never arrive. */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
     this.#heard.delete(cs);
     for (const [uid, waiting] of this.#late) {

@@ -1,29 +1,30 @@
 /**
- * A client says that it gave a request up: on its stream, or by a release. That can overtake the request,
- * which goes by another link.
+ * Remembers requests that were cancelled before they arrived. A client cancels by a stream message or by a
+ * release, and either can overtake the request, which uses another connection.
  *
  * @module
  */
 
 import { TextSet } from "../../../internal/collections/text_map.ts";
 
-/** A token is remembered until so many others have come, and so many seconds have passed. */
+/** A token is kept until both `TOKENS_MIN` newer tokens were added and `SECONDS_MIN` have passed. */
 const TOKENS_MIN = 1000;
 const SECONDS_MIN = 60;
-/** Or until so many others have come: most of these requests never come, or have timed out. */
+/** Number of newer tokens that evicts a token of any age: most of these requests never arrive. */
 const TOKENS_MAX = 50_000;
 
 /**
- * Tokens of requests that were given up before they got anything. Their number alone does not say which can
- * be forgotten: of thousands that one signal aborts, the first ones are those that are on their way.
+ * Tokens of requests that were cancelled before they acquired anything, in two generations. Eviction by count
+ * alone is not enough: if one signal aborts thousands of requests, the oldest tokens belong to the requests
+ * that are still in flight.
  */
 export class EndedEarly {
   #newer = new TextSet<string>();
   #older = new TextSet<string>();
-  /** When the newer ones began, in seconds since the epoch. */
+  /** Start of the newer generation, in seconds since the epoch. */
   #since = 0;
 
-  /** Notes a request that was given up. */
+  /** Records that a request was cancelled. */
   add(token: string, now: number): void {
     if (this.#newer.size >= (now - this.#since < SECONDS_MIN ? TOKENS_MAX : TOKENS_MIN)) {
       this.#older = this.#newer;
@@ -33,7 +34,7 @@ export class EndedEarly {
     this.#newer.add(token);
   }
 
-  /** Returns whether a request was given up, and forgets it. */
+  /** Returns whether a request was cancelled, and forgets its token. */
   take(token: string | undefined): boolean {
     return token !== undefined && (this.#newer.delete(token) || this.#older.delete(token));
   }

@@ -1,5 +1,5 @@
 /**
- * Events that somebody sets and others wait for (`distributed/event.py`).
+ * Distributed events: named flags that clients and tasks set and wait for (`distributed/event.py`).
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { Key } from "../../../protocol/messages/types/common.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import { wait } from "./waiters.ts";
 
-/** The events of a scheduler. Those that are neither set nor waited for are not kept. */
+/** The events of a scheduler. An event is stored only while it is set or has waiters. */
 export class Events implements Extension {
   readonly #set = new TextSet<Key>();
   readonly #waiting = new TextMap<Key, Set<number>>();

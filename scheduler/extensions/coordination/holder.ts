@@ -1,6 +1,6 @@
 /**
- * Variables, queues and datasets keep tasks alive. To the state machine each of them is a client that wants
- * these tasks and has no link, as in Dask.
+ * Lets variables, queues and datasets keep tasks alive. As in Dask, the state machine sees each of them as a
+ * pseudo-client: it wants the tasks, but has no connection.
  *
  * @module
  */
@@ -12,15 +12,15 @@ import { wantTask } from "../../state/handlers/graph.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import { State } from "../../state/model/task_state.ts";
 
-/** What can hold tasks. */
+/** The kinds of objects that can keep tasks alive. */
 export type HolderKind = "published" | "queue" | "variable";
 
-/** Wants tasks for something that holds them. Unknown keys are left out. */
+/** Keeps tasks alive on behalf of a variable, queue or dataset. Unknown keys are ignored. */
 export function hold(m: SchedulerMachine, kind: HolderKind, name: Key, keys: readonly Key[]): void {
   holdAs(m, idOf(kind, name), keys);
 }
 
-/** Wants tasks in the name of a client without a link. Unknown keys are left out. */
+/** Keeps tasks alive on behalf of the pseudo-client `id`. Unknown keys are ignored. */
 export function holdAs(m: SchedulerMachine, id: ClientId, keys: readonly Key[]): void {
   let cs = m.clients.get(id);
   if (cs === undefined) {
@@ -35,13 +35,13 @@ export function holdAs(m: SchedulerMachine, id: ClientId, keys: readonly Key[]):
   }
 }
 
-/** Lets go of tasks. */
+/** Releases some of the tasks that a variable, queue or dataset keeps alive. */
 export function letGo(m: SchedulerMachine, kind: HolderKind, name: Key, keys: readonly Key[]): void {
   const cs = m.clients.get(idOf(kind, name));
   if (cs !== undefined) releaseKeys(m, cs, keys);
 }
 
-/** Lets go of all tasks. */
+/** Releases all tasks that a variable, queue or dataset keeps alive. */
 export function letAllGo(m: SchedulerMachine, kind: HolderKind, name: Key): void {
   removeClient(m, idOf(kind, name))?.(); // a real client can have the same name
 }

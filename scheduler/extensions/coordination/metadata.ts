@@ -1,5 +1,5 @@
 /**
- * Data that clients store by names, in maps of maps (`Scheduler.set_metadata`).
+ * Metadata that clients store on the scheduler, in nested maps (`Scheduler.set_metadata`).
  *
  * @module
  */
@@ -13,12 +13,12 @@ import { RequestError } from "../../state/model/requests.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { kept, shown } from "./waiters.ts";
 
-/** Whether the caller gave no default. Python's clients say so by a member of an enumeration. */
+/** Whether the caller gave no default. Python clients send the enum member `no_default` for that. */
 function isNone(fallback: unknown): boolean {
   return fallback === undefined || (fallback instanceof EnumMember && fallback.name === "no_default");
 }
 
-/** Names under which a value can lie. Answers have all that lies below a name, and can't be deeper. */
+/** Maximum length of a metadata key path. A reply contains a whole subtree, and its depth is limited. */
 const NAMES_MAX = 100;
 
 class Branch {
@@ -28,7 +28,7 @@ class Branch {
 /** The metadata of a scheduler. */
 export class Metadata implements Extension {
   readonly #root = new Branch();
-  /** Tasks with metadata under their keys. */
+  /** Tasks whose key is also a top-level metadata key. */
   readonly #tasks = new Set<TaskState>();
 
   /** Handlers of requests, by operation. */
@@ -69,7 +69,7 @@ export class Metadata implements Extension {
     },
   };
 
-  /** What is stored under the key of a task goes with the task. */
+  /** Deletes the metadata stored under a task's key when the task is forgotten. */
   taskChanged(m: SchedulerMachine, ts: TaskState): void {
     if (ts.state !== State.FORGOTTEN || !this.#tasks.delete(ts)) return;
     m.unwatch(ts);
@@ -84,7 +84,7 @@ export class Metadata implements Extension {
   }
 }
 
-/** Makes branches of maps, so that names lead into them. */
+/** Converts plain objects to branches, recursively, so that key paths can address their entries. */
 function branched(value: unknown): unknown {
   const isMap = typeof value === "object" && value !== null &&
     Object.getPrototypeOf(value) === Object.prototype;

@@ -1,6 +1,6 @@
 /**
- * Locks of which several are taken together (`distributed/multi_lock.py`). Each lock has a queue; who stands
- * first in it has the lock.
+ * Multi-locks, which acquire several locks at once (`distributed/multi_lock.py`). Each lock has a queue of
+ * requests; the first request in the queue holds the lock.
  *
  * @module
  */
@@ -18,11 +18,11 @@ import { checkOwner, ownerOf, wait } from "./waiters.ts";
 
 interface Request {
   readonly id: string;
-  /** Locks in whose queues it stands. */
+  /** Locks for which the request is queued. */
   readonly locks: Set<Key>;
-  /** Number of locks that it still needs. */
+  /** Number of locks that the request still needs. */
   left: number;
-  /** Number of the answer that it waits for; null if it has what it needs. */
+  /** Request id of the pending reply; null once the locks are acquired. */
   ask: number | null;
 }
 
@@ -39,7 +39,7 @@ export class MultiLocks implements Extension {
       if (this.#byId.has(id) || count < 1 || count > locks.length) {
         throw new RequestError("ValueError", `Cannot take ${count} of ${locks.length} locks for ${id}`);
       }
-      if (this.#ended.take(id)) return false; // nobody waits for it
+      if (this.#ended.take(id)) return false; // cancelled before it arrived
       checkOwner(m, id);
       const distinct = new TextSet(locks);
       const request: Request = { id, locks: new Set(), left: Math.min(count, distinct.size), ask: null };
@@ -60,14 +60,14 @@ export class MultiLocks implements Extension {
     multi_lock_release: (m, { id }) => {
       const request = this.#byId.get(id);
       if (request !== undefined) this.#leave(m, request);
-      else if (ownerOf(id) !== undefined) this.#ended.add(id, m.now); // Python uses its ids again
+      else if (ownerOf(id) !== undefined) this.#ended.add(id, m.now); // Python clients reuse ids
       return null;
     },
   };
 
   /**
-   * Frees what a client had that is gone. The ids of this package's clients begin with their names. Those of
-   * Python's don't say whose they are, so they keep their locks, as in Dask.
+   * Releases the locks of a client that left. Ids from TypeScript clients start with the client's name. Ids
+   * from Python clients don't, so their locks stay held, as in Dask.
    */
   clientLeft(m: SchedulerMachine, { id: client }: ClientState): void {
     for (const request of this.#byClient.of(client)) this.#leave(m, request);
@@ -89,7 +89,7 @@ export class MultiLocks implements Extension {
   }
 
   #leave(m: SchedulerMachine, request: Request): void {
-    if (this.#byId.get(request.id) !== request) return; // it gave up, and its time runs out later
+    if (this.#byId.get(request.id) !== request) return; // already cancelled; this is its late timeout
     this.#byId.delete(request.id);
     this.#byClient.delete(ownerOf(request.id), request);
     for (const lock of request.locks) {
@@ -103,7 +103,7 @@ export class MultiLocks implements Extension {
     }
   }
 
-  /** A lock became free for a request. */
+  /** Grants one lock to a request, and replies if the request now has all that it needs. */
   #take(m: SchedulerMachine, request: Request): void {
     if (--request.left > 0 || request.ask === null) return;
     m.reply(request.ask, true);

@@ -1,6 +1,7 @@
 /**
- * Queues that clients and tasks share (`distributed/queues.py`). A queue lives until it was released as often
- * as it was created. As in Dask, a client that leaves releases none: the items may be for a later one.
+ * Queues that clients and tasks share (`distributed/queues.py`). A queue is reference-counted by its create
+ * and release operations. As in Dask, a client that leaves releases nothing: the items may be meant for a
+ * later client.
  *
  * @module
  */
@@ -21,26 +22,26 @@ import { hold, letAllGo, letGo } from "./holder.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
 import { checkOwner, ownerOf, shown, wait } from "./waiters.ts";
 
-/** A request that waits for items. */
+/** A pending `get` request. */
 interface Getting {
   readonly queue: Queue;
-  /** Number of the answer. */
+  /** Request id. */
   readonly ask: number;
-  /** What it takes: one item, or a list with this number of items. */
+  /** How much to return: a single item, or a list with this number of items. */
   readonly taken: "one" | number;
-  /** By this name its client says whether it got the answer; undefined if it says nothing, as in Dask. */
+  /** Token with which the client acknowledges the reply; undefined for Python clients, which don't. */
   readonly token: string | undefined;
 }
 
-/** Something in a queue. */
+/** A queue entry. */
 interface Item extends HeapItem {
-  /** What it is. */
+  /** The value or task. */
   readonly stored: Stored;
-  /** Grows with each item, so that one that comes back stands where it was. */
+  /** Sequence number, so that a requeued item gets its old position back. */
   readonly number: number;
 }
 
-/** An item on its way to a client that will say whether it got it. */
+/** An item that was sent to a client, and is not acknowledged yet. */
 interface Sent {
   readonly queue: Queue;
   readonly token: string;
@@ -50,21 +51,21 @@ interface Sent {
 class Queue {
   /** Maximum number of items; 0 for no limit. */
   readonly most: number;
-  /** Number of objects in programs that use it. */
+  /** Reference count: the number of client-side `Queue` objects. */
   users = 0;
   /** Items that were never taken out. */
   readonly #fresh = new Fifo<Item>();
-  /** Items that came back, in any order. They were first once, so they are older than all fresh ones. */
+  /** Requeued items. They were at the front once, so they are older than all fresh items. */
   readonly #back = new Heap<Item>((left, right) => left.number < right.number);
-  /** Number of items that ever were in it. */
+  /** Total number of items ever added. */
   #count = 0;
-  /** Requests that wait for items, by the number of the answer. */
+  /** Pending `get` requests, by request id. */
   readonly getting: Map<number, Getting> = new Map();
-  /** Items on their way, by the token of the request. */
+  /** Unacknowledged items, by the token of their request. */
   readonly sent: Map<string, Sent> = new Map();
-  /** Requests that wait for room, by the number of the answer. */
+  /** `put` requests that wait for free space, by request id. */
   readonly putting: Map<number, Stored> = new Map();
-  /** How often each task is in the queue, or was taken out by somebody who has not said that he wants it. */
+  /** Reference count per task: its entries in the queue, plus those that a reader has not claimed yet. */
   readonly held: Map<Key, number> = new TextMap();
 
   constructor(most: number) {
@@ -95,7 +96,7 @@ class Queue {
     return this.#back.pop() ?? this.#fresh.shift();
   }
 
-  /** Takes an item back that did not arrive: it stands before those that came after it. */
+  /** Requeues an item that was not delivered, at its original position. */
   takeBack(item: Item): void {
     this.#back.push(item);
   }
@@ -124,7 +125,7 @@ export class Queues implements Extension {
     },
     queue_get: (m, { name, timeout, batch, token }, ask) => {
       const queue = this.#queue(name);
-      if (this.#ended.take(token)) return null; // nobody waits for it
+      if (this.#ended.take(token)) return null; // cancelled before it arrived
       if (token !== undefined) checkOwner(m, token);
       if (batch === true) return this.#take(m, queue, queue.size);
       if (batch !== false && timeout !== null) {
@@ -137,10 +138,10 @@ export class Queues implements Extension {
       queue.getting.set(ask, getting);
       if (token !== undefined) this.#getting.add(ownerOf(token), getting);
       this.#serve(m, queue);
-      if (!queue.getting.has(ask)) return LATER; // it was answered
+      if (!queue.getting.has(ask)) return LATER; // already answered
       return wait(m, ask, timeout, () => {
         this.#forget(getting);
-        this.#serve(m, queue); // others may have stood behind a batch
+        this.#serve(m, queue); // a batch request may have blocked those behind it
         throw new RequestError("TimeoutError", "");
       });
     },
@@ -169,7 +170,7 @@ export class Queues implements Extension {
     },
   };
 
-  /** Puts back what was on its way to a client that is gone. Tokens begin with the names of clients. */
+  /** Requeues the unacknowledged items of a client that left. Tokens start with the client's name. */
   clientLeft(m: SchedulerMachine, { id: client }: ClientState): void {
     for (const getting of this.#getting.of(client)) this.#endWait(m, getting);
     const lost = this.#sent.of(client);
@@ -205,8 +206,8 @@ export class Queues implements Extension {
       return null;
     }
     queue.putting.set(ask, value);
-    this.#serve(m, queue); // somebody may wait for more than there is room for
-    if (!queue.putting.has(ask)) return LATER; // it was answered
+    this.#serve(m, queue); // a batch request may wait for more items than the queue can hold
+    if (!queue.putting.has(ask)) return LATER; // already answered
     return wait(m, ask, timeout, () => {
       queue.putting.delete(ask);
       if ("key" in value) this.#release(m, name, value.key);
@@ -214,7 +215,7 @@ export class Queues implements Extension {
     });
   }
 
-  /** A task is in a queue once less. */
+  /** Decrements a task's reference count in a queue, and releases the task at zero. */
   #release(m: SchedulerMachine, name: Key, key: Key): void {
     const held = this.#byName.get(name)?.held;
     const count = held?.get(key) ?? 0;
@@ -226,7 +227,7 @@ export class Queues implements Extension {
     }
   }
 
-  /** A client has its item, or gave up waiting. Then the item that was on its way is in the queue again. */
+  /** Handles the acknowledgement or cancellation of a `get`. On cancellation, its item is requeued. */
   #endGet(m: SchedulerMachine, queue: Queue, token: string, isHere: boolean): void {
     if (isHere) {
       this.#takeSent(queue, token);
@@ -240,7 +241,7 @@ export class Queues implements Extension {
     this.#ended.add(token, m.now);
   }
 
-  /** Answers a request whose client does not listen any more. */
+  /** Ends a pending `get` whose client no longer waits for the reply. */
   #endWait(m: SchedulerMachine, getting: Getting): void {
     this.#forget(getting);
     m.reply(getting.ask, null);
@@ -257,7 +258,7 @@ export class Queues implements Extension {
     this.#sent.add(ownerOf(sent.token), sent);
   }
 
-  /** Returns the item that is on its way, if there is one, and forgets it. */
+  /** Removes and returns the unacknowledged item for a token, if there is one. */
   #takeSent(queue: Queue, token: string): Item | undefined {
     const sent = queue.sent.get(token);
     if (sent === undefined) return undefined;
@@ -266,19 +267,19 @@ export class Queues implements Extension {
     return sent.item;
   }
 
-  /** Puts an item back that was on its way; says whether there was one. */
+  /** Requeues the unacknowledged item for a token. Returns whether there was one. */
   #returnItem(queue: Queue, token: string): boolean {
     const item = this.#takeSent(queue, token);
     if (item !== undefined) queue.takeBack(item);
     return item !== undefined;
   }
 
-  /** Gives items to those who wait for them, and room to those who wait for that. */
+  /** Serves pending `get` requests in order, and admits pending `put` requests as space frees up. */
   #serve(m: SchedulerMachine, queue: Queue): void {
     for (const getting of queue.getting.values()) {
       const { ask, taken, token } = getting;
       const count = taken === "one" ? 1 : taken;
-      // A list can be longer than the queue may be, so it takes what others would put there.
+      // A batch can be larger than the queue's capacity, so it also takes the items of pending puts.
       if (queue.size + queue.putting.size < count) return;
       this.#forget(getting);
       const item = queue.first;

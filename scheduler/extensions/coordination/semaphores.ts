@@ -1,7 +1,7 @@
 /**
  * Semaphores with leases (`distributed/semaphore.py`). Dask's locks are semaphores with one lease. A lease
- * that its holder does not renew in time ends, so that a holder that died blocks nobody. A client that
- * computes can't renew its leases. It keeps them for as long as it is connected.
+ * expires unless it is renewed in time, so a dead holder blocks nobody. A client whose event loop is blocked
+ * by user code can't renew its leases; it keeps them for as long as it is connected.
  *
  * @module
  */
@@ -19,60 +19,61 @@ import { EndedEarly } from "./ended_early.ts";
 import { checkOwner, ownerOf, shown, wait } from "./waiters.ts";
 
 /**
- * A client that is heard in so many terms of a lease, and does not renew it, has forgotten it. Two prove
- * nothing: it may have begun to compute in the first, and its renewal may be on the way in the second.
+ * Number of lease periods in which a client was active but did not renew, after which the lease expires. Two
+ * are not enough: the client may have blocked during the first, and its renewal may be in flight during the
+ * second.
  */
 const FORGOTTEN_AFTER = 3;
 
-/** Semaphores that monitors see. A program may make a lock for each file, and each has six metrics. */
+/** Maximum number of semaphores in metrics. Users may create a lock per file, and each has six metrics. */
 const SHOWN_MAX = 1000;
 
 interface Lease extends HeapItem {
   readonly semaphore: Semaphore;
   readonly id: string;
-  /** Its client, if its id says so. Not a name: a later client may take that of one that was lost. */
+  /** The client named in the lease id, if any. Not stored by name, which a later client may reuse. */
   owner: ClientState | undefined;
-  /** When its present term began. */
+  /** Start of the current lease period, in seconds since the epoch. */
   since: number;
-  /** Number of terms since its last renewal in which its client was heard. */
+  /** Number of periods since the last renewal in which the client sent messages. */
   missed: number;
 }
 
 /** A request for a lease. */
 interface Waiter {
   readonly semaphore: Semaphore;
-  /** Number of the answer. */
+  /** Request id. */
   readonly ask: number;
   /** Id of the lease. */
   readonly id: string;
-  /** When it began to wait. */
+  /** Arrival time of the request, in seconds since the epoch. */
   readonly since: number;
 }
 
 interface Semaphore {
-  /** Number of leases at a time. */
+  /** Maximum number of concurrent leases. */
   readonly most: number;
-  /** Seconds after which a lease ends that is not renewed; null: never. */
+  /** Seconds after which a lease expires unless it is renewed; null: never. */
   readonly leaseSeconds: number | null;
   /** The leases, by their ids. */
   readonly leases: Map<string, Lease>;
   /** Requests for a lease, in order. */
   readonly waiting: Set<Waiter>;
-  /** Number of leases that were given so far. */
+  /** Total number of leases acquired. */
   acquired: number;
-  /** Number of leases that were given back. */
+  /** Total number of leases released. */
   released: number;
-  /** Seconds that a lease was waited for, as a running average. */
+  /** Moving average of the wait for a lease, in seconds. */
   averageWait: number;
 }
 
-/** A semaphore, for monitors. */
+/** Statistics of a semaphore, for metrics. */
 export interface SemaphoreFacts extends Pick<Semaphore, "most" | "acquired" | "released" | "averageWait"> {
-  /** Its name. */
+  /** Name of the semaphore. */
   readonly name: string;
-  /** Number of leases now. */
+  /** Number of leases currently held. */
   readonly active: number;
-  /** Number of requests that wait for one. */
+  /** Number of requests that wait for a lease. */
   readonly pending: number;
 }
 
@@ -81,18 +82,18 @@ export class Semaphores implements Extension {
   readonly #byName = new TextMap<Key, Semaphore>();
   readonly #waiters = new ByClient<Waiter>();
   readonly #leases = new ByClient<Lease>();
-  /** All leases; the one whose term ends next is first. */
+  /** All leases, ordered by expiry time. */
   readonly #byEnd = new Heap<Lease>((left, right) => endOf(left) < endOf(right));
-  /** Ids of leases that have ended by time, and that their clients have not given back. */
+  /** Ids of expired leases that their client has not released yet. */
   readonly #lapsed = new WeakMap<ClientState, Set<string>>();
   readonly #ended = new EndedEarly();
-  /** No lease ends earlier. It stays when its lease is given back, so that the timer is not set anew. */
+  /** Lower bound for the next expiry. Not updated on release, to avoid resetting the timer. */
   #deadline = Infinity;
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
     semaphore_register: (_m, { name, max_leases: most, lease_timeout: given }) => {
-      const leaseSeconds = given !== null && given > 0 ? given : null; // 0 is none, as in Dask
+      const leaseSeconds = given !== null && given > 0 ? given : null; // 0 means no timeout, as in Dask
       const known = this.#byName.get(name);
       if (known === undefined) {
         this.#byName.set(name, {
@@ -107,7 +108,8 @@ export class Semaphores implements Extension {
       } else if (known.most !== most) {
         throw new RequestError("ValueError", `Inconsistent max leases: ${most}, expected: ${known.most}`);
       }
-      // The first time-out stays, as in Dask. A client with a longer one is told, or would renew too seldom.
+      // The first registered timeout wins, as in Dask. Return it if it is shorter, so that the client renews
+      // often enough.
       const kept = known?.leaseSeconds ?? Infinity;
       return kept < (leaseSeconds ?? Infinity) ? kept : null;
     },
@@ -116,7 +118,7 @@ export class Semaphores implements Extension {
       if (semaphore === undefined) {
         throw new RequestError("RuntimeError", `Semaphore or Lock \`${shown(name)}\` not known.`);
       }
-      if (this.#ended.take(id)) return false; // nobody waits for it
+      if (this.#ended.take(id)) return false; // cancelled before it arrived
       checkOwner(m, id);
       // A repeated request gets the lease that the first one got.
       if (semaphore.leases.has(id) || semaphore.leases.size < semaphore.most) {
@@ -145,13 +147,14 @@ export class Semaphores implements Extension {
     },
     semaphore_refresh_leases: (m, { name, lease_ids: ids }) => {
       const semaphore = this.#byName.get(name);
-      // Python's clients, whose leases have no owner, get Dask's answer.
+      // The reply is true if a lease had expired. Python clients, whose leases have no owner, get null as in
+      // Dask.
       const hadEnded = ids.some((id) => ownerOf(id) !== undefined && semaphore?.leases.has(id) !== true) ||
         null;
       if (semaphore === undefined) return hadEnded;
       for (const id of ids) {
-        // A lease that has ended by time comes back, as in Dask: its holder still works under it. One that
-        // was given back does not: the release goes by another link, and can overtake a renewal.
+        // An expired lease is restored, as in Dask, because its holder is still using it. A released lease is
+        // not: the release uses another connection, and can overtake a renewal.
         if (!semaphore.leases.has(id)) {
           if (ownerOf(id) !== undefined && !this.#takeLapsed(m, id)) continue;
           if (semaphore.leases.size >= semaphore.most) {
@@ -182,7 +185,7 @@ export class Semaphores implements Extension {
     },
   };
 
-  /** Returns those that monitors see: first those that are held, then the newest. */
+  /** Returns the semaphores to report in metrics: held ones first, then the newest. */
   #shown(): (readonly [Key, Semaphore])[] {
     const newest = [...this.#byName].reverse();
     const withLeases = (has: boolean) => newest.filter(([, { leases }]) => leases.size > 0 === has);
@@ -190,8 +193,9 @@ export class Semaphores implements Extension {
   }
 
   /**
-   * Ends the leases of a client that signed off; their ids begin with its name. One that was lost keeps them
-   * for their time, as its program may still work under them. So do Python's, whose ids have no name.
+   * Releases the leases of a client that closed gracefully; their ids start with its name. A client that lost
+   * its connection keeps its leases until they expire, because it may still be using them. So does a Python
+   * client, whose lease ids contain no name.
    */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
     if (!cs.saidGoodbye) return;
@@ -207,12 +211,12 @@ export class Semaphores implements Extension {
     }
   }
 
-  /** When the next lease may end. */
+  /** Earliest time at which a lease may expire. */
   get deadline(): number {
     return this.#deadline;
   }
 
-  /** Ends the leases that were not renewed in time. */
+  /** Expires the leases that were not renewed in time. */
   tick(m: SchedulerMachine): void {
     const due: Lease[] = [];
     while (endOf(this.#byEnd.peek()) <= m.now) due.push(this.#byEnd.pop() as Lease);
@@ -224,13 +228,13 @@ export class Semaphores implements Extension {
     this.#deadline = endOf(this.#byEnd.peek());
   }
 
-  /** The clock was set back; ahead, if `seconds` is negative. */
+  /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
     this.#deadline -= seconds;
     for (const lease of this.#byEnd.values()) lease.since -= seconds;
   }
 
-  /** A client gave up a request, which waits, or is still on its way. It must get no lease. */
+  /** Cancels an acquire request that is pending or still in flight, so that it gets no lease. */
   #withdraw(m: SchedulerMachine, semaphore: Semaphore, id: string): null {
     const client = ownerOf(id);
     if (client === undefined) return null;
@@ -261,7 +265,7 @@ export class Semaphores implements Extension {
     if (owner !== undefined) this.#lapsed.set(owner, (this.#lapsed.get(owner) ?? new Set<string>()).add(id));
   }
 
-  /** Returns whether a lease of a client that is still there has ended by time, and forgets that. */
+  /** Returns whether a connected client's lease has expired, and clears that record. */
   #takeLapsed(m: SchedulerMachine, id: string): boolean {
     const owner = clientOf(m, id);
     return owner !== undefined && this.#lapsed.get(owner)?.delete(id) === true;
@@ -283,7 +287,7 @@ export class Semaphores implements Extension {
     this.#deadline = Math.min(this.#deadline, endOf(lease));
   }
 
-  /** Gives free leases to those who wait. */
+  /** Grants free leases to pending requests, in order. */
   #serve(m: SchedulerMachine, semaphore: Semaphore): void {
     for (const waiter of semaphore.waiting) {
       if (semaphore.leases.size >= semaphore.most) return;
@@ -295,23 +299,23 @@ export class Semaphores implements Extension {
   }
 }
 
-/** Returns when the term of a lease ends; `Infinity` if never, or without a lease. */
+/** Returns the expiry time of a lease; `Infinity` if it has no timeout, or is undefined. */
 function endOf(lease: Lease | undefined): number {
   return lease === undefined ? Infinity : lease.since + (lease.semaphore.leaseSeconds ?? Infinity);
 }
 
-/** Returns the client that the id of a lease names, if it is there. */
+/** Returns the client named in a lease id, if it is registered. */
 function clientOf(m: SchedulerMachine, id: string): ClientState | undefined {
   const name = ownerOf(id);
   return name === undefined ? undefined : m.clients.get(name);
 }
 
-/** Gives a lease another term if its client may be too busy to renew it, or may come back. Says if it did. */
+/** Extends a lease if its client may be too busy to renew it, or may reconnect. Returns whether it did. */
 function prolong(m: SchedulerMachine, lease: Lease): boolean {
   const { owner } = lease;
   if (owner === undefined || owner.hasLeft) return false;
   if (owner.awayUntil !== null) {
-    lease.since = owner.awaySince; // its last term began when the link broke
+    lease.since = owner.awaySince; // the last period started when the connection broke
     return m.now < endOf(lease);
   }
   if (owner.lastSeen > lease.since) lease.missed++;
@@ -319,7 +323,7 @@ function prolong(m: SchedulerMachine, lease: Lease): boolean {
   return lease.missed < FORGOTTEN_AFTER;
 }
 
-/** A lease was given after some seconds. */
+/** Counts an acquired lease, and adds its wait time to the moving average. */
 function noteWait(semaphore: Semaphore, seconds: number): void {
   semaphore.averageWait = semaphore.acquired++ === 0 ? seconds : (semaphore.averageWait + seconds) / 2;
 }

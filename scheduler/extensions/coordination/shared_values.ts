@@ -1,6 +1,6 @@
 /**
- * Contents of variables and queues: plain data, or tasks. A task is kept alive until the client that took it
- * has said that it wants the task itself.
+ * The values in variables and queues: plain data, or tasks. A task is kept alive until the client that read
+ * it has claimed it.
  *
  * @module
  */
@@ -12,17 +12,15 @@ import type { SchedulerMachine } from "../../state/model/machine.ts";
 import { RequestError } from "../../state/model/requests.ts";
 import { goOn, kept, shown, wait } from "./waiters.ts";
 
-/** A value as it is stored. */
+/** A stored value: the key of a task, or plain data. */
 export type Stored = { readonly key: Key } | { readonly data: unknown };
 
-/** Returns a value in the form in which it is stored. */
+/** Converts the fields of a request to a stored value. */
 export function stored(key: Key | null, data: unknown): Stored {
   return key === null ? { data: kept(data) } : { key };
 }
 
-/**
- * Returns a value in the form in which it is sent: with the state of its task, and the error of a failed one.
- */
+/** Converts a stored value to its wire form. For a task, that includes its state and any error. */
 export function recordOf(m: SchedulerMachine, value: Stored): SharedRecord {
   if (!("key" in value)) return { type: "msgpack", value: value.data };
   const ts = m.tasks.get(value.key);
@@ -34,7 +32,7 @@ export function recordOf(m: SchedulerMachine, value: Stored): SharedRecord {
   };
 }
 
-/** Requests that wait until a key is known: what names it can overtake the graph in which it comes. */
+/** Requests that wait until the scheduler knows a key: a request can overtake the graph with that key. */
 export class Arrivals {
   readonly #waiting = new TextMap<Key, Map<number, () => unknown>>();
 
@@ -59,7 +57,7 @@ export class Arrivals {
     });
   }
 
-  /** Goes on with requests whose keys are known now. */
+  /** Resumes the requests that wait for these keys. */
   arrived(m: SchedulerMachine, keys: readonly Key[]): void {
     for (const key of keys) {
       for (const [ask, go] of this.#waiting.get(key) ?? []) {

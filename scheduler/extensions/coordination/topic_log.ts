@@ -1,5 +1,5 @@
 /**
- * The latest events of each topic, as many as there is room for.
+ * A bounded log of the latest events of each topic.
  *
  * @module
  */
@@ -7,25 +7,25 @@
 import { KeyTable } from "../../../internal/collections/key_table.ts";
 import type { TopicEvent } from "../../../protocol/messages/requests/coordination.ts";
 
-/** Events that are kept of each topic; older ones are dropped. */
+/** Maximum number of events per topic; the oldest are dropped. */
 const EVENTS_MAX = 1000;
-/** Bytes of the events that are kept of a topic. */
+/** Maximum bytes of events per topic. */
 const TOPIC_BYTES_MAX = 5e6;
-/** Topics whose events are kept; the one that was used least lately is dropped. */
+/** Maximum number of topics; the least recently written one is dropped. */
 const TOPICS_MAX = 10_000;
-/** Bytes of all events that are kept. */
+/** Maximum bytes of events across all topics. */
 const BYTES_MAX = 1e8;
 
 interface Topic {
   readonly events: TopicEvent[];
-  /** Bytes of each. */
+  /** Size of each event in bytes. */
   readonly sizes: number[];
   bytes: number;
 }
 
 /** Events by topic. */
 export class TopicLog {
-  /** The topic that was used last is last. */
+  /** Ordered from least to most recently written. */
   readonly #topics = new KeyTable<string, Topic>();
   /** Topics that are dropped before all others. */
   readonly #givingWay = new KeyTable<string, Topic>();
@@ -41,7 +41,7 @@ export class TopicLog {
     return Object.fromEntries(Array.from(this.#topics, ([name, { events }]) => [name, events]));
   }
 
-  /** Adds an event to some topics. In place of one that is too large for a topic, a note is kept. */
+  /** Adds an event to some topics. An event that exceeds a topic's size limit is replaced by a note. */
   add(names: readonly string[], event: TopicEvent): void {
     const size = sizeOf(event);
     if (size > TOPIC_BYTES_MAX) return this.add(names, [event[0], `Not kept, as it has ${size} bytes`]);
@@ -52,7 +52,7 @@ export class TopicLog {
       topic.bytes += size;
       this.#bytes += size;
       while (topic.events.length > EVENTS_MAX || topic.bytes > TOPIC_BYTES_MAX) this.#dropFirst(topic);
-      this.#topics.delete(name); // to stand last
+      this.#topics.delete(name); // move to the end
       this.#topics.set(name, topic);
       this.#givingWay.delete(name);
     }
@@ -62,7 +62,7 @@ export class TopicLog {
     }
   }
 
-  /** Has a topic dropped before the others if room is needed, until it gets another event. */
+  /** Marks a topic to be evicted first when space is needed. Its next event clears the mark. */
   giveWay(name: string): void {
     const topic = this.#topics.get(name);
     if (topic !== undefined) this.#givingWay.set(name, topic);
@@ -83,7 +83,7 @@ export class TopicLog {
   }
 }
 
-/** About how many bytes a value of a message takes. */
+/** Estimates the size of a decoded value in bytes. */
 function sizeOf(value: unknown): number {
   if (typeof value === "string") return value.length;
   if (value instanceof Uint8Array) return value.byteLength;

@@ -17,11 +17,11 @@ import type { WorkerState } from "../../state/model/worker_state.ts";
 import { TopicLog } from "./topic_log.ts";
 import { kept } from "./waiters.ts";
 
-/** What is known of a subscriber. */
+/** A client's subscription to one topic. */
 interface Subscriber {
-  /** Events since it subscribed, also those that were lost with a link. */
+  /** Number of events since the subscription, including those lost with a broken connection. */
   events: number;
-  /** The client's `returns` when it subscribed: after another one it first has to say what it has heard. */
+  /** The client's reconnect count when it subscribed. After a reconnect it must subscribe again. */
   returns: number;
 }
 
@@ -30,9 +30,9 @@ export class Topics implements Extension {
   readonly #log = new TopicLog();
   readonly #subscribers = new TextMap<string, Map<ClientState, Subscriber>>();
   readonly #subscriptions = new Map<ClientState, Set<string>>();
-  /** Workers that were told that somebody listens to what their tasks print. */
+  /** Workers that forward their tasks' console output, because a client subscribed to it. */
   readonly #telling = new Set<WorkerState>();
-  /** When the topics of clients and workers that left are due to be forgotten; the earliest is first. */
+  /** Cleanup times for the topics of clients and workers that left, earliest first. */
   readonly #leaving = new KeyTable<string, number>();
   readonly #cleanupDelay: number;
 
@@ -64,7 +64,7 @@ export class Topics implements Extension {
       const before = subscribers.get(cs);
       this.#subscribers.set(topic, subscribers.set(cs, { events: before?.events ?? 0, returns: cs.returns }));
       if (topic === CONSOLE_TOPIC) { for (const ws of m.workers.values()) this.#hear(m, ws); }
-      const isBack = before !== undefined && before.returns < cs.returns; // else it has heard all
+      const isBack = before !== undefined && before.returns < cs.returns; // otherwise it missed no events
       if (!isBack || heard === undefined || heard >= before.events) return;
       const missed = before.events - heard;
       for (const event of this.#log.of(topic).slice(-missed)) {
@@ -74,14 +74,14 @@ export class Topics implements Extension {
     "unsubscribe-topic": (m, cs, { topic }) => this.#unsubscribe(m, topic, cs),
   };
 
-  /** Lets a worker tell what its tasks print. */
+  /** Asks a Deno worker to forward its tasks' console output. */
   #hear(m: SchedulerMachine, ws: WorkerState): void {
     if (ws.pool.runtime !== "deno" || this.#telling.has(ws)) return;
     this.#telling.add(ws);
     m.outbox.tellWorker(ws, { op: "tell-console", wanted: true });
   }
 
-  /** A worker that came later is told before its first task. */
+  /** Enables console forwarding on a worker that joined after the subscription, before its first task. */
   taskPlaced(m: SchedulerMachine, _ts: TaskState, ws: WorkerState): void { // hot: per task
     if (this.#subscribers.size > 0 && this.#subscribers.has(CONSOLE_TOPIC)) this.#hear(m, ws);
   }
@@ -93,11 +93,11 @@ export class Topics implements Extension {
   }
 
   #leave(m: SchedulerMachine, topic: string): void {
-    this.#leaving.delete(topic); // to stand last
+    this.#leaving.delete(topic); // move to the end
     this.#leaving.set(topic, m.now + this.#cleanupDelay);
   }
 
-  /** When the next topic is due to be forgotten. */
+  /** Time of the next topic cleanup. */
   get deadline(): number { // hot: per batch
     if (this.#leaving.size === 0) return Infinity;
     const [first = Infinity] = this.#leaving.values();
@@ -114,7 +114,7 @@ export class Topics implements Extension {
     }
   }
 
-  /** The clock was set back; ahead, if `seconds` is negative. */
+  /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
     for (const [topic, due] of this.#leaving) this.#leaving.set(topic, due - seconds);
   }
@@ -134,7 +134,7 @@ export class Topics implements Extension {
   /** Forgets what a client has subscribed to. */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
     for (const topic of this.#subscriptions.get(cs) ?? []) this.#unsubscribe(m, topic, cs);
-    if (cs.mayOnlyLook) return; // an observer has no topic of its own
+    if (cs.mayOnlyLook) return; // a read-only client has no topic of its own
     this.#leave(m, cs.id);
     this.#log.giveWay(cs.id); // each task that submits tasks may be a client
   }

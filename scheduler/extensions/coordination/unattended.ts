@@ -1,5 +1,6 @@
 /**
- * Tasks that run to their end although no client waits for them (`fire_and_forget` in distributed/client.py).
+ * Fire-and-forget tasks, which run to completion although no client waits for them (`fire_and_forget` in
+ * `distributed/client.py`).
  *
  * @module
  */
@@ -11,7 +12,7 @@ import type { SchedulerMachine } from "../../state/model/machine.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { holdAs } from "./holder.ts";
 
-/** Wants such tasks until they have ended. */
+/** Keeps fire-and-forget tasks alive until they finish or fail. */
 export class Unattended implements Extension {
   readonly #tasks = new Set<TaskState>();
 
@@ -29,7 +30,7 @@ export class Unattended implements Extension {
     },
   };
 
-  /** Lets go of a task that has ended. */
+  /** Releases a fire-and-forget task once it is done. */
   taskChanged(m: SchedulerMachine, ts: TaskState): void {
     if (!hasEnded(ts) || !this.#tasks.delete(ts)) return;
     m.unwatch(ts);

@@ -17,14 +17,14 @@ import { hold, letAllGo, letGo } from "./holder.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
 import { wait } from "./waiters.ts";
 
-/** Who asks for a value. */
+/** The sender of a `get` request. */
 interface Reader {
   readonly client: ClientId;
-  /** By this name the client says if it gave up; undefined if it says nothing, as in Dask. */
+  /** Token with which the client can cancel the request; undefined for Python clients, which can't. */
   readonly token: string | undefined;
 }
 
-/** A client has read a task, and has not said yet that it wants it. */
+/** A task that a client has read from a variable, but has not claimed yet. */
 interface Reading {
   readonly name: Key;
   readonly token: string;
@@ -34,9 +34,9 @@ interface Reading {
 
 class Variable {
   value: Stored | null = null;
-  /** Its readings, by their tokens. */
+  /** Unclaimed reads, by token. */
   readonly readings: Map<string, Reading> = new TextMap();
-  /** Requests that wait for a value, by the number of the answer. */
+  /** Requests that wait for a value, by request id. */
   readonly waiting: Map<number, Reader> = new Map();
 }
 
@@ -89,12 +89,12 @@ export class Variables implements Extension {
     this.#arrivals.arrived(m, keys);
   }
 
-  /** A task that the client read and did not take over is no longer kept for it. */
+  /** Releases the tasks that the client read but did not claim. */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
     for (const { name, token } of this.#readings.of(cs.id)) this.#endReading(m, name, token);
   }
 
-  /** Returns whether there was such a reading. */
+  /** Ends an unclaimed read. Returns whether the token had one. */
   #endReading(m: SchedulerMachine, name: Key, token: string): boolean {
     const variable = this.#byName.get(name);
     const reading = variable?.readings.get(token);
@@ -131,7 +131,7 @@ export class Variables implements Extension {
     if (record.type !== "Future" || this.#ended.take(reader.token)) return record;
     if (reader.token !== undefined && !m.clients.has(reader.client)) return record; // nobody would confirm it
     const { client, token = `${client}-${this.#tokens++}` } = reader;
-    this.#endReading(m, name, token); // if it is asked again
+    this.#endReading(m, name, token); // in case the request is a retry
     const reading = { name, token, key: record.value, client };
     this.#variable(name).readings.set(token, reading);
     this.#readings.add(client, reading);
@@ -139,8 +139,8 @@ export class Variables implements Extension {
   }
 
   /**
-   * Releases a task that is no longer the value, unless a client is reading it. A deleted variable ends with
-   * its last reading.
+   * Releases a task that is no longer the variable's value, unless it has an unclaimed read. A deleted
+   * variable is removed when its last read ends.
    */
   #letGoUnread(m: SchedulerMachine, name: Key, variable: Variable, key: Key | null): void {
     const { value, readings } = variable;

@@ -1,5 +1,5 @@
 /**
- * What several extensions need: names in errors, deadlines, values that outlive their message.
+ * Helpers that several extensions share: deferred replies, the owners of ids, and copies of message values.
  *
  * @module
  */
@@ -9,13 +9,13 @@ import type { ClientId, Key } from "../../../protocol/messages/types/common.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import { type GiveUp, LATER, RequestError } from "../../state/model/requests.ts";
 
-/** Has a request wait for at most `seconds`; null for no limit. */
+/** Defers the reply to a request, with a timeout of `seconds`; null for none. */
 export function wait(m: SchedulerMachine, ask: number, seconds: number | null, giveUp: GiveUp): typeof LATER {
   m.requests.add(ask, seconds === null ? Infinity : m.now + seconds, giveUp);
   return LATER;
 }
 
-/** Answers a request that waited with what `go` returns, or with the error that it throws. */
+/** Answers a deferred request with the result of `go`, or with the error that it throws. */
 export function goOn(m: SchedulerMachine, ask: number, go: () => unknown): void {
   m.requests.end(ask);
   try {
@@ -28,21 +28,21 @@ export function goOn(m: SchedulerMachine, ask: number, go: () => unknown): void 
 }
 
 /**
- * Returns the client that made an id. The ids of this package's clients begin with their names and `/`. Those
- * of Python's don't say whose they are.
+ * Returns the client that created an id. Ids from TypeScript clients start with the client's name and `/`.
+ * Ids from Python clients name no owner.
  */
 export function ownerOf(id: string): ClientId | undefined {
   const end = id.lastIndexOf("/");
   return end < 0 ? undefined : id.slice(0, end) as ClientId;
 }
 
-/** Returns the client that made an id, if it has left. */
+/** Returns the client that created an id, if it has left. */
 function leftOwnerOf(m: SchedulerMachine, id: string): ClientId | undefined {
   const client = ownerOf(id);
   return client === undefined || m.clients.has(client) ? undefined : client;
 }
 
-/** Refuses a request that its client's goodbye has overtaken: nobody would give back what it gets. */
+/** Refuses a request that arrives after its client has left: nobody would release what it acquires. */
 export function checkOwner(m: SchedulerMachine, id: string): void {
   const client = leftOwnerOf(m, id);
   if (client === undefined) return;
@@ -54,7 +54,7 @@ export function shown(name: Key): string {
   return keyText(name);
 }
 
-/** Copies the bytes in a value of a message, which would keep the whole message in memory. */
+/** Copies the byte arrays in a decoded value. As views, they would keep the whole message in memory. */
 export function kept(value: unknown): unknown {
   if (value instanceof Uint8Array) return value.byteLength < value.buffer.byteLength ? value.slice() : value;
   if (Array.isArray(value)) return value.map(kept);

@@ -1,6 +1,6 @@
 /**
- * Copies of results that somebody asks for: more of them, for speed and safety, or others, so that memory is
- * used evenly (`distributed/scheduler.py`, `replicate`, `rebalance`). Workers fetch them from each other.
+ * Copies results between workers on request: `replicate` adds replicas for speed and safety, and `rebalance`
+ * moves them to even out memory use (`distributed/scheduler.py`). Workers fetch from each other.
  *
  * @module
  */
@@ -21,46 +21,48 @@ import type { WorkerState } from "../../state/model/worker_state.ts";
 import { loseCopy } from "../../state/handlers/worker_stimuli.ts";
 import { planMoves, type RebalanceLimits } from "./rebalance.ts";
 
-/** Seconds without a new copy after which the missing ones are given up, plus more for each MB. */
+/** Base timeout: seconds without a new replica after which a request fails. */
 const PATIENCE = 30;
-/** A holder sends to many at once, so each gets only a part of what the network carries. */
+/** Additional seconds per MB of the largest result. A holder shares its bandwidth among many receivers. */
 const PATIENCE_PER_MB = 1;
-/** With more missing copies than this, an order looks at all of them only at its renewals. */
+/** A job with more missing replicas than this is scanned in full only on retries, not on every change. */
 const FEW = 1000;
 
-/** Copies that are being made for one request. */
+/** The transfers of one `replicate` or `rebalance` request. */
 interface Order {
   readonly ask: number;
-  /** Workers that fetch each result. */
+  /** For each result, the workers that still have to fetch it. */
   readonly receivers: Map<TaskState, Set<WorkerState>>;
-  /** Bytes that each of them was to fetch at first. */
+  /** Total bytes initially assigned to each receiver. */
   readonly bytes: ReadonlyMap<WorkerState, number>;
-  /** Workers that drop each result when it is elsewhere. */
+  /** For each result, the workers that drop it once it is copied. */
   readonly senders: Map<TaskState, Set<WorkerState>>;
-  /** Receivers that tried to fetch each result, in vain. */
+  /** For each result, the receivers that failed to fetch it. */
   readonly refused: Map<TaskState, Set<WorkerState>>;
-  /** Results that were given up, and why. */
+  /** Results that could not be copied, with the reason. */
   readonly failed: Map<TaskState, string>;
-  /** Results that may be done since the last look: their last copy came, or a receiver has failed. */
+  /** Results to check in the next scan: their last replica arrived, or a receiver failed. */
   readonly tried: Set<TaskState>;
-  /** Seconds that it waits for the next copy, which may be of its largest result. */
+  /** Seconds to wait for the next replica; scaled to the largest result. */
   readonly patience: number;
-  /** When the missing copies are given up, in seconds since the epoch. */
+  /** Deadline for the next replica, in seconds since the epoch. */
   until: number;
-  /** When they are asked for again. */
+  /** When to repeat the fetch commands for missing replicas. */
   readonly renewal: Renewal;
-  /** The answer if all copies are made. */
+  /** The reply to send if all transfers succeed. */
   readonly success: CopyReply | null;
 }
 
-/** Makes copies of results. */
+/** Handles `replicate` and `rebalance`. */
 export class Copies implements Extension {
   readonly #orders = new Map<number, Order>();
-  /** Bytes that open orders have for each worker. Else all requests of a moment would choose the same. */
+  /**
+   * Bytes that open jobs have assigned to each worker, so that concurrent requests choose different workers.
+   */
   readonly #coming = new Map<WorkerState, number>();
   readonly #limits: RebalanceLimits;
 
-  /** @param limits When memory counts as used unevenly. */
+  /** @param limits Memory thresholds for `rebalance`. */
   constructor(limits: RebalanceLimits) {
     this.#limits = limits;
   }
@@ -82,13 +84,13 @@ export class Copies implements Extension {
       for (const ts of new Set(tasks as TaskState[])) {
         const holders = [...ts.whoHas].filter((ws) => workers.has(ws));
         if (holders.length > count && isDeleting) drop(m, ts, holders.sort(byLoad).slice(count));
-        const [maker] = ts.whoHas; // a worker of its language can use it best
+        const [maker] = ts.whoHas; // prefer receivers with the holder's runtime
         const chosen = new Set<WorkerState>();
         const fits = (ws: WorkerState) => workers.has(ws) && !ts.whoHas.has(ws) && !chosen.has(ws);
         const lacking = () => count - holders.length - chosen.size;
-        for (const order of this.#orders.values()) { // those that get it anyway
+        for (const order of this.#orders.values()) { // first count the workers that are already fetching it
           if (lacking() <= 0) break;
-          if (order.senders.has(ts)) continue; // a move makes no further copy
+          if (order.senders.has(ts)) continue; // a move adds no replica
           for (const ws of order.receivers.get(ts) ?? []) if (lacking() > 0 && fits(ws)) chosen.add(ws);
         }
         const ownFirst = pools.toSorted((a, b) =>
@@ -115,25 +117,25 @@ export class Copies implements Extension {
     },
   };
 
-  /** When copies are asked for again. */
+  /** Time of the next retry. */
   get deadline(): number {
     let next = Infinity;
     for (const { renewal } of this.#orders.values()) next = Math.min(next, renewal.at);
     return next;
   }
 
-  /** Asks again for what is missing, and gives up what took too long. */
+  /** Requests missing replicas again, and fails the jobs that have timed out. */
   tick(m: SchedulerMachine): void {
     for (const order of this.#orders.values()) {
       if (m.now < order.renewal.at) continue;
-      this.#look(m, order, order.receivers.keys()); // a worker may have left since the last one
+      this.#look(m, order, order.receivers.keys()); // a worker may have left since the last scan
       if (!this.#orders.has(order.ask)) continue;
       if (m.now >= order.until) this.#end(m, order);
       else if (order.renewal.renew(m.now, countMissing(order))) request(m, order);
     }
   }
 
-  /** The clock was set back; ahead, if `seconds` is negative. */
+  /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
     for (const order of this.#orders.values()) {
       order.renewal.at -= seconds;
@@ -171,7 +173,7 @@ export class Copies implements Extension {
     }
   }
 
-  /** Ends orders whose copies are there. */
+  /** Finishes the jobs whose transfers are complete. */
   copiesChanged(m: SchedulerMachine): void {
     for (const order of this.#orders.values()) {
       const isFew = order.receivers.size <= FEW && countMissing(order) <= FEW;
@@ -243,7 +245,7 @@ export class Copies implements Extension {
   #forget(ask: number): void {
     for (const [ws, amount] of this.#orders.get(ask)?.bytes ?? []) addBytes(this.#coming, ws, -amount);
     this.#orders.delete(ask);
-    if (this.#orders.size === 0) this.#coming.clear(); // sums of huge sizes are not exact
+    if (this.#orders.size === 0) this.#coming.clear(); // resets rounding errors from huge sizes
   }
 }
 
@@ -253,7 +255,9 @@ function addBytes(byWorker: Map<WorkerState, number>, ws: WorkerState, amount: n
   else byWorker.delete(ws);
 }
 
-/** Returns why a result that is gone fails an order. One that was only to be moved does not. */
+/**
+ * Returns the failure reason for a result that is no longer in memory. For `rebalance` that is no failure.
+ */
 function whyGone({ senders }: Order): string | undefined {
   return senders.size > 0
     ? undefined
@@ -261,8 +265,8 @@ function whyGone({ senders }: Order): string | undefined {
 }
 
 /**
- * Returns why none of the receivers that still lack a result can fetch it; undefined while there is hope.
- * Each must have tried: what failed between two workers before may have been the fault of another result.
+ * Returns why none of the remaining receivers can fetch a result; undefined if one still might. Each receiver
+ * must have tried: an earlier failure between two workers may have been caused by another result.
  */
 function whyStuck(
   m: SchedulerMachine,
@@ -293,7 +297,7 @@ function request(m: SchedulerMachine, order: Order): void {
   requests.send(m, m.stimulusId);
 }
 
-/** Has workers drop their copies; the last one on a worker that stays is kept. */
+/** Drops a result from workers, but never its last replica on a worker that is staying. */
 function drop(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[]): void {
   for (const ws of workers) {
     if (!ts.whoHas.values().some((other) => other !== ws && stays(other))) continue;

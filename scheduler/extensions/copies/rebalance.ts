@@ -1,6 +1,6 @@
 /**
- * Which results move, so that workers use about the same share of memory (`distributed/scheduler.py`,
- * `_rebalance_find_msgs`).
+ * Plans which results to move so that workers use about the same amount of memory
+ * (`distributed/scheduler.py`, `_rebalance_find_msgs`).
  *
  * @module
  */
@@ -13,38 +13,38 @@ import { memoryUsed } from "../../state/model/memory.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 
-/** When memory counts as used unevenly, as shares of a worker's limit. */
+/** Thresholds for `rebalance`, as fractions of a worker's memory limit. */
 export interface RebalanceLimits {
-  /** A worker that uses less gives nothing away. */
+  /** A worker below this fraction sends nothing. */
   readonly senderMin: number;
-  /** A worker that uses more takes nothing. */
+  /** A worker above this fraction receives nothing. */
   readonly recipientMax: number;
-  /** Difference between two workers that is not worth a move. */
+  /** Difference between two workers that is too small to be worth a move. */
   readonly gap: number;
-  /** What counts as used. */
+  /** Which memory measure is compared. */
   readonly measure: MemoryMeasure;
 }
 
 /** A result that moves from one worker to another. */
 export interface Move {
-  /** Its task. */
+  /** The task whose result moves. */
   readonly task: TaskState;
-  /** Holds it. */
+  /** The sender. */
   readonly from: WorkerState;
-  /** Gets it. */
+  /** The recipient. */
   readonly to: WorkerState;
 }
 
 interface Balance {
   readonly ws: WorkerState;
-  /** Bytes to give away, or to take, until the worker is at the mean. */
+  /** Bytes to send or receive until the worker is at the mean. */
   most: number;
-  /** Bytes to give away, or to take, until it is near enough to the mean. */
+  /** Bytes to send or receive until the worker is within half the gap of the mean. */
   least: number;
 }
 
 interface Sender extends Balance, HeapItem {
-  /** Its movable results that were not looked at yet, roughly the oldest first. */
+  /** Movable results that were not considered yet, roughly oldest first. */
   readonly left: Iterator<TaskState, undefined>;
 }
 
@@ -70,7 +70,7 @@ export function planMoves(
   }
   const moves: Move[] = [];
   recipients.sort((left, right) => right.most - left.most);
-  // Always from the fullest: the recipients may have no room left before all senders are at the mean.
+  // Always take from the fullest sender: recipients may fill up before all senders are at the mean.
   while (recipients.length > 0) {
     const sender = senders.pop();
     if (sender === undefined) break;
@@ -83,12 +83,12 @@ export function planMoves(
   return moves;
 }
 
-/** Counts a result for the recipient that has most room, and returns that; undefined if the result stays. */
+/** Assigns a result to the recipient with the most room, and returns it; undefined if the result stays. */
 function give(task: TaskState, sender: Balance, recipients: Balance[]): WorkerState | undefined {
-  if (task.size > sender.most) return undefined; // it would make a recipient of the sender, and come back
+  if (task.size > sender.most) return undefined; // the sender would drop below the mean
   const index = recipients.findIndex(({ ws }) => !task.whoHas.has(ws));
   const recipient = recipients[index];
-  if (recipient === undefined || task.size > recipient.most) return undefined; // later ones take even less
+  if (recipient === undefined || task.size > recipient.most) return undefined; // the rest have less room
   for (const balance of [sender, recipient]) {
     balance.most -= task.size;
     balance.least -= task.size;
@@ -98,7 +98,7 @@ function give(task: TaskState, sender: Balance, recipients: Balance[]): WorkerSt
   return recipient.ws;
 }
 
-/** Returns where a recipient belongs among sorted ones. To sort them for each move would take seconds. */
+/** Returns a recipient's insertion index by binary search. Sorting after each move would take seconds. */
 function placeOf({ most }: Balance, sorted: readonly Balance[]): number {
   let [low, high] = [0, sorted.length];
   while (low < high) {

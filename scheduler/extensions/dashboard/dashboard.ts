@@ -1,5 +1,5 @@
 /**
- * What the dashboard's page shows. While nobody looks at it, a task costs one comparison more.
+ * Collects the data that the dashboard shows. While no page is open, it costs one comparison per task.
  *
  * @module
  */
@@ -17,28 +17,28 @@ import { taskGraph } from "./task_graph.ts";
 import { taskList } from "./task_list.ts";
 import { keyMeant, taskPage } from "./task_page.ts";
 
-/** Seconds for which runs are noted after a question; without another one, nobody looks any more. */
+/** Seconds for which task runs are recorded after a poll. Without another poll, no page is open any more. */
 const WATCHED_SECONDS = 10;
 
-/** The latest moment, and how things are now. */
+/** One update of the dashboard. */
 export interface Picture {
-  /** For charts. */
+  /** The latest sample for the time-series charts. */
   readonly moment: Moment;
-  /** For everything else; null if only the moment is wanted. */
+  /** The current state of workers and tasks; null if only the sample was requested. */
   readonly present: Present | null;
 }
 
-/** Answers the questions of the dashboard. */
+/** Answers the dashboard's requests. */
 export class Dashboard implements Extension {
   readonly #runs = new RunBlocks();
-  /** Time of the last question; later ones cover what happened since. */
+  /** Time of the last poll. The next sample covers the interval since then. */
   #askedAt = -Infinity;
   #watchedUntil = -Infinity;
   #finished = 0;
   #failed = 0;
   readonly #graphItems: number;
 
-  /** @param graphItems Number of tasks up to which the graph has each of them. */
+  /** @param graphItems Maximum number of tasks in the graph; above it, task groups are shown. */
   constructor(graphItems = 5000) {
     this.#graphItems = graphItems;
   }
@@ -58,7 +58,7 @@ export class Dashboard implements Extension {
     },
   };
 
-  /** Notes a run. */
+  /** Records a task run, if a dashboard page is open. */
   taskRan( // hot: per task
     m: SchedulerMachine,
     ts: TaskState,
@@ -73,12 +73,12 @@ export class Dashboard implements Extension {
     this.#runs.add(ws, thread, isFinished ? ts.group.name : `!${ts.group.name}`, message.startstops, m.now);
   }
 
-  /** Its threads are shown no more. */
+  /** Removes the worker's threads from the task stream chart. */
   workerLeft(_m: SchedulerMachine, ws: WorkerState): void {
     this.#runs.remove(ws);
   }
 
-  /** The clock was set back; ahead, if `seconds` is negative. */
+  /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
     this.#askedAt -= seconds;
     this.#watchedUntil -= seconds;
@@ -86,7 +86,7 @@ export class Dashboard implements Extension {
 
   #moment(m: SchedulerMachine): Moment {
     if (m.now > this.#watchedUntil) {
-      this.#runs.clear(); // workers may have left, and it was not told of runs
+      this.#runs.clear(); // stale: no runs were recorded while no page was open
       this.#finished = this.#failed = 0;
       this.#askedAt = m.now;
     }

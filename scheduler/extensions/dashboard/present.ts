@@ -1,5 +1,5 @@
 /**
- * How workers and tasks are now, for the dashboard.
+ * Summarizes the current state of workers and tasks for the dashboard.
  *
  * @module
  */
@@ -19,14 +19,14 @@ import { strandedCount, strandedGroups } from "../../state/model/stranded.ts";
 import { State } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 
-/** Workers that are shown each for itself; the sums are of all. */
+/** Maximum number of workers that are listed. The totals cover all workers. */
 const WORKERS_MAX = 1000;
-/** Names of tasks that are shown. */
+/** Maximum number of task prefixes that are listed. */
 const PREFIXES_MAX = 50;
-/** Reasons why tasks can't run that are shown: each task can have its own. */
+/** Maximum number of distinct reasons listed for unrunnable tasks; each task can have its own. */
 const REASONS_MAX = 5;
 
-/** Returns how things are now. */
+/** Returns the current state of workers and tasks. */
 export function presentOf(m: SchedulerMachine): Present {
   const prefixes = prefixesOf(m);
   const workers = Array.from(m.workers.values().take(WORKERS_MAX), (ws) => shown(m, ws));
@@ -41,7 +41,7 @@ export function presentOf(m: SchedulerMachine): Present {
   };
 }
 
-/** Returns what can't run: graphs, the reasons of the most tasks, and the number of all other tasks. */
+/** Groups unrunnable graphs and tasks by reason. Less common reasons are merged into a last row. */
 function waitingOf(m: SchedulerMachine): WaitingFacts[] {
   const found = strandedGroups(m).sort((a, b) => b.graphs - a.graphs || b.tasks - a.tasks).slice(
     0,
@@ -51,7 +51,7 @@ function waitingOf(m: SchedulerMachine): WaitingFacts[] {
   return tasks > 0 ? [...found, { reason: "as above, or for other reasons", tasks, graphs: 0 }] : found;
 }
 
-/** Returns the sums over all workers: each second, so without an object for each. */
+/** Returns totals over all workers. Called every second, so it allocates no object per worker. */
 export function totalsOf(m: SchedulerMachine): ShownTotals {
   const memory = memoryOf(m.workers.values());
   const totals = {
@@ -134,7 +134,7 @@ function shown(m: SchedulerMachine, ws: WorkerState): ShownWorker {
   };
 }
 
-/** Returns the tasks by name, those with the most tasks first. */
+/** Returns task counts by prefix, the largest prefix first. */
 function prefixesOf(m: SchedulerMachine): ShownPrefix[] {
   const found = new TextMap<string, { -readonly [Name in keyof ShownPrefix]: ShownPrefix[Name] }>();
   for (const { name, counts, prefix } of m.groups.values()) {
@@ -160,7 +160,7 @@ function rounded(seconds: number): number {
   return Math.round(seconds * 1000) / 1000;
 }
 
-/** Turns rows into columns. `like` has the names of the columns, also if there are no rows. */
+/** Turns rows into columns. `like` supplies the column names, even if there are no rows. */
 function columns<Row extends object>(
   rows: readonly Row[],
   like: Row,

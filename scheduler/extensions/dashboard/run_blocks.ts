@@ -1,6 +1,6 @@
 /**
- * Draws what runs on the threads of a cluster as blocks, of which there are never too many: a page has as
- * many pixels for ten tasks a second as for ten thousand.
+ * Turns task runs into the blocks of the dashboard's task stream chart, one lane per thread. Short runs are
+ * merged to bound the number of blocks: the chart has the same pixels for 10 tasks a second as for 10,000.
  *
  * @module
  */
@@ -10,49 +10,49 @@ import type { ShownRun, ShownRuns } from "../../../protocol/messages/types/pictu
 import type { StartStop } from "../../../protocol/messages/types/start_stop.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 
-/** Threads that are shown: more than that are thinner than a line. */
+/** Maximum number of lanes (threads). With more, a lane would be thinner than a line. */
 const LANES_MAX = 128;
-/** Blocks a second, about: threads share them. */
+/** Target number of blocks per second, across all lanes. */
 const BLOCKS_PER_SECOND = 500;
-/** Blocks between two questions: tasks that overlap in a thread could make more. */
+/** Maximum number of blocks between two polls. Tasks that overlap in a thread could exceed the target. */
 const BLOCKS_MAX = 4000;
-/** Names between two questions; further tasks are `OTHERS`. */
+/** Maximum number of task names between two polls; further names become `OTHERS`. */
 const NAMES_MAX = 200;
 const OTHERS = "(others)";
-/** Steps of a run that are looked at. */
+/** Maximum number of `startstops` entries that are drawn per run. */
 const STEPS_MAX = 10;
-/** Seconds that one step can have taken; workers may write anything. */
+/** Maximum plausible duration of a step in seconds. Workers' reports are not trusted. */
 const SECONDS_MAX = 1e6;
 
-/** If a run is reported so many seconds later than the worker's others, a clock was set. */
+/** A report that is this many seconds later than the worker's usual lag indicates a clock jump. */
 const LATE_SECONDS = 10;
 
-/** A worker that ran something. */
+/** Chart state of one worker. */
 interface Runner {
-  /** Indexes of its threads. */
+  /** Lane index by thread id. */
   readonly lanes: Map<number | null, number>;
-  /** Least seconds from the end of a run until it was told: so far its clock is behind, or ahead. */
+  /** Minimum seconds from the end of a run to its report: an estimate of the worker's clock offset. */
   lag: number;
 }
 
-/** A block, in seconds. */
+/** One or more consecutive runs in a lane. Times are in seconds. */
 interface Block {
   readonly lane: number;
   name: number;
   readonly start: number;
   stop: number;
   busy: number;
-  /** The longest run, which gives the block its name. */
+  /** Duration of the longest run, which gives the block its name. */
   longest: number;
   count: number;
 }
 
-/** The blocks since they were last taken. */
+/** Accumulates blocks between two polls. */
 export class RunBlocks {
   readonly #runners = new Map<WorkerState, Runner>();
-  /** Names of the threads that are shown; null for one that is gone. */
+  /** Label of each lane; null for a free lane, whose worker has left. */
   readonly #labels: (string | null)[] = [];
-  /** Number of nulls in it. */
+  /** Number of nulls in `#labels`. */
   #freeLanes = 0;
   readonly #latest: (Block | undefined)[] = [];
   #names = new TextMap<string, number>();
@@ -60,9 +60,9 @@ export class RunBlocks {
   #hidden = 0;
 
   /**
-   * Adds a run of a task that was told of at `now`.
+   * Adds a task run that was reported at `now`.
    *
-   * @param name Name of the task, with `!` before it if it failed.
+   * @param name Name of the task, prefixed with `!` if it failed.
    */
   add( // hot: per task
     ws: WorkerState,
@@ -106,7 +106,7 @@ export class RunBlocks {
     this.#blocks.push(block);
   }
 
-  /** Index of a thread; -1 if there is no room for it. */
+  /** Allocates a lane for a thread. Returns its index, or -1 if all lanes are taken. */
   #newLane(ws: WorkerState, { lanes }: Runner, thread: number | null): number { // hot: per hidden task
     if (this.#labels.length === LANES_MAX && this.#freeLanes === 0) return -1;
     const free = this.#labels.indexOf(null);
@@ -136,7 +136,7 @@ export class RunBlocks {
     this.#runners.delete(ws);
   }
 
-  /** Returns the blocks since the last time. `now`: seconds since the epoch. */
+  /** Returns and clears the accumulated blocks. `now` is in seconds since the epoch. */
   take(now: number): ShownRuns {
     const blocks = this.#blocks;
     const column = (of: (block: Block) => number) => blocks.map(of);

@@ -1,5 +1,5 @@
 /**
- * The graph of all tasks, or of their groups if there are too many to be seen.
+ * Builds the dashboard's dependency graph: of tasks, or of task groups if there are too many tasks to draw.
  *
  * @module
  */
@@ -10,12 +10,12 @@ import type { SchedulerMachine } from "../../state/model/machine.ts";
 import type { TaskGroup } from "../../state/model/task_group.ts";
 import { State, stateName } from "../../state/model/task_state.ts";
 
-/** What needs what: more lines than that show nothing. */
+/** Maximum number of edges. More would be unreadable. */
 const EDGES_MAX = 20_000;
-/** Groups that are shown. */
+/** Maximum number of task groups. */
 const GROUPS_MAX = 500;
 
-/** States of groups: the first one that a task is in counts. */
+/** A group is shown in the first of these states that any of its tasks is in. */
 const URGENT: readonly State[] = [
   State.ERRED,
   State.PROCESSING,
@@ -25,7 +25,7 @@ const URGENT: readonly State[] = [
   State.MEMORY,
 ];
 
-/** Returns the graph: of tasks up to a number of `items`, else of groups. */
+/** Returns the graph of tasks, or of task groups if there are more than `items` tasks. */
 export function taskGraph(m: SchedulerMachine, items: number): TaskGraph {
   return m.tasks.size <= items ? graphOfTasks(m) : graphOfGroups(m);
 }

@@ -1,5 +1,5 @@
 /**
- * Finds tasks for somebody who looks for them.
+ * The dashboard's task search.
  *
  * @module
  */
@@ -11,12 +11,12 @@ import type { SchedulerMachine } from "../../state/model/machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import { keyMeant } from "./task_page.ts";
 
-/** Tasks in an answer. */
+/** Maximum number of search results. */
 const FOUND_MAX = 100;
-/** Keys that are read: the scheduler has other things to do. */
+/** Maximum number of keys that a search scans, so that it does not block the scheduler. */
 const LOOKED_AT = 100_000;
 
-/** Returns the first tasks that fit. */
+/** Returns the first tasks that match a filter. */
 export function taskList(m: SchedulerMachine, { text, state, worker }: TaskFilter): TaskList {
   const fits = (ts: TaskState) => state === "" || ts.stateName === state;
   const named = worker === "" ? m.tasks.get(keyMeant(m, text as Key)) : undefined;
@@ -24,7 +24,7 @@ export function taskList(m: SchedulerMachine, { text, state, worker }: TaskFilte
   let looks = 0;
   for (const tasks of candidates(m, worker)) {
     for (const ts of tasks) {
-      if (!fits(ts)) continue; // not counted as a look: the few failed tasks can be the last of all
+      if (!fits(ts)) continue; // not counted as scanned: the few failed tasks may come last
       if (found.size === FOUND_MAX || looks++ === LOOKED_AT) {
         return { tasks: Array.from(found, row), isPart: true };
       }

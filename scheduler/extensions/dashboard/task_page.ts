@@ -1,5 +1,6 @@
 /**
- * All that is known of one task, but its error: that can have arguments in it.
+ * Collects the details of one task for the dashboard. The task's error is left out, because it can contain
+ * arguments.
  *
  * @module
  */
@@ -13,16 +14,16 @@ import type { Members } from "../../../internal/collections/members.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import { explain } from "../inquiries/explain.ts";
 
-/** Tasks of each kind in an answer. */
+/** Maximum number of dependencies, and of dependents, that are listed. */
 const RELATED_MAX = 50;
-/** Transitions in an answer: the latest ones. */
+/** Maximum number of transitions that are listed; the latest are kept. */
 const STORY_MAX = 100;
-/** Clients and workers in an answer. */
+/** Maximum number of clients, and of workers, that are listed. */
 const PEERS_MAX = 50;
 
 const NO_TASKS: RelatedTasks = { count: 0, first: [] };
 
-/** Returns the key that is meant: the graph, and people, write a tuple as Python shows it. */
+/** Resolves a key as displayed or typed to a task's key. Tuple keys are written in Python's notation. */
 export function keyMeant(m: SchedulerMachine, written: Key): Key {
   return (keysWritten(written) as Key[]).find((key) => m.tasks.has(key)) ?? written;
 }
@@ -46,7 +47,7 @@ export function taskPage(m: SchedulerMachine, key: Key): TaskPage {
   };
 }
 
-/** Names workers for people. */
+/** Replaces worker addresses by display labels. */
 function byLabel(m: SchedulerMachine, workers: TaskExplanation["workers"]): Record<string, string> {
   const rows = Object.entries(workers);
   return Object.fromEntries(

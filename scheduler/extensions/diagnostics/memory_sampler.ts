@@ -1,5 +1,5 @@
 /**
- * Measures the memory of the cluster from time to time (`distributed/diagnostics/memory_sampler.py`).
+ * Samples the cluster's memory use periodically (`distributed/diagnostics/memory_sampler.py`).
  *
  * @module
  */
@@ -13,12 +13,12 @@ import type { SchedulerMachine } from "../../state/model/machine.ts";
 import { memoryOf } from "../../state/model/memory.ts";
 import { RequestError } from "../../state/model/requests.ts";
 
-/** Seconds between two samples, at least and if none are asked for. */
+/** Minimum and default seconds between two samples. */
 const INTERVAL_MIN = 0.01;
 const INTERVAL = 0.5;
-/** Samples that are kept; older ones are dropped. */
+/** Maximum number of samples per sampler; the oldest are dropped. */
 const SAMPLES_MAX = 1_000_000;
-/** Samplers of a client at a time. */
+/** Maximum number of concurrent samplers per client. */
 const SAMPLERS_MAX = 10;
 
 interface Sampler {
@@ -29,7 +29,7 @@ interface Sampler {
   next: number;
 }
 
-/** The samplers that clients have begun. They end with their client. */
+/** The memory samplers that clients have started. A sampler stops when its client leaves. */
 export class MemorySampler implements Extension {
   readonly #byKey = new TextMap<string, Sampler>();
   #count = 0;
@@ -68,12 +68,12 @@ export class MemorySampler implements Extension {
     for (const sampler of this.#byKey.values()) if (sampler.next <= m.now) sample(m, sampler);
   }
 
-  /** The clock was set back; ahead, if `seconds` is negative. */
+  /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
     for (const sampler of this.#byKey.values()) sampler.next -= seconds;
   }
 
-  /** The client no longer reads its samples. */
+  /** Stops the client's samplers. */
   clientLeft(_m: SchedulerMachine, cs: ClientState): void {
     for (const [key, { client }] of this.#byKey) if (client === cs.id) this.#byKey.delete(key);
   }

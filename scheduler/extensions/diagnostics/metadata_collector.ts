@@ -1,6 +1,6 @@
 /**
- * Collects what workers tell of the tasks that are submitted meanwhile (`distributed/scheduler.py`,
- * `CollectTaskMetaDataPlugin`).
+ * Collects the metadata that workers report for tasks, between a client's start and stop requests
+ * (`distributed/scheduler.py`, `CollectTaskMetaDataPlugin`).
  *
  * @module
  */
@@ -15,17 +15,17 @@ import { State, type TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import { kept } from "../coordination/waiters.ts";
 
-/** Collections at a time; the oldest one is dropped if there are more: its client may be gone. */
+/** Maximum number of open collections. Beyond it the oldest is dropped, as its client may be gone. */
 const COLLECTIONS_MAX = 100;
 
 interface Collection {
-  /** Tasks with a smaller number were there before. */
+  /** Tasks with a smaller sequence number were submitted before the collection started. */
   readonly since: number;
   readonly metadata: Record<Key, unknown>;
   readonly state: Record<Key, string>;
 }
 
-/** The collections that clients have begun. */
+/** The metadata collections that clients have started. */
 export class MetadataCollector implements Extension {
   readonly #byName = new TextMap<string, Collection>();
 
@@ -48,13 +48,13 @@ export class MetadataCollector implements Extension {
         throw new RequestError("ValueError", `No collection of task metadata is called ${name || "so"}`);
       }
       this.#byName.delete(name);
-      // Tasks that failed because others did were not run.
+      // Add the tasks that never ran because a dependency failed.
       for (const ts of m.tasks.values()) if (ts.state === State.ERRED) note(collection, ts, null);
       return { metadata: collection.metadata, state: collection.state };
     },
   };
 
-  /** Adds what the worker told. */
+  /** Adds a task's metadata to all open collections. */
   taskRan(_m: SchedulerMachine, ts: TaskState, _ws: WorkerState, message: TaskFinished | TaskErred): void {
     if (this.#byName.size === 0) return;
     const told = message.op === "task-finished" ? message.metadata : null;
@@ -63,7 +63,7 @@ export class MetadataCollector implements Extension {
   }
 }
 
-/** Only tasks count that were submitted for their own sake. */
+/** Adds a task to a collection, if it is new and a client wants it. Intermediate tasks are skipped. */
 function note({ since, metadata, state }: Collection, ts: TaskState, told: unknown): void {
   if (ts.sequence < since || ts.whoWants.size === 0 || ts.key in state) return;
   metadata[ts.key] = told;

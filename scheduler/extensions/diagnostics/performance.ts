@@ -1,6 +1,6 @@
 /**
- * For what the cluster's time and bytes were spent: sums of what workers measure
- * (`Scheduler.cumulative_worker_metrics`), and how long tasks ran and waited.
+ * Cumulative performance metrics: sums of the times and bytes that workers measure
+ * (`Scheduler.cumulative_worker_metrics`), and histograms of how long tasks ran and waited.
  *
  * @module
  */
@@ -16,22 +16,22 @@ import type { Extension, RequestHandlers } from "../../state/model/extension.ts"
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 
-/** Sums that are kept; the one that was begun first goes if there are more. */
+/** Maximum number of sums; the oldest is dropped. */
 const SUMS_MAX = 10_000;
 
-/** What is known of a worker's threads. */
+/** A worker's latest heartbeat. */
 interface Report {
-  /** When it reported, in seconds since the epoch. */
+  /** Time of the heartbeat, in seconds since the epoch. */
   readonly time: number;
-  /** Seconds of the tasks that ran then. */
+  /** Total elapsed seconds of the tasks that were running at that time. */
   readonly running: number;
 }
 
-/** Adds up what workers measure. Nothing is done for a single task. */
+/** Sums the metrics in workers' heartbeats. It does no work per task. */
 export class Performance implements Extension {
   readonly #sums = new Map<string, [labels: readonly string[], sum: number]>();
   readonly #reports = new Map<WorkerState, Report>();
-  /** Seconds that the threads of all workers were there, until their last reports. */
+  /** Total thread-seconds that all workers had available, up to their latest heartbeats. */
   #threadSeconds = 0;
 
   /** Handlers of requests, by operation. */
@@ -45,7 +45,7 @@ export class Performance implements Extension {
     }),
   };
 
-  /** A worker sent a heartbeat. */
+  /** Adds the metrics of a worker's heartbeat. */
   workerReported(
     m: SchedulerMachine,
     ws: WorkerState,
@@ -69,7 +69,7 @@ export class Performance implements Extension {
     }
   }
 
-  /** The worker is gone. */
+  /** Forgets the worker's latest heartbeat. */
   workerLeft(_m: SchedulerMachine, ws: WorkerState): void {
     this.#reports.delete(ws);
   }

@@ -1,5 +1,5 @@
 /**
- * Counts how many of some tasks, and of those that they need, are done
+ * Tracks the progress of a set of tasks and their dependencies, for progress bars
  * (`distributed/diagnostics/progress.py`).
  *
  * @module
@@ -16,35 +16,35 @@ import { type BeginProgress, RequestError } from "../../state/model/requests.ts"
 import type { ErrorPayload } from "../../state/model/task_details.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 
-/** Numbers of a progress bar. With groups, they are maps. */
+/** The state of a progress bar. If tasks are grouped, the counts are maps by group name. */
 export interface ProgressReport {
   /** Number of tasks. */
   readonly all: number | Readonly<Record<string, number>>;
-  /** Number of those that are not done. */
+  /** Number of tasks that are not done. */
   readonly remaining: number | Readonly<Record<string, number>>;
-  /** Whether it is over, and how. */
+  /** The outcome; null while tasks remain. */
   readonly status: "finished" | "error" | null;
-  /** The task because of which it ended in an error. */
+  /** The task that caused the status `"error"`. */
   readonly key?: Key;
-  /** Its error; null if it was cancelled. */
+  /** The error of that task; null if it was cancelled. */
   readonly exception?: ErrorPayload | null;
 }
 
 /** Tasks of one progress bar. */
 interface Watch {
   readonly by: Grouping | null;
-  /** All of them, with the groups that they are in. */
+  /** All tracked tasks, with their group names. */
   readonly groups: ReadonlyMap<TaskState, string>;
-  /** Those that were asked for. */
+  /** The tasks that the client named, without their dependencies. */
   readonly wanted: ReadonlySet<TaskState>;
-  /** Those that are not done. */
+  /** The tasks that are not done. */
   readonly left: Set<TaskState>;
   /** Number of tasks in each group. */
   readonly all: Readonly<Record<string, number>>;
-  /** Number of those that are not done. */
+  /** Number of tasks in each group that are not done. */
   readonly remaining: Record<string, number>;
   end: Pick<ProgressReport, "status" | "key" | "exception"> | null;
-  /** Number of the request that waits for the end. */
+  /** Id of the request that waits for the outcome. */
   waiter: number | null;
 }
 
@@ -76,7 +76,7 @@ export class Progress implements Extension {
     },
   };
 
-  /** Begins when all keys are known; `from`: number of those that were before. */
+  /** Starts tracking once the scheduler knows all keys. The first `from` keys were already checked. */
   #begin(m: SchedulerMachine, request: BeginProgress, ask: number, from = 0): unknown {
     const { keys, complete, by } = request;
     const unknown = keys.findIndex((key, i) => i >= from && !m.tasks.has(key));
@@ -96,7 +96,7 @@ export class Progress implements Extension {
     this.#arrivals.arrived(m, keys);
   }
 
-  /** A task is done, or will not be. */
+  /** Updates the progress bars that track a task whose state changed. */
   taskChanged(m: SchedulerMachine, ts: TaskState): void {
     for (const watch of this.#watches.values()) {
       if (watch.end === null && watch.groups.has(ts)) note(m, watch, ts);
@@ -132,8 +132,8 @@ function begin(
 }
 
 /**
- * Returns the tasks that must run before these are done, and those that failed. With `complete` also those
- * that are done.
+ * Returns the tasks that must run before `tasks` are done, and those that failed. With `complete`, finished
+ * tasks are included.
  */
 function needed(tasks: readonly TaskState[], complete: boolean): Record<"found" | "failed", Set<TaskState>> {
   const found = new Set<TaskState>();
@@ -146,14 +146,15 @@ function needed(tasks: readonly TaskState[], complete: boolean): Record<"found" 
       if (!complete) continue;
     }
     found.add(ts);
-    for (const dts of ts.dependencies) stack.push(dts); // there can be more than a call has room for
+    for (const dts of ts.dependencies) stack.push(dts); // spreading could exceed the argument limit
   }
   return { found, failed };
 }
 
 function note(m: SchedulerMachine, watch: Watch, ts: TaskState): void {
   if (ts.state === State.ERRED) {
-    // It was done before. If a task here needs it again, that one fails next, and names it.
+    // The task finished earlier. If a tracked task needs it again, that task fails next and names it as the
+    // cause.
     if (!watch.left.has(ts) && !watch.wanted.has(ts)) return;
     const culprit = m.tasks.get(ts.failure?.culprit ?? ts.key) ?? ts;
     const { key } = watch.groups.has(culprit) && !watch.left.has(culprit) ? culprit : ts;
@@ -180,7 +181,7 @@ function reportOf({ by, groups, left, all, remaining, end }: Watch): ProgressRep
   return { all, remaining: Object.assign(Object.create(null), remaining), ...state };
 }
 
-/** The name of a group. That of a span is a tuple of its name and its id. */
+/** Returns a task's group name. For a span, that is a tuple key of the span's name and id. */
 function groupOf(ts: TaskState, by: Grouping | null): string {
   if (by === null) return "";
   if (by === "prefix") return ts.group.name;

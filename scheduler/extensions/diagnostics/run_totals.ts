@@ -1,6 +1,6 @@
 /**
- * How long tasks took in all, by their names. Counting begins with the first request for it, as many clusters
- * get none.
+ * Total run time and run counts by task prefix, for metrics. Counting starts with the first request, because
+ * many clusters never make one.
  *
  * @module
  */
@@ -12,26 +12,26 @@ import type { SchedulerMachine } from "../../state/model/machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 
-/** Names that are kept apart. */
+/** Maximum number of prefixes that are counted separately. */
 const NAMES_MAX = 4096;
-/** Stands for the others. */
+/** The name under which further prefixes are counted. */
 const OTHERS = "(others)";
-/** Seconds that one step can have taken; workers may write anything. */
+/** Maximum plausible duration of a step in seconds. Workers' reports are not trusted. */
 const SECONDS_MAX = 1e9;
 
-/** Totals of the tasks of one name. */
+/** Totals of the tasks with one prefix. */
 export interface RunTotal {
-  /** Seconds that functions ran. */
+  /** Seconds spent running task functions. */
   compute: number;
-  /** Seconds that workers waited for inputs from others. */
+  /** Seconds spent fetching inputs from other workers. */
   transfer: number;
-  /** Number of runs that had a result. */
+  /** Number of runs that succeeded. */
   finished: number;
-  /** Number of runs that failed for good. */
+  /** Number of runs that failed with no retries left. */
   erred: number;
 }
 
-/** The totals of a scheduler. */
+/** Accumulates run totals by task prefix. */
 export class RunTotals implements Extension {
   readonly #byName = new TextMap<string, RunTotal>();
   #isOn = false;

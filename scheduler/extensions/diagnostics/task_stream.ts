@@ -1,5 +1,5 @@
 /**
- * Remembers which tasks ran when and where (`distributed/diagnostics/task_stream.py`).
+ * The task stream: a record of which tasks ran when and where (`distributed/diagnostics/task_stream.py`).
  *
  * @module
  */
@@ -14,31 +14,31 @@ import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import { kept } from "../coordination/waiters.ts";
 
-/** Steps of a run that are remembered. */
+/** Maximum number of `startstops` entries per record. */
 const STEPS_MAX = 100;
-/** Characters of an error that are remembered. */
+/** Maximum number of characters of an error message per record. */
 const TEXT_MAX = 1000;
 
-/** Runs of tasks, and the number of the next one. */
+/** The reply to a poll for new task stream records. */
 export interface NewRuns {
-  /** The runs, the oldest first. */
+  /** The new records, oldest first. */
   readonly runs: readonly TaskRecord[];
-  /** Number of runs that were asked for and are left out: there were too many, or they are forgotten. */
+  /** Number of new records that are left out, because there were too many or they were overwritten. */
   readonly missed: number;
-  /** For the next question. */
+  /** The value of `from` for the next poll. */
   readonly next: number;
 }
 
-/** The runs of a scheduler's tasks, the latest ones. As in Dask, it begins when it is first asked. */
+/** A ring buffer of the latest task runs. As in Dask, recording starts with the first request. */
 export class TaskStream implements Extension {
   readonly #most: number;
-  /** The latest records: number `i` of all is at `i % most`. */
+  /** The ring buffer: record number `i` is at index `i % capacity`. */
   readonly #records: TaskRecord[] = [];
   /** Number of records so far. */
   #count = 0;
   #isOn = false;
 
-  /** @param most Number of runs that are remembered. */
+  /** @param capacity Maximum number of records. */
   constructor(most: number) {
     this.#most = most;
   }
@@ -80,7 +80,7 @@ export class TaskStream implements Extension {
       startstops: message.startstops.slice(0, STEPS_MAX).map(stepOf),
       stimulus_id: m.stimulusId,
     };
-    // An error itself can have data in it, which is not for everybody who may watch.
+    // Keep only the error's message: the error object can hold data that observers may not see.
     const record: TaskRecord = message.op === "task-finished"
       ? {
         ...run,
@@ -94,7 +94,7 @@ export class TaskStream implements Extension {
     this.#records[this.#count++ % this.#most] = record;
   }
 
-  /** Returns the records from number `from` on, up to `to`, as far as they are remembered. */
+  /** Returns the records from number `from` up to but excluding `to`, except those that were overwritten. */
   #between(from: number, to: number): TaskRecord[] {
     const found: TaskRecord[] = [];
     for (let i = Math.max(from, this.#count - this.#records.length); i < Math.min(to, this.#count); i++) {
@@ -104,7 +104,9 @@ export class TaskStream implements Extension {
     return found;
   }
 
-  /** Returns the number of the first record that ended at `time` or later. They are almost in order. */
+  /**
+   * Returns the number of the first record that ended at `time` or later. Records are nearly sorted by time.
+   */
   #after(time: number): number {
     let [left, right] = [this.#count - this.#records.length, this.#count];
     while (left < right) {
@@ -125,7 +127,9 @@ function timeOf(m: SchedulerMachine, moment: Moment): number {
   return "at" in moment ? moment.at : m.now - moment.ago;
 }
 
-/** Workers may write anything, and it is remembered for long. */
+/**
+ * Copies only the known fields of a step: workers' reports are not trusted, and records are kept for long.
+ */
 function stepOf({ action, start, stop, source }: StartStop): StartStop {
   const name = isName(action) ? action : "compute";
   return isName(source) ? { action: name, start, stop, source } : { action: name, start, stop };

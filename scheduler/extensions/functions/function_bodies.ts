@@ -1,7 +1,7 @@
 /**
- * Bodies of functions. A body is kept while a task names it, or while a client that sent it is connected and
- * has not released it. A worker gets it before the first task that names it (`docs/wire.md`, "Function
- * bodies").
+ * Stores the function bodies that clients send. A body is kept while a task refers to it, or while a client
+ * that sent it is connected and has not released it. A worker receives a body before the first task that uses
+ * it (`docs/wire.md`, "Function bodies").
  *
  * @module
  */
@@ -24,10 +24,10 @@ export class FunctionBody {
   readonly bytes: Uint8Array;
   /** Clients that sent the body and did not release it. */
   readonly owners: Set<ClientState> = new Set();
-  /** Workers that were given the body. */
+  /** Workers to which the body was sent. */
   readonly workers: Set<WorkerState> = new Set();
 
-  /** Copies a view of a message, so that it does not keep the whole message in memory. */
+  /** Copies `bytes` if it is a view, so that it does not keep the whole message in memory. */
   constructor(hash: FunctionHash, bytes: Uint8Array) {
     this.hash = hash;
     this.bytes = bytes.byteLength < bytes.buffer.byteLength ? bytes.slice() : bytes;
@@ -39,7 +39,7 @@ export class FunctionBodies implements Extension {
   readonly #bodies: Map<FunctionHash, FunctionBody> = new Map();
   /** Bodies that each client sent and did not release. */
   readonly #owned: Map<ClientState, Set<FunctionBody>> = new Map();
-  /** Bodies that each worker was given. */
+  /** Bodies that were sent to each worker. */
   readonly #given: Map<WorkerState, Set<FunctionBody>> = new Map();
 
   /** Handlers of clients' messages, by operation. */
@@ -75,7 +75,7 @@ export class FunctionBodies implements Extension {
     }
   }
 
-  /** A function without a body can't run. */
+  /** Returns the reason to reject a task whose function body is unknown. */
   refusal(hash: FunctionHash): string | undefined {
     return this.#bodies.has(hash) ? undefined : "unknown function";
   }
@@ -92,7 +92,7 @@ export class FunctionBodies implements Extension {
     m.outbox.tellWorker(ws, { op: "register-functions", functions: [[hash, body.bytes]] });
   }
 
-  /** Drops the body of a function that no task names, unless a client still owns it. */
+  /** Drops the body of a function that no task uses any more, unless a client still owns it. */
   groupEnded(m: SchedulerMachine, group: TaskGroup): void {
     const body = group.function === null ? undefined : this.#bodies.get(group.function);
     if (body !== undefined && body.owners.size === 0) this.#drop(m, body);

@@ -1,5 +1,6 @@
 /**
- * Why a task does not run. Dask has no such answer: its users read the records of the scheduler.
+ * Explains in words why a task is not running. Dask has no equivalent: its users inspect the scheduler's
+ * state.
  *
  * @module
  */
@@ -15,20 +16,20 @@ import { reasonOf } from "../../state/model/stranded.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 
-/** Number of tasks in an answer that keep others waiting. */
+/** Maximum number of blocking tasks in an explanation. */
 const BLOCKERS = 10;
-/** Number of tasks that are looked at for them. */
+/** Maximum number of tasks that are scanned to find blocking tasks. */
 const LOOKED_AT = 10_000;
-/** Number of workers in an answer. */
+/** Maximum number of workers in an explanation. */
 const WORKERS = 100;
 
-/** Number of tasks that one request may ask about: an answer costs more than its question. */
+/** Maximum number of keys per request, because an explanation is expensive compared to its request. */
 const KEYS = 10;
 
 /**
- * Says why tasks do not run, and which workers could run them.
+ * Explains why tasks are not running, and which workers could run them.
  *
- * @throws {RequestError} If there are more than ten.
+ * @throws {RequestError} If there are more than ten keys.
  */
 export function explain(m: SchedulerMachine, keys: readonly Key[]): TaskExplanation[] {
   if (keys.length <= KEYS) return keys.map((key) => explainOne(m, key));
@@ -57,7 +58,9 @@ function facts(m: SchedulerMachine, ts: TaskState): TaskReason {
   return { key: ts.key, state: ts.stateName, reason: reasonFor(m, ts) };
 }
 
-/** Returns what a waiting task waits for in the end: tasks that wait for no others. */
+/**
+ * Returns the tasks that ultimately block a waiting task: unfinished ancestors that wait for no other task.
+ */
 function blockersOf(ts: TaskState): TaskState[] {
   const seen = new Set([ts]);
   const blockers: TaskState[] = [];
@@ -112,7 +115,7 @@ function processingReason(m: SchedulerMachine, ts: TaskState, ws: WorkerState | 
     : `${where} has it, with ${count(others, "other task")} for ${count(ws.nthreads, "thread")}`;
 }
 
-/** Says whether a worker could run a ready task now, or all that is in the way. */
+/** Describes whether a worker could run a ready task now, or lists all reasons why not. */
 function conditionsOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState): string {
   const { pool, restrictions, looseRestrictions, resources } = ts;
   if (ws.pool !== pool) return `runs no tasks of ${pool?.runtime === "python" ? "Python" : "TypeScript"}`;

@@ -1,6 +1,6 @@
 /**
- * Questions about tasks and workers, and what programs may change of them (`distributed/scheduler.py`,
- * `get_nbytes`, `get_task_status`, `workers_to_close`, `adaptive_target`, …).
+ * Introspection requests about tasks and workers, and the setters for their restrictions and resources
+ * (`distributed/scheduler.py`, `get_nbytes`, `get_task_status`, `workers_to_close`, `adaptive_target`, …).
  *
  * @module
  */
@@ -21,17 +21,19 @@ import { workersToClose } from "../../state/handlers/retire.ts";
 import { State } from "../../state/model/task_state.ts";
 import { explain } from "./explain.ts";
 
-/** Seconds in which all work should be done, unless a request says otherwise. */
+/** Default `target_duration` of `adaptive_target`: seconds within which all work should be done. */
 const TARGET_SECONDS = 5;
-/** Share of the memory from which on more workers are wanted. */
+/** Fraction of the cluster's memory above which `adaptive_target` asks for more workers. */
 const MEMORY_SHARE = 0.6;
 
-/** Yields the size of each result while the answer is written: a list of all would wait with the request. */
+/**
+ * Yields the size of each result lazily while the reply is encoded, so that a pending request holds no list.
+ */
 function* sizesOfAll(m: SchedulerMachine): Generator<readonly [Key, number], undefined> {
   for (const [key, ts] of m.tasks) if (ts.nbytes >= 0) yield [key, ts.size];
 }
 
-/** Answers questions. */
+/** Handles introspection requests. */
 export class Inquiries implements Extension {
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
@@ -95,7 +97,7 @@ export class Inquiries implements Extension {
     workers_to_close: (m, { attribute, memory_ratio: memoryRatio, ...options }) => {
       const addresses = workersToClose(m, { ...options, memoryRatio });
       if (attribute !== "name") return addresses;
-      return addresses.map((address) => { // Python's clusters look for the name by its type
+      return addresses.map((address) => { // Python's clusters need numeric names as numbers
         const ws = m.workers.get(address);
         return ws?.info.isNumbered === true ? Number(ws.name) : ws?.name;
       });
@@ -121,19 +123,20 @@ function wantedWorkers(m: SchedulerMachine, seconds: number): number {
   const limit = sum(workers, ({ memoryLimit }) => memoryLimit);
   const isFull = limit > 0 && sum(workers, ({ nbytes }) => nbytes) > MEMORY_SHARE * limit;
   const wanted = Math.max(
-    m.stranded.graphs.size > 0 ? workers.length + 1 : 0, // none of them can make their tasks
+    m.stranded.graphs.size > 0 ? workers.length + 1 : 0, // graphs wait for a Python worker
     isFull ? 2 * workers.length : 0,
-    // A scatter waits for any worker. Only one is wanted, as a client that may only observe can wait, too.
+    // A pending scatter needs a worker. Ask for only one, because read-only clients can also wait for
+    // workers.
     m.waits.values().some(({ among }) => among === null) ? 1 : 0,
     workers.length === 0 && waiting > 0 ? Math.max(byWork, 1) : byWork,
   );
-  // Workers that can't be closed are wanted, too, such as one that makes the tasks of a graph.
+  // Also keep the workers that can't be closed, such as one that is materializing a graph.
   return wanted >= workers.length ? wanted : workers.length - workersToClose(m, {}).length;
 }
 
 /**
- * Returns the work of tasks that wait for inputs, as far as it could be done within `seconds`. Dask leaves it
- * out, so its clusters hardly grow for chains or rounds.
+ * Returns the seconds of work in tasks that wait for inputs, as far as it could be done within `seconds`.
+ * Dask ignores this work, so its adaptive clusters hardly grow for chains or iterative jobs.
  */
 function laterWork(m: SchedulerMachine, seconds: number): number {
   const running = Iterator.from(m.groups.values()).filter(({ prefix }) =>
@@ -141,7 +144,7 @@ function laterWork(m: SchedulerMachine, seconds: number): number {
   );
   return sum([...Map.groupBy(running, ({ prefix }) => prefix)], ([{ duration, processing }, groups]) => {
     const waiting = sum(groups, ({ counts }) => counts[State.WAITING] ?? 0);
-    // No more of a function's tasks are expected to be ready at a time than are now: it may be a serial step.
+    // Assume no more parallelism for a prefix than it has now: it may be a serial step.
     return Math.min(waiting * duration, processing * seconds);
   });
 }

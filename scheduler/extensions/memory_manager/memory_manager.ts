@@ -1,7 +1,7 @@
 /**
- * Drops copies of results that nobody needs any more, and empties workers
- * (`distributed/active_memory_manager.py`, with its policies `ReduceReplicas` and `RetireWorker`). Workers
- * make copies when tasks need results of others.
+ * The active memory manager: drops unneeded replicas, and drains workers
+ * (`distributed/active_memory_manager.py`, with its policies `ReduceReplicas` and `RetireWorker`). Replicas
+ * arise when workers fetch the inputs of their tasks from each other.
  *
  * @module
  */
@@ -16,17 +16,17 @@ import type { WorkerState } from "../../state/model/worker_state.ts";
 
 /** Policies of the manager. */
 export interface MemoryPolicies {
-  /** Whether needless copies are dropped. */
+  /** Whether unneeded replicas are dropped. */
   readonly reducesReplicas: boolean;
-  /** Addresses, names or hosts of workers whose results move elsewhere, and which get no tasks. */
+  /** Addresses, names or hosts of workers to drain: their results move elsewhere, and they get no tasks. */
   readonly emptied: readonly string[];
 }
 
 /** Settings of the manager. */
 export interface MemoryManagerOptions extends MemoryPolicies {
-  /** Whether it looks from time to time (`active-memory-manager.start`). */
+  /** Whether the manager runs periodically (`active-memory-manager.start`). */
   readonly start: boolean;
-  /** Seconds between two looks (`active-memory-manager.interval`). */
+  /** Seconds between two runs (`active-memory-manager.interval`). */
   readonly interval: number;
 }
 
@@ -35,7 +35,7 @@ export class MemoryManager implements Extension {
   readonly #interval: number;
   readonly #policies: MemoryPolicies;
   #isRunning: boolean;
-  /** Time of the next look; `Infinity` while there are no copies. */
+  /** Time of the next run; `Infinity` while there is nothing to do. */
   #deadline = Infinity;
 
   constructor({ start, interval, ...policies }: MemoryManagerOptions) {
@@ -55,12 +55,12 @@ export class MemoryManager implements Extension {
     },
   };
 
-  /** Time of the next look, in seconds since the epoch. */
+  /** Time of the next run, in seconds since the epoch. */
   get deadline(): number {
     return this.#deadline;
   }
 
-  /** Follows the policies. */
+  /** Applies the policies. */
   tick(m: SchedulerMachine): void {
     this.#deadline = Infinity;
     this.#look(m);
@@ -72,7 +72,7 @@ export class MemoryManager implements Extension {
     for (const ws of this.#workersToEmpty(m)) emptyWorker(m, ws, m.stimulusId);
   }
 
-  /** Plans a look if there is something to do. */
+  /** Schedules a run if there is something to do. */
   copiesChanged(m: SchedulerMachine): void {
     const isDue = (this.#policies.reducesReplicas && m.copied.size > 0) ||
       this.#workersToEmpty(m).next().done !== true;
@@ -80,7 +80,7 @@ export class MemoryManager implements Extension {
     else if (this.#deadline === Infinity) this.#deadline = m.latest + this.#interval;
   }
 
-  /** The last worker stays, as nobody could take its results. */
+  /** Yields the workers to drain, except a runtime's last worker, whose results could go nowhere. */
   *#workersToEmpty(m: SchedulerMachine): Generator<WorkerState, void, undefined> {
     for (const name of this.#policies.emptied) {
       for (const ws of m.workersByName.get(name) ?? []) {
@@ -89,7 +89,7 @@ export class MemoryManager implements Extension {
     }
   }
 
-  /** The clock was set back; ahead, if `seconds` is negative. */
+  /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
     this.#deadline -= seconds;
   }
@@ -97,10 +97,10 @@ export class MemoryManager implements Extension {
 
 function dropCopies(m: SchedulerMachine): void {
   const orders = new Map<WorkerState, TaskState[]>();
-  // What is dropped counts at once: else the same worker would drop all its copies, and another keep all.
+  // Count planned drops immediately. Otherwise one worker would drop all its replicas, and another none.
   const dropped = new Map<WorkerState, number>();
   const used = (ws: WorkerState) => memoryUsed(ws, m.memoryMeasure) - (dropped.get(ws) ?? 0);
-  const copying = m.extensions.copying(); // their copies so far are the sources of the next ones
+  const copying = m.extensions.copying(); // tasks being replicated; keep their replicas as sources
   for (const ts of m.copied) {
     if (ts.whoHas.size < 2) m.copied.delete(ts);
     for (const ws of ts.isActor || copying.has(ts) ? [] : needless(ts, used)) {
@@ -111,7 +111,8 @@ function dropCopies(m: SchedulerMachine): void {
     }
   }
   for (const [ws, tasks] of orders) {
-    // Other copies stay, and no task on this worker needs these: nothing has to be fetched or computed again.
+    // Other replicas remain and no task on this worker needs these, so nothing has to be fetched or
+    // recomputed.
     for (const ts of tasks) removeReplica(ts, ws);
     m.hasReplicaNews = true;
     dropReplicas(m, ws, tasks.map(({ key }) => key));
@@ -120,7 +121,7 @@ function dropCopies(m: SchedulerMachine): void {
 
 /** Returns the holders that can drop a result, those that use most memory first. */
 function needless(ts: TaskState, used: (ws: WorkerState) => number): WorkerState[] {
-  /** Workers that use it, and tasks that may yet be given to any worker. */
+  /** Workers that need the result, plus dependents that are not assigned to a worker yet. */
   const users = new Set<WorkerState | TaskState>();
   for (const dts of ts.waiters) {
     users.add(dts.processingOn ?? dts.sentAheadTo ?? dts);
@@ -133,7 +134,7 @@ function needless(ts: TaskState, used: (ws: WorkerState) => number): WorkerState
     Number(a.status === "running") - Number(b.status === "running") || used(b) - used(a) ||
     b.nbytes - a.nbytes
   );
-  // The last copy on a worker that stays is kept: nobody would move those of an emptied worker again.
+  // Keep the last replica on a worker that is staying: a drained worker's results would not be moved again.
   const isUsedSafely = ts.whoHas.list.some((ws) => users.has(ws) && stays(ws));
   const kept = isUsedSafely ? undefined : free.findLast(stays);
   return free.filter((ws) => ws !== kept).slice(0, count);

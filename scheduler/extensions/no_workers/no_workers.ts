@@ -1,5 +1,5 @@
 /**
- * Tasks that no worker can run fail after a while, if the setting `no-workers-timeout` says so
+ * Fails tasks that no worker can run, after the time in the setting `no-workers-timeout`
  * (`distributed/scheduler.py`, `_check_no_workers`).
  *
  * @module
@@ -14,24 +14,24 @@ import { strandedTasks } from "../../state/model/stranded.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { transition } from "../../state/transitions/transitions.ts";
 
-/** How often it looks at the tasks within their time. */
+/** Number of checks per timeout period. */
 const LOOKS = 10;
 
 /** Fails tasks that are ready, and that no worker could take for too long. */
 export class NoWorkers implements Extension {
   readonly #timeout: number;
-  /** Since when each task could not be placed, as far as it was noticed. */
+  /** When each task was first found to be unrunnable. */
   #since = new Map<TaskState, number>();
-  /** Time of the next look, in seconds since the epoch. */
+  /** Time of the next check, in seconds since the epoch. */
   deadline: number;
 
-  /** @param timeout Seconds; `Infinity` lets them wait for ever. */
+  /** @param timeout Seconds that a task may wait; `Infinity` for no limit. */
   constructor(timeout: number) {
     this.#timeout = timeout;
     this.deadline = timeout === Infinity ? Infinity : 0;
   }
 
-  /** Looks at the tasks that wait for a worker. */
+  /** Fails the unrunnable tasks whose timeout has passed. */
   tick(m: SchedulerMachine): void {
     this.deadline = m.now + Math.max(this.#timeout / LOOKS, 0.01);
     const since = new Map<TaskState, number>();
@@ -51,7 +51,7 @@ export class NoWorkers implements Extension {
     this.#since = since;
   }
 
-  /** The clock was set back; ahead, if `seconds` is negative. */
+  /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
     this.deadline -= seconds;
     for (const [ts, begin] of this.#since) this.#since.set(ts, begin - seconds);
@@ -64,5 +64,5 @@ function fail(m: SchedulerMachine, ts: TaskState, timeout: number): void {
   );
   transition(m, ts, State.RELEASED);
   ts.failure = { culprit: ts.key, exception, traceback: null };
-  m.recommendations.add(ts, State.ERRED); // in place of another wait
+  m.recommendations.add(ts, State.ERRED); // overrides the recommendation to wait again
 }

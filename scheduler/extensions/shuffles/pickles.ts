@@ -1,5 +1,6 @@
 /**
- * What Python's workers are told about shuffles. It is pickled, because they expect objects of Dask's.
+ * Builds the scheduler's shuffle replies to Python workers. They are pickles, because the workers expect
+ * Dask's own objects.
  *
  * @module
  */
@@ -10,21 +11,23 @@ import { encodePickle } from "../../../protocol/pickle/pickle_encode.ts";
 import { definedBy } from "../../../protocol/pickle/python_source.ts";
 import { RUN_SPEC_PY } from "./embedded.generated.ts";
 
-/** How a run distributes its output partitions. */
+/** How a shuffle run assigns its output partitions to workers. */
 export interface Distribution {
-  /** Number of the run. */
+  /** Id of the run. */
   readonly runId: number;
-  /** Pickle of its barrier, which knows the partitions. */
+  /** Pickle of the barrier task, whose spec lists the partitions. */
   readonly barrier: Uint8Array;
-  /** Workers among which it chooses. */
+  /** Workers that can be assigned partitions. */
   readonly workers: readonly Address[];
-  /** Earlier runs with the same output tasks: what they have assigned counts. */
+  /** Ids of earlier runs with the same output tasks. Their assignments take precedence. */
   readonly others: readonly number[];
 }
 
 const RUN_OF = definedBy("run_of", RUN_SPEC_PY);
 
-/** Pickles the last of some runs; the others are those on which its distribution depends. */
+/**
+ * Pickles the `ShuffleRunSpec` of the last of `runs`. The others are the runs that its assignment depends on.
+ */
 export function pickleRun(runs: readonly Distribution[]): Uint8Array {
   const tuples = runs.map(({ runId, barrier, workers, others }) =>
     new PyTuple([runId, barrier, workers, others])
@@ -35,8 +38,8 @@ export function pickleRun(runs: readonly Distribution[]): Uint8Array {
 const INCONSISTENT = new PyGlobal("distributed.shuffle._exceptions", "P2PConsistencyError");
 
 /**
- * Returns the answer to a worker that is behind the times, as `distributed/core.py` makes it
- * (`error_message`).
+ * Returns a `P2PConsistencyError` reply for a worker whose shuffle run is stale, in the format of
+ * `error_message` in `distributed/core.py`.
  */
 export function inconsistent(text: string): Readonly<Record<string, unknown>> {
   const exception = encodePickle(new PyObject(INCONSISTENT, [text]));

@@ -1,12 +1,12 @@
 /**
- * Shuffles of dask.dataframe and dask.array, in which workers send each other parts of the data without the
- * scheduler (`distributed/shuffle/_scheduler_plugin.py`). The scheduler gives each run a number, says which
- * workers take part, sends output tasks to the worker that has their data, and begins anew when a worker is
+ * P2P shuffles of dask.dataframe and dask.array, in which workers exchange data directly
+ * (`distributed/shuffle/_scheduler_plugin.py`). The scheduler gives each run an id, chooses the participating
+ * workers, sends each output task to the worker that has its data, and restarts the shuffle when a worker is
  * lost.
  *
- * Only Python can read how a shuffle distributes its data: that is in the pickle of its barrier, the task
- * between input and output. So the workers compute from it who gets what. They all get the same list of
- * workers, and come to the same result.
+ * Only Python can read how a shuffle partitions its data: that is in the pickle of its barrier, the task
+ * between inputs and outputs. So each worker computes the assignment from that pickle. All get the same list
+ * of workers, so they reach the same result.
  *
  * @module
  */
@@ -31,18 +31,18 @@ export function barrierOf(id: string): Key {
   return `${BARRIER_PREFIX}${id}` as Key;
 }
 
-/** Shuffles with common output tasks that can be told apart: each run says how all of them distribute. */
+/** Maximum number of shuffles with common output tasks. Each run's pickle includes the spec of them all. */
 const SHARING_MAX = 100;
 
-/** One try to shuffle. */
+/** One attempt at a shuffle. */
 interface Run {
   /** Id of the shuffle. */
   readonly id: string;
-  /** Grows with each run of any shuffle. */
+  /** Id of the run; increases across all shuffles. */
   readonly runId: number;
   /** The task that runs when all inputs are there. */
   readonly barrier: TaskState;
-  /** Workers that send or get data. */
+  /** Workers that send or receive data. */
   readonly participants: Set<WorkerState>;
   /** This run, and those on which its distribution depends. */
   readonly distributions: readonly Distribution[];
@@ -75,7 +75,7 @@ export class Shuffles implements Extension {
       if (run?.runId !== runId || ts === undefined || !ts.dependencies.has(run.barrier)) {
         return inconsistent(`Run ${runId} of shuffle ${id} is over, or "${key}" is none of its outputs`);
       }
-      // If it has one already, it is the output of another shuffle, too.
+      // If the task is already recorded, another shuffle has restricted it; keep the original restrictions.
       if (!this.#originals.has(ts)) this.#originals.set(ts, ts.restrictions);
       ts.restrictions = [worker];
       return { status: "OK" };
@@ -89,7 +89,7 @@ export class Shuffles implements Extension {
     },
   };
 
-  /** A barrier went to another state. When it is released, failed or forgotten, its shuffle is over. */
+  /** Ends a shuffle when its barrier is released, fails or is forgotten. */
   taskChanged(m: SchedulerMachine, ts: TaskState): void {
     if (ts.state !== State.RELEASED && ts.state !== State.ERRED && ts.state !== State.FORGOTTEN) return;
     const run = this.#runs.get(ts.key.slice(BARRIER_PREFIX.length));
@@ -103,12 +103,14 @@ export class Shuffles implements Extension {
     }
   }
 
-  /** A worker of a run looks idle, but has data that can't be moved (`valid_workers_downscaling`). */
+  /**
+   * Whether a worker holds shuffle data, which can't be moved, even if idle (`valid_workers_downscaling`).
+   */
   needsWorker(ws: WorkerState): boolean {
     return this.#runs.values().some(({ participants }) => participants.has(ws));
   }
 
-  /** Data that a lost worker had are lost, so its shuffles begin anew. */
+  /** Restarts the shuffles of a worker that left, because its data is lost. */
   workerLeft(m: SchedulerMachine, ws: WorkerState): void {
     for (const run of [...this.#runs.values()]) {
       if (!run.participants.has(ws)) continue;
@@ -117,7 +119,7 @@ export class Shuffles implements Extension {
     }
   }
 
-  /** Checks that nothing is kept of shuffles that are over. */
+  /** Checks that no state remains of finished shuffles. */
   validate(m: SchedulerMachine, check: Check): void {
     const barriers = Array.from(this.#runs.values(), ({ barrier }) => barrier);
     check(
@@ -132,7 +134,7 @@ export class Shuffles implements Extension {
     }
   }
 
-  /** Returns a new run, or why there can be none. */
+  /** Starts a run. Returns it, or the reason why it can't start. */
   #begin(m: SchedulerMachine, id: string, key: Key): Run | string {
     const barrier = m.tasks.get(barrierOf(id));
     const spec = barrier?.runSpec instanceof Pickled ? barrier.runSpec.header["pickled-obj"] : undefined;
@@ -142,8 +144,8 @@ export class Shuffles implements Extension {
       return `Expected ${key} to be processing, is ${asking?.stateName}`;
     }
     const allowed = barrier.restrictions === null ? null : possibleWorkers(m, barrier);
-    const all = [...allowed ?? poolOf(barrier).workers].filter(stays); // one that leaves would run no output
-    if (all.length === 0 && asking.processingOn !== null) all.push(asking.processingOn); // no other can
+    const all = [...allowed ?? poolOf(barrier).workers].filter(stays); // a leaving worker runs no outputs
+    if (all.length === 0 && asking.processingOn !== null) all.push(asking.processingOn); // last resort
     const others = this.#sharing(barrier);
     if (others.length >= SHARING_MAX) {
       return `Shuffle ${id} has outputs in common with ${others.length} others`;
@@ -152,7 +154,7 @@ export class Shuffles implements Extension {
     const runId = ++this.#count;
     const participants = new Set(enoughFor(barrier, turned(all, runId)));
     const workers = Array.from(participants, ({ address }) => address);
-    for (const address of others.flatMap((one) => one.workers)) { // they get data of this run, too
+    for (const address of others.flatMap((one) => one.workers)) { // they receive data of this run, too
       const ws = m.workers.get(address);
       if (ws !== undefined) participants.add(ws);
     }
@@ -163,7 +165,7 @@ export class Shuffles implements Extension {
       others: others.map((one) => one.runId),
     }];
     const run = { id, runId, barrier, participants, distributions, pickle: pickleRun(distributions) };
-    // Short at first: most only learn where to go.
+    // Don't queue output tasks: the first run of most only finds the right worker, so it is short.
     for (const ts of barrier.dependents) ts.isQueueable = false;
     this.#runs.set(id, run);
     m.watch(barrier);
@@ -171,8 +173,8 @@ export class Shuffles implements Extension {
   }
 
   /**
-   * Both sides of a join have the same output tasks, so the second has to follow the first. Returns what the
-   * distribution of a new run depends on, in order.
+   * Returns the earlier runs that share output tasks with a barrier, oldest first. Both sides of a join have
+   * the same output tasks, so the second shuffle must follow the first one's assignment.
    */
   #sharing(barrier: TaskState): Distribution[] {
     const barriers = new Set([...barrier.dependents].flatMap((ts) => [...ts.dependencies]));
@@ -199,7 +201,7 @@ export class Shuffles implements Extension {
   }
 }
 
-/** Small shuffles at the same time would all use the first workers, so each begins with another one. */
+/** Rotates the list of workers, so that concurrent small shuffles don't all use the first workers. */
 function turned(workers: readonly WorkerState[], by: number): WorkerState[] {
   const first = by % Math.max(1, workers.length);
   return [...workers.slice(first), ...workers.slice(0, first)];
@@ -210,12 +212,12 @@ function turned(workers: readonly WorkerState[], by: number): WorkerState[] {
  * of small shuffles, and each worker of a run has to set it up, even if it gets no data.
  */
 function enoughFor({ dependencies, dependents }: TaskState, workers: readonly WorkerState[]): WorkerState[] {
-  // Inputs count, too: outputs that nobody wants have no task, but do have their share of the workers.
+  // Inputs count, too: culled output partitions have no task, but are still assigned to workers.
   const length = Math.min(Math.max(dependencies.size, dependents.size), workers.length);
   return Array.from({ length }, (_, i) => workers[Math.floor(i * workers.length / length)] as WorkerState);
 }
 
-/** A worker takes part in a run. */
+/** Adds a worker to a run's participants. Returns the reply with the run's spec. */
 function joined(run: Run, ws: WorkerState | undefined): unknown {
   if (ws === undefined || ws.pool !== run.barrier.pool) return inconsistent("This worker is not registered");
   run.participants.add(ws);
