@@ -80,7 +80,7 @@ export function warnings(output: string): string[] {
 /** Whether a warning is about imports of tasks and preloads, whose URLs come from users. */
 function isTaskLoading(problem: string): boolean {
   return problem.startsWith("warning[unanalyzable-dynamic-import]") &&
-    /\/package\/internal\/import_module\.ts:/.test(problem);
+    /\/package\/internal\/modules\/import_module\.ts:/.test(problem);
 }
 
 if (import.meta.main) {

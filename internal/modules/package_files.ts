@@ -24,7 +24,7 @@ export const PACKAGE: URL = new URL("../../", HERE);
  * Whether a bundler has put this package into a program's file. Its modules don't exist then, and files at
  * their places are somebody else's.
  */
-export const IS_BUNDLED: boolean = !/\/internal\/package_files\.[jt]s$/.test(new URL(HERE).pathname);
+export const IS_BUNDLED: boolean = !/\/internal\/modules\/package_files\.[jt]s$/.test(new URL(HERE).pathname);
 
 /** Whether a thread may load this package. */
 export function mayLoadPackage(): boolean {
