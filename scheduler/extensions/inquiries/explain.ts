@@ -10,11 +10,12 @@ import type { Key } from "../../../protocol/messages/types/common.ts";
 import type { TaskExplanation, TaskReason } from "../../../protocol/messages/types/facts.ts";
 import { keyText } from "../../../protocol/msgpack/keys.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { hasResources, isWorkerFull } from "../../state/placement/placement.ts";
+import { isWorkerFull } from "../../state/placement/placement.ts";
 import { RequestError } from "../../state/model/requests.ts";
 import { reasonOf } from "../../state/model/stranded.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
+import { hasResources } from "../../state/placement/constraints.ts";
 
 /** Maximum number of blocking tasks in an explanation. */
 const BLOCKERS = 10;

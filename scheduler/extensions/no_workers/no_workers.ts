@@ -9,10 +9,10 @@ import type { Key } from "../../../protocol/messages/types/common.ts";
 import { NoWorkerError } from "../../state/model/errors.ts";
 import { EVENT_KEYS_MAX, type Extension } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { poolOf } from "../../state/placement/placement.ts";
 import { strandedTasks } from "../../state/model/stranded.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { transition } from "../../state/transitions/transitions.ts";
+import { poolOf } from "../../state/model/task_traits.ts";
 
 /** Number of checks per timeout period. */
 const LOOKS = 10;

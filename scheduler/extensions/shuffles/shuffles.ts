@@ -17,12 +17,13 @@ import type { Key } from "../../../protocol/messages/types/common.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { Check, Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { poolOf, possibleWorkers } from "../../state/placement/placement.ts";
 import { RequestError } from "../../state/model/requests.ts";
 import { stays } from "../../state/handlers/retire.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import { type Distribution, inconsistent, pickleRun } from "./pickles.ts";
+import { poolOf } from "../../state/model/task_traits.ts";
+import { possibleWorkers } from "../../state/placement/constraints.ts";
 
 const BARRIER_PREFIX = "shuffle-barrier-";
 

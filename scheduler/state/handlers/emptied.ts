@@ -5,9 +5,10 @@
  */
 
 import type { SchedulerMachine } from "../model/machine.ts";
-import { isPossibleWorker, poolOf, possibleWorkers } from "../placement/placement.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
+import { poolOf } from "../model/task_traits.ts";
+import { isPossibleWorker, possibleWorkers } from "../placement/constraints.ts";
 
 /** Inputs, direct or not, that are searched for a scattered value. A task with more is taken to have one. */
 const SEARCHED_MAX = 1000;

@@ -15,12 +15,13 @@ import { handOverCarried } from "../placement/carried_inputs.ts";
 import { KilledWorker } from "../model/errors.ts";
 import { EVENT_KEYS_MAX } from "../model/extension.ts";
 import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
-import { checkIdleSaturated, isPossibleWorker } from "../placement/placement.ts";
+import { checkIdleSaturated } from "../placement/placement.ts";
 import { removeReplica } from "../placement/replicas.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { transition } from "../transitions/transitions.ts";
 import type { AddWorker, Heartbeat, RemoveWorker } from "../model/stimulus.ts";
 import { type WorkerInfo, WorkerState } from "../model/worker_state.ts";
+import { haveSameConstraints, isPossibleWorker } from "../placement/constraints.ts";
 
 /** Limits for reported bytes per second. With less, a transfer would take for ever. */
 const BANDWIDTH_MIN = 1;
@@ -75,9 +76,7 @@ export function scheduleUnrunnable(m: SchedulerMachine, ws: WorkerState): void {
   let last: TaskState | undefined; // tasks of a graph share their restrictions
   let isPossible = false;
   for (const ts of ws.pool.unrunnable) {
-    const isAlike = ts.restrictions === last?.restrictions && ts.resources === last.resources &&
-      ts.looseRestrictions === last.looseRestrictions;
-    if (!isAlike) isPossible = isPossibleWorker(m, ts, ws);
+    if (last === undefined || !haveSameConstraints(ts, last)) isPossible = isPossibleWorker(m, ts, ws);
     if (isPossible) runnable.push(ts);
     last = ts;
   }

@@ -9,9 +9,9 @@
  */
 
 import { NO_STATE } from "../../../internal/machine/recommendations.ts";
-import { isMovable } from "../placement/movable.ts";
 import { State, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
+import { isMovable } from "./task_traits.ts";
 
 /** A task's share of an input from which on a needless copy costs much more than to place it twice. */
 const LARGE_SHARE_BYTES = 2 ** 16;

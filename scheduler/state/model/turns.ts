@@ -19,8 +19,8 @@
 
 import { assert } from "../../../internal/assert.ts";
 import type { ClientState } from "./client_state.ts";
-import { isRootish } from "../placement/placement.ts";
 import type { Rank, TaskState } from "./task_state.ts";
+import { isRootish } from "./task_traits.ts";
 
 /** Number of generations, and of lines, that are remembered. What lies before them counts as their begin. */
 const REMEMBERED = 1000;

@@ -9,12 +9,14 @@
 import { assert } from "../../../internal/assert.ts";
 import { InputUnreachable } from "../model/errors.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
-import { poolOf, possibleWorkers, threadsInUse } from "./placement.ts";
+import { threadsInUse } from "./placement.ts";
 import type { Reader } from "../model/reach.ts";
 import type { Unreachable } from "../model/stimulus.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { decideOtherWorker } from "./thieves.ts";
 import type { WorkerState } from "../model/worker_state.ts";
+import { poolOf } from "../model/task_traits.ts";
+import { possibleWorkers } from "./constraints.ts";
 
 /** How a task can run. */
 export type Detour =

@@ -16,6 +16,7 @@ import { addToProcessing } from "./replicas.ts";
 import { sendTask } from "./reports.ts";
 import { goesAlone, inputBytes, State, type TaskState, tickOf } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
+import { isUnconstrained } from "../model/task_traits.ts";
 
 /** A task that would fetch more bytes is not sent ahead: it may run better where these are. */
 const FETCH_BYTES_MAX = 64 * 1024;
@@ -62,7 +63,7 @@ function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
 function mayFollow(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
   if (ts.state !== State.WAITING || ts.waitingOn.size !== 1) return false;
   if (ts.pool !== ws.pool || goesAlone(ts)) return false;
-  if (ts.restrictions !== null || ts.resources !== null || m.pauses.has(ts)) return false;
+  if (!isUnconstrained(ts) || m.pauses.has(ts)) return false;
   return ts.dependencies.size === 1 || hasLittleToFetch(ts, ws);
 }
 

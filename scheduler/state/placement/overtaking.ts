@@ -9,7 +9,7 @@
  */
 
 import type { SchedulerMachine } from "../model/machine.ts";
-import { isMovableAnywhere, mayMoveTasks, workersInTurn } from "./movable.ts";
+import { mayMoveTasks, workersInTurn } from "./movable.ts";
 import { noteRecall, secondsToFetch } from "../model/moving_costs.ts";
 import { MANY_WORKERS } from "./placement.ts";
 import type { Pool } from "../model/pool.ts";
@@ -17,6 +17,7 @@ import { hasFreeThread, isWorthFetching, spread, SPREAD_SECONDS_MIN } from "./sp
 import type { TaskState } from "../model/task_state.ts";
 import { Thief } from "./thieves.ts";
 import type { WorkerState } from "../model/worker_state.ts";
+import { isMovableAnywhere } from "../model/task_traits.ts";
 
 /** A task moves only if it would begin earlier by this share of its duration: estimates are rough. */
 const GAIN_SHARE = 0.5;

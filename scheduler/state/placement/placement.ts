@@ -6,16 +6,17 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { TextSet } from "../../../internal/collections/text_map.ts";
 import { delaysFold } from "./folds.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
 import { takeOwedTurn } from "./missed_turns.ts";
 import type { Pool } from "../model/pool.ts";
 import { roundsOf } from "../model/resource_demand.ts";
 import { joinSiblings, leadSiblings, mayGoTogether } from "./siblings.ts";
-import { goesAlone, inputBytes, State, type TaskState } from "../model/task_state.ts";
+import { goesAlone, State, type TaskState } from "../model/task_state.ts";
 import { warmWorker } from "./warm_worker.ts";
 import type { WorkerState } from "../model/worker_state.ts";
+import { isRootish, poolOf } from "../model/task_traits.ts";
+import { possibleWorkers, validWorkers } from "./constraints.ts";
 
 /** Maximum number of workers that are compared for a task; with more, they take turns. */
 export const MANY_WORKERS = 20;
@@ -39,32 +40,10 @@ const LARGE_BYTES = 2 ** 20;
 const FEW_DEPENDENTS = 8;
 /** Inputs with more dependents than that which a task can have, and still count as a link of a chain. */
 const SHARED_INPUTS_MAX = 7;
-/** A data producer with more bytes of inputs is placed like any other task, unlike in Dask. */
-const HANDLE_BYTES = 2 ** 16;
 /** Maximum number of inputs of a task that count as partners. */
 const PARTNERS_MAX = 4;
 /** If it takes so many times as long to make a result as to move it, the move does not matter. */
 const MAKING_FACTOR = 10;
-
-/** Returns the pool of workers that can run a task. */
-export function poolOf(ts: TaskState): Pool {
-  assert(ts.pool !== null, "A value is to be placed as if it were a task");
-  return ts.pool;
-}
-
-/** Whether `ts` loads data, or has few inputs and many siblings. It then waits until a worker has room. */
-export function isRootish(ts: TaskState): boolean {
-  if (ts.restrictions !== null || ts.resources !== null || !ts.isQueueable || ts.isActor) return false;
-  const { size, isLarge, dependencies, rules } = ts.group;
-  // Each of many files can be a small group of its own.
-  if (ts.producesData && inputBytes(ts) <= HANDLE_BYTES) return true;
-  if ((size <= poolOf(ts).nthreads * 2 && !isLarge) || dependencies.length >= rules.rootishGroups) {
-    return false;
-  }
-  let tasks = 0;
-  for (const group of dependencies) tasks += group.size;
-  return tasks < rules.rootishTasks;
-}
 
 /** Number of threads of a worker that begin new tasks; a worker that pauses begins none. */
 export function threadsInUse(ws: WorkerState): number {
@@ -327,73 +306,6 @@ export function decideWorkerNonRootish(m: SchedulerMachine, ts: TaskState): Work
 }
 
 /**
- * Returns the running workers of the pool that may run a task, and have the resources for it; `null` for all.
- */
-function validWorkers(m: SchedulerMachine, ts: TaskState): ReadonlySet<WorkerState> | null {
-  const { restrictions, resources } = ts;
-  const valid = restrictions === null ? null : namedWorkers(m, ts, restrictions);
-  if (resources === null) return valid;
-  if (valid === null) return workersWith(poolOf(ts), resources);
-  return new Set([...valid].filter((ws) => hasResources(ws, resources)));
-}
-
-/** Returns the running workers that have these resources. Tasks in a row mostly need the same. */
-function workersWith(pool: Pool, needed: Readonly<Record<string, number>>): ReadonlySet<WorkerState> {
-  if (pool.lastSuppliers === null || !isSameNeed(pool.lastSuppliers.needed, needed)) {
-    const workers = new Set(pool.running.values().filter((ws) => hasResources(ws, needed)));
-    pool.lastSuppliers = { needed, workers };
-  }
-  return pool.lastSuppliers.workers;
-}
-
-function isSameNeed(left: Readonly<Record<string, number>>, right: typeof left): boolean {
-  if (left === right) return true;
-  const names = Object.keys(left);
-  return names.length === Object.keys(right).length && names.every((name) => left[name] === right[name]);
-}
-
-/** Like {@linkcode validWorkers}, but loose restrictions exclude nobody. */
-export function possibleWorkers(m: SchedulerMachine, ts: TaskState): ReadonlySet<WorkerState> | null {
-  if (!ts.looseRestrictions) return validWorkers(m, ts);
-  const { resources } = ts;
-  if (resources === null) return null;
-  return workersWith(poolOf(ts), resources);
-}
-
-/** Whether a worker is among the {@linkcode possibleWorkers} of a task, or will be when it runs. */
-export function isPossibleWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
-  const { restrictions, resources } = ts;
-  if (resources !== null && !hasResources(ws, resources)) return false;
-  if (restrictions === null || ts.looseRestrictions) return true;
-  for (const name of namesThatCount(m, restrictions)) {
-    for (const named of m.workersByName.get(name) ?? []) if (named === ws) return true;
-  }
-  return false;
-}
-
-function namedWorkers(m: SchedulerMachine, ts: TaskState, restrictions: readonly string[]): Set<WorkerState> {
-  const { running } = poolOf(ts);
-  const named = new Set<WorkerState>();
-  for (const name of namesThatCount(m, restrictions)) {
-    for (const ws of m.workersByName.get(name) ?? []) {
-      if (running.has(ws)) named.add(ws);
-    }
-  }
-  return named;
-}
-
-/**
- * Whether a worker has the abstract resources of a task. The worker itself sees to it that they are free. If
- * it does not name a resource, it can't even run tasks that need 0 of it: Python's workers end over them.
- */
-export function hasResources(ws: WorkerState, needed: Readonly<Record<string, number>>): boolean {
-  for (const name in needed) {
-    if (!Object.hasOwn(ws.resources, name) || (ws.resources[name] ?? 0) < (needed[name] ?? 0)) return false;
-  }
-  return true;
-}
-
-/**
  * Estimates how long a task would wait for resources on a worker, behind `demand`. Other tasks count as long
  * as this one. A resource that has been held for longer is expected to be held as long again.
  */
@@ -422,25 +334,6 @@ export function updateOverclaimed(ws: WorkerState): void {
   if (ws.claims?.tasks.size === 0) ws.claims = null; // with it go the errors of rounding
   if (!ws.hasLeft && ws.claims?.demand.exceeds(ws.resources) === true) ws.pool.overclaimed.add(ws);
   else ws.pool.overclaimed.delete(ws);
-}
-
-/**
- * Cache for lists of restrictions with more names than the cluster has workers. All tasks of a graph share a
- * list.
- */
-const longLists = new WeakMap<readonly string[], ReadonlySet<string>>();
-
-/**
- * Returns the names of a list that can match a worker. The work per task grows with the number of workers,
- * not of names.
- */
-function namesThatCount(m: SchedulerMachine, names: readonly string[]): Iterable<string> {
-  if (names.length <= m.workersByName.size) return names;
-  let wanted = longLists.get(names);
-  if (wanted === undefined) longLists.set(names, wanted = new TextSet(names));
-  const found: string[] = [];
-  for (const name of m.workersByName.keys()) if (wanted.has(name)) found.push(name);
-  return found;
 }
 
 /**

@@ -9,13 +9,15 @@
  */
 
 import type { SchedulerMachine } from "../model/machine.ts";
-import { isMovable, isMovableAnywhere, mayMoveTasks, workersInTurn } from "./movable.ts";
+import { mayMoveTasks, workersInTurn } from "./movable.ts";
 import { noteRecall, RECALL_SECONDS_MIN, secondsToFetch } from "../model/moving_costs.ts";
-import { hasResources, MANY_WORKERS, secondsForResources } from "./placement.ts";
+import { MANY_WORKERS, secondsForResources } from "./placement.ts";
 import type { Pool } from "../model/pool.ts";
 import { inputBytes, type TaskState } from "../model/task_state.ts";
 import { Thief } from "./thieves.ts";
 import type { WorkerState } from "../model/worker_state.ts";
+import { isMovable, isMovableAnywhere, isUnconstrained } from "../model/task_traits.ts";
+import { isPossibleWorker } from "./constraints.ts";
 
 /** Seconds that a fetch takes, besides those for its bytes. */
 const LATENCY_SECONDS = 0.001;
@@ -46,7 +48,7 @@ export function spread(m: SchedulerMachine, ts: TaskState, holder: WorkerState):
   const mayWaitElsewhere = hasLearned && !isPython; // else the gain is too uncertain
   let [found, earliest] = [holder, startOn(m, ts, holder) - LATENCY_SECONDS];
   for (const ws of candidates(holder.pool)) {
-    if (ts.resources !== null && !hasResources(ws, ts.resources)) continue;
+    if (!isPossibleWorker(m, ts, ws)) continue;
     if (!mayWaitElsewhere && !canBegin(m, ts, ws)) continue;
     const start = startOn(m, ts, ws) + secondsBehindOthers(m, ts, ws);
     if (start < earliest && isWorthFetching(m, ts, ws, duration)) [found, earliest] = [ws, start];
@@ -120,7 +122,7 @@ function maySpread(m: SchedulerMachine, pool: Pool): boolean {
 }
 
 function isMovableInPython(m: SchedulerMachine, ts: TaskState): boolean {
-  return ts.resources === null && ts.group.prefix.durationAverage >= PYTHON_SECONDS_MIN &&
+  return isUnconstrained(ts) && ts.group.prefix.durationAverage >= PYTHON_SECONDS_MIN &&
     hasPlainInputs(m, ts);
 }
 

@@ -8,10 +8,12 @@ import { assert } from "../../../internal/assert.ts";
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
 import { stuckSeconds } from "../model/moving_costs.ts";
-import { MANY_WORKERS, occupancy, poolOf, possibleWorkers, secondsForResources } from "./placement.ts";
+import { MANY_WORKERS, occupancy, secondsForResources } from "./placement.ts";
 import { Demand } from "../model/resource_demand.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { Move, WorkerState } from "../model/worker_state.ts";
+import { poolOf } from "../model/task_traits.ts";
+import { ConstraintCache, hardRestrictions, hasHardConstraints, possibleWorkers } from "./constraints.ts";
 
 /** Shared by thieves that fetch nothing. */
 const NOTHING: Set<TaskState> = new Set();
@@ -111,7 +113,7 @@ export class Thieves {
   readonly #byWorker = new Map<WorkerState, Thief>();
   readonly #byDelay = new Heap<Thief>((left, right) => left.isBefore(right));
   /** Those that may run tasks with these restrictions and resources, which tasks of a graph share. */
-  readonly #allowed = new Map<TaskState["restrictions"], Map<TaskState["resources"], Set<Thief>>>();
+  readonly #allowed = new ConstraintCache<Set<Thief>>();
   /** Those that hold a result, if many workers do. */
   readonly #holders = new Map<TaskState, Set<Thief>>();
 
@@ -194,18 +196,15 @@ export class Thieves {
 
   /** Returns those that may run a task; undefined for all. */
   #thoseAllowed(ts: TaskState): Set<Thief> | undefined {
-    const restrictions = ts.looseRestrictions ? null : ts.restrictions;
-    if (restrictions === null && ts.resources === null) return undefined;
-    let known = this.#allowed.get(restrictions);
-    if (known === undefined) this.#allowed.set(restrictions, known = new Map());
-    let found = known.get(ts.resources);
+    if (!hasHardConstraints(ts)) return undefined;
+    let found = this.#allowed.get(ts);
     if (found === undefined) {
       const m = this.#m;
       const thieves = this.#among(possibleWorkers(m, ts) ?? []);
-      this.steps += restrictions?.length ?? poolOf(ts).running.size;
+      this.steps += hardRestrictions(ts)?.length ?? poolOf(ts).running.size;
       // Only the first ones are compared, so these must be the ones with free resources.
       const isFree = ({ worker }: Thief) => secondsForResources(m, ts, worker) === 0;
-      known.set(ts.resources, found = new Set([...thieves.filter(isFree), ...thieves]));
+      this.#allowed.set(ts, found = new Set([...thieves.filter(isFree), ...thieves]));
     }
     return found;
   }

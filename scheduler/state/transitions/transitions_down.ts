@@ -10,11 +10,11 @@ import { takeBack, takeBackFollowers } from "../placement/followers.ts";
 import { reasonOfLoss } from "../model/losses.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
 import { NONE } from "../../../internal/collections/members.ts";
-import { poolOf } from "../placement/placement.ts";
 import { exitProcessing, freeReplicas, needLess } from "../placement/replicas.ts";
 import { erredReport, tellWanters } from "../placement/reports.ts";
 import type { TaskFailure } from "../model/task_details.ts";
 import { State, type TaskState } from "../model/task_state.ts";
+import { poolOf } from "../model/task_traits.ts";
 
 /** Starts a task: its dependencies first. */
 export function releasedWaiting(m: SchedulerMachine, ts: TaskState): void {

@@ -14,13 +14,7 @@ import { computeAgain, findDetour } from "../placement/detour.ts";
 import { notePlaced, promoteFollower } from "../placement/followers.ts";
 import { noteMissedTurn } from "../placement/missed_turns.ts";
 import { noteOvertaking, overtakes, spreadUrgent } from "../placement/overtaking.ts";
-import {
-  decideWorker,
-  decideWorkerNonRootish,
-  decideWorkerRootish,
-  isRootish,
-  poolOf,
-} from "../placement/placement.ts";
+import { decideWorker, decideWorkerNonRootish, decideWorkerRootish } from "../placement/placement.ts";
 import { addReplica, addToProcessing, exitProcessing } from "../placement/replicas.ts";
 import { inMemoryReport, sendTask, tellWanters } from "../placement/reports.ts";
 import { noteFreedThread, spread } from "../placement/spreading.ts";
@@ -34,6 +28,7 @@ import {
 } from "../model/task_state.ts";
 import { noteWarm } from "../placement/warm_worker.ts";
 import type { WorkerState } from "../model/worker_state.ts";
+import { isRootish, poolOf } from "../model/task_traits.ts";
 
 /** Sends a ready task to a worker, or recommends the state in which it waits for one. */
 export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
@@ -58,7 +53,7 @@ export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
 
 /** Queues a ready task until a worker has room. */
 export function waitingQueued(m: SchedulerMachine, ts: TaskState): void {
-  assert(ts.restrictions === null, "A task that only some workers may run is queued");
+  assert(ts.restrictions === null, "A task with worker restrictions is being queued");
   assert(ts.waitingOn.size === 0, "A task is queued before its inputs are there");
   ts.setState(State.QUEUED);
   const { queued, workers } = poolOf(ts);

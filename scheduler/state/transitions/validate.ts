@@ -8,11 +8,12 @@ import { AssertionError } from "../../../internal/assert.ts";
 import { sum } from "../../../internal/sum.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
 import type { Check } from "../model/extension.ts";
-import { hasResources, isWorkerFull } from "../placement/placement.ts";
+import { isWorkerFull } from "../placement/placement.ts";
 import type { Pool } from "../model/pool.ts";
 import type { TaskGroup } from "../model/task_group.ts";
 import { State, STATE_NAMES, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
+import { hasResources } from "../placement/constraints.ts";
 
 /** Checks a task and its links. Throws `AssertionError` with its story if an invariant is broken. */
 export function validateTask(m: SchedulerMachine, ts: TaskState): void {

@@ -1,0 +1,54 @@
+/**
+ * Classifies tasks for placement: whether a task is unconstrained, root-ish or movable. These tests need only
+ * the task itself; `placement/constraints.ts` matches tasks with workers.
+ *
+ * @module
+ */
+
+import { assert } from "../../../internal/assert.ts";
+import type { Pool } from "./pool.ts";
+import { inputBytes, type TaskState } from "./task_state.ts";
+
+/** Maximum input bytes of a data producer that counts as root-ish. Dask has no such limit. */
+const PRODUCER_INPUT_BYTES_MAX = 2 ** 16;
+/** Maximum number of inputs of a movable task, because they are scanned for each candidate worker. */
+const MOVABLE_INPUTS_MAX = 32;
+
+/** Returns the pool of workers that can run a task. */
+export function poolOf(ts: TaskState): Pool {
+  assert(ts.pool !== null, "Scattered data cannot be placed like a task");
+  return ts.pool;
+}
+
+/**
+ * Whether a task has no placement constraint, not even a loose one. Only such tasks may take the paths that
+ * pick a worker without consulting `placement/constraints.ts`, such as the queue and chain pipelining.
+ */
+export function isUnconstrained(ts: TaskState): boolean { // hot: per task
+  return ts.restrictions === null && ts.resources === null;
+}
+
+/** Whether a task loads data, or has few inputs and many siblings. It is queued until a worker has room. */
+export function isRootish(ts: TaskState): boolean {
+  if (!isUnconstrained(ts) || !ts.isQueueable || ts.isActor) return false;
+  const { size, isLarge, dependencies, rules } = ts.group;
+  // Group size is ignored for data producers: each of many input files can form a small group of its own.
+  if (ts.producesData && inputBytes(ts) <= PRODUCER_INPUT_BYTES_MAX) return true;
+  if ((size <= poolOf(ts).nthreads * 2 && !isLarge) || dependencies.length >= rules.rootishGroups) {
+    return false;
+  }
+  let tasks = 0;
+  for (const group of dependencies) tasks += group.size;
+  return tasks < rules.rootishTasks;
+}
+
+/** Whether a task has few inputs and is tied to no worker. It may still need resources. */
+export function isMovable(ts: TaskState): boolean {
+  return ts.dependencies.size <= MOVABLE_INPUTS_MAX && !ts.isActor && ts.restrictions === null &&
+    ts.shunned === null;
+}
+
+/** Whether a task has few inputs, and any worker with a thread may run it. */
+export function isMovableAnywhere(ts: TaskState): boolean {
+  return isUnconstrained(ts) && isMovable(ts);
+}
