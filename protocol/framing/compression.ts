@@ -1,5 +1,6 @@
 /**
- * Compression of frames: negotiates it for a link, compresses frames that shrink enough, and decompresses.
+ * Frame compression: negotiates the algorithm for a connection, compresses the frames that shrink enough, and
+ * decompresses received frames.
  *
  * @module
  */
@@ -41,7 +42,7 @@ export function maybeCompress(frame: Uint8Array, compression: Compression): Uint
   return shrunk(frame)?.slice();
 }
 
-/** Returns the compressed bytes if they are few enough. The next call may overwrite them. */
+/** Returns the compressed bytes if they shrank to `RATIO_MAX` or less. The next call may overwrite them. */
 function shrunk(bytes: Uint8Array): Uint8Array | undefined {
   const compressed = lz4CompressToScratch(bytes);
   return compressed.byteLength <= RATIO_MAX * bytes.byteLength ? compressed : undefined;

@@ -1,6 +1,6 @@
 /**
- * Small MessagePack frames that are kept as texts, with a character for each byte. A typed array takes a
- * hundred bytes more, and keeps all of its buffer in memory.
+ * Stores small MessagePack frames as strings, one character per byte, to save memory. A typed array has 100
+ * bytes more overhead, and keeps its whole buffer alive.
  *
  * @module
  */
@@ -8,19 +8,20 @@
 import { codeAt } from "../../internal/code_at.ts";
 import { isOneValue } from "../msgpack/msgpack_skip.ts";
 
-/** A frame as a text. Its length is that of the frame. */
+/** A frame stored as a string with one character per byte. */
 export type FrameText = string;
 
-/** The first byte of an array whose length follows in four bytes. */
+/** The MessagePack tag of an array whose length follows in four bytes. */
 const ARRAY_32 = 0xdd;
 const ARRAY_HEAD_BYTES = 5;
 
-/** For each length an array of codes: `fromCharCode` is slow to take them from a typed array. */
+/** A reusable array of character codes per length: `fromCharCode` is slow with a typed array. */
 const codesByLength = new Map<number, number[]>();
 
 /**
- * Returns a frame of some hundred bytes at most as a text; undefined if it is anything but one value. In a
- * list, such a frame would take the places of others, or swallow them.
+ * Converts a frame of at most a few hundred bytes to a string. Returns undefined unless the frame holds
+ * exactly one MessagePack value: when concatenated into an array, any other frame would shift or swallow its
+ * neighbours.
  */
 export function frameText(frame: Uint8Array): FrameText | undefined { // hot: per task
   const { length } = frame;
@@ -31,12 +32,12 @@ export function frameText(frame: Uint8Array): FrameText | undefined { // hot: pe
   return String.fromCharCode.apply(null, codes);
 }
 
-/** Returns the frame that a text was made of. */
+/** Converts a string from {@linkcode frameText} back to a frame. */
 export function frameOfText(text: FrameText): Uint8Array {
   return listOfFrames([text]).subarray(ARRAY_HEAD_BYTES);
 }
 
-/** Returns the frame of an array that has the values of `frames`. They are not decoded for it. */
+/** Concatenates `frames` into the frame of one MessagePack array, without decoding them. */
 export function listOfFrames(frames: readonly FrameText[]): Uint8Array {
   let at = ARRAY_HEAD_BYTES;
   const list = new Uint8Array(frames.reduce((nbytes, { length }) => nbytes + length, at));

@@ -1,5 +1,5 @@
 /**
- * Encodes a message's frames as bytes for a link, and decodes them (`distributed/comm/tcp.py`).
+ * Converts the frames of a message to the bytes sent over a connection, and back (`distributed/comm/tcp.py`).
  *
  * | offset | bytes | meaning (integers of 64 bit, little-endian) |
  * |---|---|---|
@@ -14,7 +14,7 @@
 import { Slab } from "../../internal/v8/slab.ts";
 import type { MessageLimits } from "./message_limits.ts";
 
-/** A peer's bytes are not a message, or exceed the limits. The link can't be used any more. */
+/** A peer's bytes are not a message, or exceed the limits. The connection can't be used any more. */
 export class FrameError extends Error {
   /** Class name. */
   override readonly name = "FrameError";
@@ -34,28 +34,31 @@ export const defaultLimits: FrameLimits = { frames: 500_000, bytes: 2 ** 40 };
  * when read.
  */
 export const BIG_FRAME_BYTES: number = 64 * 1024;
-/** Maximum size of the blocks into which small frames of a message are read. */
+/** Maximum bytes of a block, the buffer that several small frames of a message are read into. */
 const BLOCK_BYTES = 2 ** 20;
 /**
- * Bytes that are allocated at once for a big frame, before its data arrives. Peers of this package and of
- * Dask cut frames at this size; the system commits no memory until bytes arrive. Memory for a longer frame
- * grows by doubling.
+ * Maximum bytes allocated for a big frame before its data arrives. This package and Dask split frames into
+ * shards of this size, and the OS commits no memory until it is written. The buffer of a longer frame grows
+ * by doubling.
  */
 const TRUSTED_BYTES = 64 * 2 ** 20;
-/** Same as {@linkcode TRUSTED_BYTES}, for all shards of one frame, which are read into adjacent memory. */
+/** Maximum bytes allocated up front for a *run*: all shards of one frame, read into contiguous memory. */
 const TRUSTED_RUN_BYTES = 512 * 2 ** 20;
-/** The same on links that this side opened: their number is its own choice, and results come by them. */
+/**
+ * Maximum bytes allocated up front for a run on an outgoing connection. It is higher because this side
+ * controls how many such connections exist, and results arrive on them.
+ */
 const ASKED_RUN_BYTES = 4 * 2 ** 30;
-/** A longer run gets its memory when it is at most this many times what has arrived, which is copied. */
+/** A longer run is allocated once 1/64 of it has arrived; the shards received so far are then copied. */
 const RUN_BYTES_PER_ARRIVED = 64;
-/** Minimum size of a read straight into the memory of a frame. */
+/** Minimum bytes for which a socket reads directly into a frame's buffer. */
 const DIRECT_BYTES = 64 * 1024;
-/** Shards contain whole items, so they can be shorter by almost one item. */
+/** Shards contain whole array elements, so a full shard can be up to this many bytes short. */
 const SHARD_SLACK_BYTES = 64;
 const HEAD_BYTES = 16;
-/** What empty frames are a part of, so that none has a buffer of its own. */
+/** The buffer that all empty frames share, to avoid an allocation for each. */
 const NOTHING = new Uint8Array(1);
-/** Memory for small messages, which are dropped when they are written. */
+/** Pooled memory for small messages, which become garbage as soon as they are written. */
 const slab = new Slab(16 * 1024);
 
 /**
@@ -112,8 +115,9 @@ function mergeSmall(frames: readonly Uint8Array[], start: number, chunks: Uint8A
 }
 
 /**
- * Writes the head. The first bulk read ends before the second big buffer, so that a Python peer can free each
- * buffer separately; shards of one buffer stay together (`distributed/comm/tcp.py`, `_add_frames_header`).
+ * Writes the message header. The first bulk read ends before the second big buffer, so that a Python peer can
+ * free each buffer separately; shards of one buffer stay together (`distributed/comm/tcp.py`,
+ * `_add_frames_header`).
  */
 function writeHead(head: Uint8Array, frames: readonly Uint8Array[]): void {
   let firstRead = 8 + 8 * frames.length;
@@ -133,41 +137,41 @@ function writeHead(head: Uint8Array, frames: readonly Uint8Array[]): void {
   setSize(head, 8, frames.length);
 }
 
-/** Writes a size of 64 bit where all bytes are zero. */
+/** Writes a 64-bit little-endian size into bytes that are already zero. */
 function setSize(head: Uint8Array, at: number, size: number): void {
   for (let rest = size, i = at; rest > 0; rest = Math.floor(rest / 256)) head[i++] = rest;
 }
 
 /**
- * Returns new memory for a big frame, filled with zeros.
+ * Allocates zero-filled memory for a big frame.
  *
- * @throws {RangeError} If there is none.
+ * @throws {RangeError} If the allocation fails.
  */
 export type FrameMemory = (bytes: number) => Uint8Array;
 
-/** Memory of this thread alone. */
+/** The default allocator: memory that is not shared with other threads. */
 const ownMemory: FrameMemory = (bytes) => new Uint8Array(bytes);
 
 /**
- * Reads messages from a link's chunks of any size. Add a chunk with `push`, then call `next` until it returns
- * `undefined`.
+ * Parses messages from a connection's byte stream, which arrives in chunks of any size. Add a chunk with
+ * `push`, then call `next` until it returns `undefined`.
  *
- * Bytes are copied once, from the chunk to the message's memory; or not at all, if the link writes them to
- * {@linkcode FrameReader.room}. The chunk must not change until {@linkcode FrameReader.next} returns
- * `undefined`.
+ * Bytes are copied once, from the chunk to the message's memory; or not at all, if the socket reads them
+ * directly into {@linkcode FrameReader.room}. The chunk must not change until {@linkcode FrameReader.next}
+ * returns `undefined`.
  */
 export class FrameReader {
-  /** Limits from the next message on. */
+  /** Size limits. A change takes effect with the next message. */
   limits: FrameLimits;
   readonly #newMemory: FrameMemory;
   readonly #runBytesMax: number;
   #chunk: Uint8Array | undefined = undefined;
   #at = 0;
-  /** Bytes of a head, or of a length, that is split between chunks. */
+  /** Collects a message header or a frame length that is split between chunks. */
   #part = new Uint8Array(HEAD_BYTES);
   #partView = new DataView(this.#part.buffer);
   #partLength = 0;
-  /** Number of frames of the current message; -1 before its head was read. */
+  /** Number of frames of the current message; -1 until its header is read. */
   #count = -1;
   #lengths: number[] = [];
   #total = 0;
@@ -175,10 +179,10 @@ export class FrameReader {
   /** Memory of the current frame, and the number of bytes that are filled. */
   #frame: Uint8Array | undefined = undefined;
   #filled = 0;
-  /** Memory for all shards of a frame. */
+  /** Contiguous memory for the current run (all shards of one frame). */
   #run: Uint8Array | undefined = undefined;
   #runAt = 0;
-  /** Number of the latest frames that are shards of a run which has no memory yet. */
+  /** Number of trailing frames that are shards of a run whose contiguous memory is not allocated yet. */
   #looseShards = 0;
   /** Memory for small frames of this message. */
   #block: Uint8Array | undefined = undefined;
@@ -187,10 +191,10 @@ export class FrameReader {
   #smallBytes = 0;
 
   /**
-   * Starts at the beginning of a message.
+   * Creates a reader that is positioned at the start of a message.
    *
-   * @param memory For big frames.
-   * @param readsAnswers Whether this side opened the link.
+   * @param memory Allocator for big frames.
+   * @param readsAnswers Whether this side opened the connection.
    */
   constructor(limits: FrameLimits = defaultLimits, memory: FrameMemory = ownMemory, readsAnswers = false) {
     this.#runBytesMax = readsAnswers ? ASKED_RUN_BYTES : TRUSTED_RUN_BYTES;
@@ -198,19 +202,21 @@ export class FrameReader {
     this.#newMemory = memory;
   }
 
-  /** Where the next bytes belong, if a big frame has begun; what is written there is to be pushed. */
+  /**
+   * The unfilled rest of the current big frame, if any. A socket may read into it, then `push` those bytes.
+   */
   get room(): Uint8Array | undefined {
     if (this.#frame === undefined || this.#chunk !== undefined) return undefined;
     const room = this.#frame.subarray(this.#filled);
     return room.byteLength < DIRECT_BYTES ? undefined : room;
   }
 
-  /** Whether part of a message was read: if the link ends now, the message is incomplete. */
+  /** Whether a message is partly read, and so would be incomplete if the connection closed now. */
   get isInside(): boolean {
     return this.#count >= 0 || this.#partLength > 0 || this.#chunk !== undefined;
   }
 
-  /** Adds bytes of the link. The rest of an earlier chunk is read first. */
+  /** Adds received bytes. The unread rest of an earlier chunk is parsed first. */
   push(chunk: Uint8Array): void {
     if (chunk.byteLength === 0) return;
     const rest = this.#chunk?.subarray(this.#at);
@@ -311,7 +317,7 @@ export class FrameReader {
     if (this.#lengths.length === this.#count) this.#addEmpty();
   }
 
-  /** Completes empty frames. */
+  /** Appends the empty frames that come next, which need no bytes. */
   #addEmpty(): void {
     while (this.#lengths[this.#frames.length] === 0) this.#frames.push(NOTHING.subarray(1));
   }
@@ -321,7 +327,7 @@ export class FrameReader {
     let frame = this.#frame ?? this.#memory(length);
     const take = Math.min(length - this.#filled, chunk.byteLength - this.#at);
     if (this.#filled + take > frame.byteLength) frame = this.#grown(frame, take, length);
-    // Else it was read to where it belongs.
+    // No copy is needed if the socket read directly into the frame.
     if (chunk.buffer !== frame.buffer) frame.set(chunk.subarray(this.#at, this.#at + take), this.#filled);
     this.#frame = frame;
     this.#filled += take;
@@ -350,8 +356,8 @@ export class FrameReader {
   }
 
   /**
-   * Returns memory for a frame that is one of several shards. Their memory is adjacent, so joining them needs
-   * no copy.
+   * Returns memory for a frame that is one of several shards. The shards are contiguous, so joining them
+   * needs no copy.
    */
   #shardMemory(length: number): Uint8Array | undefined {
     const run = this.#run ?? this.#beginRun(length);
@@ -362,7 +368,7 @@ export class FrameReader {
     return memory;
   }
 
-  /** Returns memory for a run, with the shards that have arrived; undefined if it is too early for that. */
+  /** Allocates a run and copies in the shards received so far; undefined if too few bytes have arrived. */
   #beginRun(length: number): Uint8Array | undefined {
     const first = this.#frames.length - this.#looseShards;
     const loose = this.#frames.slice(first);
@@ -385,8 +391,8 @@ export class FrameReader {
   }
 
   /**
-   * Returns the bytes of the current frame and of the shards that continue it. All shards but the last one
-   * are full.
+   * Returns the total bytes of the current frame and the shards that continue it. All shards but the last are
+   * full.
    */
   #runBytes(): number {
     let index = this.#frames.length;
@@ -426,18 +432,18 @@ export class FrameReader {
   }
 }
 
-/** Whether a frame has the length of a full shard: 64 MiB, or the end of the last item before that. */
+/** Whether a frame has the length of a full shard: 64 MiB, rounded down to whole array elements. */
 function isFullShard(length: number | undefined): boolean {
   const missing = TRUSTED_BYTES - (length ?? 0);
   return missing >= 0 && missing < SHARD_SLACK_BYTES;
 }
 
-/** Reads a size of 64 bit. Beyond 2^53 it is inexact, but larger than every limit anyway. */
+/** Reads a 64-bit size. Beyond 2^53 it is inexact, but larger than every limit anyway. */
 function size64(view: DataView, at: number): number {
   return view.getUint32(at + 4, true) * 0x100000000 + view.getUint32(at, true);
 }
 
-/** Same as {@linkcode size64}. For a few sizes that is quicker than to make a view. */
+/** Like {@linkcode size64}, without a `DataView`: creating one costs more than reading a few sizes. */
 function sizeIn(bytes: Uint8Array, at: number): number { // hot: per message
   let size = 0;
   for (let i = at + 7; i >= at; i--) size = size * 256 + (bytes[i] as number);

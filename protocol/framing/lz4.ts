@@ -1,5 +1,5 @@
 /**
- * LZ4 blocks as `lz4.block` of Python writes them: the size as 32 bit little-endian, then one block.
+ * LZ4 compression in the format of Python's `lz4.block`: a 32-bit little-endian size, then one block.
  *
  * @module
  */
@@ -20,7 +20,7 @@ const RATIO_MAX = 255;
 
 /** Below this many bytes, a loop is faster than `set` or `copyWithin`. */
 const FEW_BYTES = 32;
-/** Largest buffer that is kept for the next block. */
+/** Maximum bytes of a scratch buffer that is kept for the next block. */
 const SCRATCH_MAX = 2 ** 21;
 
 const table = new Int32Array(1 << HASH_BITS);
@@ -67,7 +67,7 @@ export function lz4CompressToScratch(plain: Uint8Array): Uint8Array<ArrayBuffer>
 /** Returns the number of sequences (literals and a match) that {@linkcode lz4CompressToScratch} wrote. */
 export function lz4Sequences(packed: Uint8Array): number {
   let at = 4;
-  /** Reads the rest of a length that begins with this half of a token. */
+  /** Reads a variable-length count whose first four bits, from the token, are `half`. */
   const lengthFrom = (half: number): number => {
     let length = half;
     for (let byte = half === 15 ? 255 : 0; byte === 255; length += byte) byte = packed[at++] ?? 0;
@@ -77,7 +77,7 @@ export function lz4Sequences(packed: Uint8Array): number {
   for (; at < packed.length; count++) {
     const token = packed[at++] as number;
     const literals = lengthFrom(token >> 4);
-    at += literals + 2; // with the offset
+    at += literals + 2; // the literals and the 2-byte offset
     lengthFrom(token & 15);
   }
   return count;
@@ -88,11 +88,11 @@ function copy(source: Uint8Array, from: number, target: Uint8Array, to: number, 
   else for (let i = 0; i < count; i++) target[to + i] = source[from + i] as number;
 }
 
-/** Repeats the `offset` bytes before `to`, until there are `length` more. */
+/** Copies a match: writes `length` bytes at `to`, repeating the `offset` bytes before `to`. */
 function repeat(bytes: Uint8Array, to: number, offset: number, length: number): void {
   const from = to - offset;
   if (length < FEW_BYTES) return copy(bytes, from, bytes, to, length);
-  for (let done = 0; done < length;) { // what is repeated doubles
+  for (let done = 0; done < length;) { // each round doubles the bytes that can be copied
     const count = Math.min(offset + done, length - done);
     bytes.copyWithin(to + done, from, from + count);
     done += count;
@@ -151,9 +151,9 @@ function sizeOf(packed: Uint8Array): number {
 }
 
 /**
- * As {@linkcode lz4Decompress}, into memory of the result's size.
+ * Like {@linkcode lz4Decompress}, but writes into `out`, which must have the size of the result.
  *
- * @throws {SerializationError} If `packed` is damaged, or holds another number of bytes.
+ * @throws {SerializationError} If `packed` is damaged, or decompresses to a different size.
  */
 export function lz4DecompressInto(packed: Uint8Array, out: Uint8Array): void {
   const size = sizeOf(packed);

@@ -1,6 +1,7 @@
 /**
- * Encodes messages as frames: the body in MessagePack, and separate payloads, which are not decoded here
- * (`distributed/protocol/core.py`, `dumps` and `loads` with `deserialize=False`).
+ * Converts a message to frames and back. The first frame is the MessagePack body; the others hold payloads
+ * (serialized values), which are not deserialized here (`distributed/protocol/core.py`, `dumps` and `loads`
+ * with `deserialize=False`).
  *
  * @module
  */
@@ -21,19 +22,19 @@ export { MsgpackError };
 
 /** Options for messages to one peer. */
 export interface EncodeOptions {
-  /** Compression that the link negotiated. Default: none. */
+  /** Compression negotiated for the connection. Default: none. */
   readonly compression?: string | null;
-  /** Larger frames of payloads are cut. Default: 64 MiB (`distributed.comm.shard`). */
+  /** Payload frames are split into shards of this many bytes. Default: 64 MiB (`distributed.comm.shard`). */
   readonly shardBytes?: number;
-  /** Limits of the peer. Default: none. */
+  /** The peer's limits on message size. Default: none. */
   readonly limits?: MessageLimits;
-  /** Short forms that the peer knows, for messages in a list. Default: none. */
+  /** Compact forms that the peer supports, used for the messages of a batch. Default: none. */
   readonly forms?: ShortForms | undefined;
 }
 
 const bodies = new Encoder(false, true);
 const headers = new Encoder(false);
-/** Memory for small bodies, which are dropped when they are written. */
+/** Pooled memory for small bodies, which become garbage as soon as they are written. */
 const slab = new Slab(16 * 1024);
 
 /**
@@ -70,9 +71,9 @@ export function encodeMessage(message: unknown, options?: EncodeOptions): Uint8A
 }
 
 /**
- * Writes a value for a message that is written in parts.
+ * Encodes one part of a message that is encoded incrementally.
  *
- * @throws {MsgpackError} If it can't be written as MessagePack, or has payloads in it.
+ * @throws {MsgpackError} If the value can't be written as MessagePack, or contains payloads.
  */
 export function encodePart(value: unknown): Written {
   bodies.begin();
@@ -84,14 +85,14 @@ export function encodePart(value: unknown): Written {
   return new Written(bodies.end(), values);
 }
 
-/** The header of a payload as a frame. */
+/** The header of a payload, encoded as a frame. */
 interface EncodedHeader {
   readonly bytes: Uint8Array;
-  /** Number of values in it. */
+  /** Number of values in the header, counted towards the message limits. */
   readonly values: number;
 }
 
-/** Frozen headers, which are those of values that were made here. */
+/** Caches the encoding of frozen headers, which are the headers that this process created. */
 const encodedHeaders = new WeakMap<SerializedHeader, EncodedHeader>();
 
 function encodeHeader(header: SerializedHeader, count: number): EncodedHeader {
@@ -108,14 +109,14 @@ function encodeHeader(header: SerializedHeader, count: number): EncodedHeader {
   return encoded;
 }
 
-/** Maximum bytes of a text. Longer ones have no place in messages: values are payloads. */
+/** Maximum bytes of a string in a message body. Large user values travel as payloads instead. */
 export const TEXT_BYTES: number = 16 * 2 ** 20;
-/** Messages of Dask have no numbers as keys. */
+/** Maximum number of numeric keys per map or set. Dask's own messages have none. */
 const NUMERIC_KEYS = 1000;
-/** Nor long texts, but data of programs can. */
+/** Maximum number of very long string keys per message. Only user data has any. */
 const LONG_KEYS = 32;
 
-/** Limits on what a message of a peer decodes to; what is not said has no limit. */
+/** Builds the limits for decoding a peer's message. Options that are omitted are unlimited. */
 export function decodeLimits(limits: Partial<DecodeLimits> = {}): DecodeLimits {
   const { values = Infinity, depth = DEPTH_MAX, mapEntries = Infinity, repeatedBytes = Infinity, forms } =
     limits;
@@ -143,16 +144,16 @@ export function decodeMessage(frames: readonly Uint8Array[], limits: DecodeLimit
   return decoder.decode(bodyOf(frames), new FramePayloads(frames), limits);
 }
 
-/** Large messages have the same names of fields as small ones. */
+/** Shared by all decoders, because large and small messages have the same field names. */
 const strings = new KnownStrings();
 const decoder = new Decoder(strings);
 
-/** Decodes large messages; `undefined` while it does. */
+/** A reusable decoder for large messages; `undefined` while it is in use. */
 let spare: Decoder | undefined = new Decoder(strings);
 
 /**
- * As {@linkcode decodeMessage}, for large messages: yields after each few milliseconds of work. Other
- * messages can be decoded meanwhile.
+ * Like {@linkcode decodeMessage}, for large messages: yields every few milliseconds. Other messages can be
+ * decoded in the meantime.
  */
 export function* decodeMessageInSlices(
   frames: readonly Uint8Array[],
@@ -174,12 +175,13 @@ function bodyOf(frames: readonly Uint8Array[]): Uint8Array {
 }
 
 /**
- * The payloads behind the body. They stand in the order of their placeholders, as in messages of Dask, and
- * none of them share a frame; so there are never more payloads, or frames in them, than frames came.
+ * Resolves the body's placeholders to the payloads in the following frames. As in Dask, payloads are in the
+ * order of their placeholders and never share a frame. So a message can't yield more payloads, or payload
+ * frames, than the number of frames received.
  */
 class FramePayloads implements PayloadSource {
   readonly #frames: readonly Uint8Array[];
-  /** The first frame that belongs to no payload yet. */
+  /** Index of the first frame that no payload has claimed yet. */
   #next = 1;
 
   constructor(frames: readonly Uint8Array[]) {

@@ -1,5 +1,5 @@
 /**
- * How large one message may be. Each end of a link tells the other one what it takes
+ * Limits on the size of one message. Each end of a connection announces its limits to the other
  * (`comm/core/message_limits.ts`).
  *
  * @module
@@ -11,25 +11,25 @@ import { DistributedError } from "../../internal/errors.ts";
 export interface MessageLimits {
   /** Bytes of all frames together. */
   readonly bytes: number;
-  /** Number of frames: one for the message; for each payload one for its header, and those of its data. */
+  /** Number of frames: one for the body, plus a header frame and the data frames of each payload. */
   readonly frames: number;
   /**
-   * Number of values in arrays and maps, with keys of maps, and with the headers of payloads. A task in a
-   * graph is four values, and three more for each reference to another task.
+   * Number of values in arrays and maps, including map keys and payload headers. A task in a graph counts as
+   * four values, plus three for each reference to another task.
    */
   readonly values: number;
 }
 
 /** No limits. */
 export const UNLIMITED: MessageLimits = { bytes: Infinity, frames: Infinity, values: Infinity };
-/** For clients that may only observe: their requests are short. */
+/** Limits for clients with the observe permission only, whose requests are short. */
 export const OBSERVER: MessageLimits = { bytes: 2 ** 18, frames: 16, values: 10_000 };
-/** A request has at most a list of keys, or values with their headers. Tasks come on streams. */
+/** Maximum number of values in a request. Requests hold only keys or payloads; tasks are sent on streams. */
 export const REQUEST_VALUES = 250_000;
 
 /**
- * A message is larger than the other end takes, and can't be cut into parts: one task, or one value. Nothing
- * was sent, and the link can still be used.
+ * A message exceeds the peer's size limit and can't be split, because it is a single task or value. Nothing
+ * was sent, and the connection can still be used.
  *
  * ```ts
  * import { Client, MessageTooLarge } from "jsr:@dask/distributed";
@@ -43,20 +43,20 @@ export const REQUEST_VALUES = 250_000;
  * ```
  */
 export class MessageTooLarge extends DistributedError {
-  /** Made before a message is sent. */
+  /** Creates the error, which is thrown before the message is sent. */
   constructor(message: string, options?: ErrorOptions) {
     super("MESSAGE_TOO_LARGE", message, options);
   }
 }
 
-/** Returns the error of a message that has more of `what` than the other end takes. */
+/** Builds the error for a message that exceeds the peer's limit `what`. */
 export function tooLarge(what: keyof MessageLimits, has: number, most: number): MessageTooLarge {
   return new MessageTooLarge(
     `Cannot send a message of ${has} ${what}: the other end takes ${most}. ${adviceOn(what, most)}`,
   );
 }
 
-/** A peer tells its limits as numbers, not where they come from: those that are fixed are known by value. */
+/** Suggests a fix. A peer announces only the numbers, so fixed limits are recognized by their value. */
 function adviceOn(what: keyof MessageLimits, most: number): string {
   if (what === "values" && most === REQUEST_VALUES) {
     return "Send less at a time: no setting lets a request have more";

@@ -1,5 +1,5 @@
 /**
- * Splits large frames of payloads into shards and compresses them for the wire, and undoes that.
+ * Splits large payload frames into shards and compresses them for sending; reverses both on receipt.
  *
  * @module
  */
@@ -8,11 +8,12 @@ import { fillsBuffer } from "../../internal/v8/buffer_sizes.ts";
 import { COMPRESS_MIN_BYTES, type Compression, decompress, maybeCompress } from "./compression.ts";
 import { SerializationError, Serialized } from "../msgpack/serialized.ts";
 
-/** Larger frames are cut (`distributed.comm.shard`). */
+/** Frames are split into shards of this many bytes (`distributed.comm.shard`). */
 export const SHARD_BYTES: number = 64 * 2 ** 20;
 
 /**
- * Cuts `frame` into parts of whole items, of at most `limit` bytes (`protocol/utils.py`, `frame_split_size`).
+ * Splits `frame` into shards of at most `limit` bytes, on multiples of `itemBytes` (`protocol/utils.py`,
+ * `frame_split_size`).
  */
 export function splitFrame(frame: Uint8Array, limit: number, itemBytes = 1): Uint8Array[] {
   const size = frame.byteLength;
@@ -68,10 +69,11 @@ export function splitPayload(payload: Serialized, compression: Compression, shar
 }
 
 /**
- * Returns the frames from before {@linkcode splitPayload} (`protocol/serialize.py`, `merge_and_deserialize`).
+ * Reverses {@linkcode splitPayload}: decompresses and joins the shards (`protocol/serialize.py`,
+ * `merge_and_deserialize`).
  *
- * @param most Maximum bytes that decompressed frames may have together.
- * @throws {SerializationError} If they don't fit the header, or are too large.
+ * @param most Maximum total bytes of the decompressed frames.
+ * @throws {SerializationError} If the frames don't match the header, or are too large.
  */
 export function joinFrames(payload: Serialized, most = Infinity): readonly Uint8Array[] {
   const { header } = payload;
@@ -115,8 +117,8 @@ function unfit(field: string): SerializationError {
 }
 
 /**
- * Undoes {@linkcode splitPayload} if that needs no copy, because the shards are adjacent in memory. Else
- * returns the payload itself.
+ * Reverses {@linkcode splitPayload} if the shards are contiguous in memory, so that no copy is needed.
+ * Otherwise returns the payload unchanged.
  */
 export function rejoined(payload: Serialized): Serialized {
   const { header, frames } = payload;
@@ -131,12 +133,12 @@ export function rejoined(payload: Serialized): Serialized {
     const joined = joinFrames(payload);
     return new Serialized({ ...rest, "num-sub-frames": joined.length }, joined);
   } catch (error) {
-    if (error instanceof SerializationError) return payload; // reading it reports that
+    if (error instanceof SerializationError) return payload; // reported later, when it is deserialized
     throw error;
   }
 }
 
-/** Joins all parts. Makes no copy of a single part, or of parts that are adjacent in memory. */
+/** Concatenates `parts`. A single part, or parts that are contiguous in memory, are not copied. */
 export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   const [first] = parts;
   let size = 0;
@@ -157,7 +159,9 @@ export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   return joined;
 }
 
-/** As {@linkcode ownBytes}, but shared memory is not copied: nobody may change it, or read past `bytes`. */
+/**
+ * Like {@linkcode ownBytes}, but doesn't copy shared memory. Callers must not modify it or read past `bytes`.
+ */
 export function sharedBytes(bytes: Uint8Array): Uint8Array {
   return bytes.buffer instanceof SharedArrayBuffer && fillsBuffer(bytes) ? bytes : ownBytes(bytes);
 }

@@ -1,5 +1,6 @@
 /**
- * Payloads refer to the large buffers of their values. They are copied if a program may change those.
+ * Defensive copies of payloads. A payload aliases the large buffers of its value, so it must be copied if
+ * user code may still modify them.
  *
  * @module
  */
@@ -13,7 +14,7 @@ export function isolated(payload: Uint8Array | Serialized): Uint8Array | Seriali
   return new Serialized(payload.header, payload.frames.map((frame) => frame.slice()));
 }
 
-/** Whether a payload that was just made may have memory of the program. An encoder's body is new memory. */
+/** Whether a newly serialized payload may alias user memory. A lone body frame is always newly allocated. */
 export function isBorrowed({ header, frames }: Serialized): boolean {
   return frames.length > 1 || header["serializer"] === "dask";
 }

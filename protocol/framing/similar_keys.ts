@@ -1,17 +1,17 @@
 /**
- * Finds the keys that somebody means who typed only a part of one: most end with a long random part.
+ * Finds task keys from a partial key that a user typed. Most keys end in a long random token.
  *
  * @module
  */
 
 import { keyText } from "../msgpack/keys.ts";
 
-/** Number of keys that are returned. */
+/** Maximum number of keys returned. */
 const FOUND_MAX = 10;
-/** Number of keys that are looked at: a scheduler has other work. */
+/** Maximum number of keys scanned, so that the search doesn't block the scheduler. */
 const LOOKED_AT = 100_000;
 
-/** Returns the first keys that begin with `text`; if there are none, the first that contain it. */
+/** Returns the first keys that start with `text`; if there are none, the first that contain it. */
 export function similarKeys<Key extends string>(keys: Iterable<Key>, text: string): Key[] {
   const [beginning, containing]: [Key[], Key[]] = [[], []];
   let looked = 0;

@@ -1,5 +1,6 @@
 /**
- * Writes long answers in slices, so that others have their turn in between. An answer can be about all tasks.
+ * Encodes large responses in slices, yielding between them so that the event loop isn't blocked. A response
+ * can list every task of the cluster.
  *
  * @module
  */
@@ -7,26 +8,26 @@
 import { encodePart } from "./message.ts";
 import { Written } from "../msgpack/serialized.ts";
 
-/** Number of items that are written in one go. A container with more is long. */
+/** Number of items encoded between two yields. A container with more items counts as long. */
 const SLICE = 500;
 
-/** A map whose entries are made while it is written. */
+/** A map whose entries are generated lazily, while it is encoded. */
 export class Entries {
-  /** Names with their values. */
+  /** The name-value pairs. */
   readonly entries: Iterable<readonly [name: string, value: unknown]>;
 
-  /** `entries` can be read once. */
+  /** Wraps `entries`, which may be iterable only once. */
   constructor(entries: Iterable<readonly [name: string, value: unknown]>) {
     this.entries = entries;
   }
 
-  /** Returns the map itself, for links that carry no bytes. */
+  /** Builds the whole map, for in-process connections, which don't encode messages. */
   whole(): Record<string, unknown> {
     return Object.fromEntries(this.entries);
   }
 }
 
-/** Whether an answer takes so long to write that others should have their turn in between. */
+/** Whether a response is large enough to need encoding in slices. */
 export function isLong(answer: unknown): boolean {
   if (answer instanceof Entries || isLongList(answer)) return true;
   if (!isRecord(answer)) return false;
@@ -36,7 +37,7 @@ export function isLong(answer: unknown): boolean {
 }
 
 /**
- * Writes an answer for which {@linkcode isLong} is true; yields after each slice.
+ * Encodes a response for which {@linkcode isLong} is true; yields after each slice.
  *
  * @throws {MsgpackError} If a value in it can't be written as MessagePack, or needs a frame of its own.
  */
@@ -54,9 +55,9 @@ export function* writeInSlices(answer: unknown): Generator<undefined, Written> {
   return new Written(bytes, values);
 }
 
-/** Adds the pieces of a long value. Returns the number of values in it. */
+/** Encodes a long value and appends the bytes to `pieces`. Returns the number of values encoded. */
 function* write(value: unknown, pieces: Uint8Array[]): Generator<undefined, number> {
-  const place = pieces.push(NOTHING) - 1; // for the head: the number of items is not known before
+  const place = pieces.push(NOTHING) - 1; // reserved for the header, once the item count is known
   let count = 0;
   let values = 0;
   if (Array.isArray(value)) {
@@ -67,15 +68,15 @@ function* write(value: unknown, pieces: Uint8Array[]): Generator<undefined, numb
     pieces[place] = headOf(value.length, 0xdd);
     return values;
   }
-  // Not an object: V8 would make a hidden class for each name.
+  // A `Map`, because V8 would create a hidden class for each name added to an object.
   const slice = new Map<string, unknown>();
   for (const entry of value instanceof Entries ? value.entries : Object.entries(value as object)) {
     const [name, item] = entry;
-    if (item === undefined) continue; // as in all messages
+    if (item === undefined) continue; // undefined fields are omitted from all messages
     count++;
     if (isLongList(item)) {
       values += add({ [name]: null }, pieces);
-      pieces[pieces.length - 1] = pieces.at(-1)?.subarray(0, -1) ?? NOTHING; // without the null
+      pieces[pieces.length - 1] = pieces.at(-1)?.subarray(0, -1) ?? NOTHING; // drop the null, keep the name
       values += yield* write(item, pieces);
     } else if (slice.set(name, item).size === SLICE) {
       values += add(slice, pieces);
@@ -90,11 +91,11 @@ function* write(value: unknown, pieces: Uint8Array[]): Generator<undefined, numb
 
 const NOTHING = new Uint8Array(0);
 
-/** Adds the items of a short container without its head. Returns the number of values in it. */
+/** Appends the items of a short container, without its header. Returns the number of values encoded. */
 function add(container: object, pieces: Uint8Array[]): number {
   const { bytes, values } = encodePart(container);
   const [first = 0] = bytes;
-  pieces.push(bytes.subarray(first < 0xa0 ? 1 : 3)); // a slice has less than 65,536 items
+  pieces.push(bytes.subarray(first < 0xa0 ? 1 : 3)); // a slice has fewer than 65,536 items
   return values;
 }
 

@@ -1,5 +1,5 @@
 /**
- * What a value in MessagePack may decode to.
+ * Limits that bound the time and memory spent on decoding untrusted MessagePack.
  *
  * @module
  */
@@ -7,30 +7,30 @@
 import { DEPTH_MAX } from "./msgpack_encode.ts";
 import type { ShortForms } from "./short_forms.ts";
 
-/** Limits on a decoded value. Headers of payloads count together with the message that they are in. */
+/** Limits on a decoded value. Payload headers count towards the limits of their message. */
 export interface DecodeLimits {
-  /** Nesting of arrays and maps, at most {@linkcode DEPTH_MAX}. */
+  /** Maximum nesting of arrays and maps, at most {@linkcode DEPTH_MAX}. */
   readonly depth: number;
-  /** Number of values in arrays and maps, including keys of maps. */
+  /** Maximum number of values in arrays and maps, including map keys. */
   readonly values: number;
-  /** Bytes of one string. It is decoded in one go. */
+  /** Maximum bytes of one string, because a string is decoded without yielding. */
   readonly textBytes: number;
   /**
-   * Number of numbers in one set, or as keys of one map. V8 does not seed their hashes, so a peer can choose
-   * numbers that all collide, and each takes the time of all before it.
+   * Maximum number of numeric keys in one map or set. V8 does not seed the hashes of numbers, so a peer could
+   * choose numbers that all collide and make insertion quadratic.
    */
   readonly numericKeys: number;
-  /** Number of texts in all sets and among all keys that are so long that V8 hashes only their length. */
+  /** Maximum number of keys, in all maps and sets together, so long that V8 hashes only their length. */
   readonly longKeys: number;
-  /** Number of entries of one map or set. It grows by copying all of them in one go. */
+  /** Maximum number of entries of one map or set, because growing it copies them all without yielding. */
   readonly mapEntries: number;
-  /** Length of all texts that are repeated by their numbers. They take this much when they are passed on. */
+  /** Maximum total bytes that string-table references expand to. Forwarding the message costs that much. */
   readonly repeatedBytes: number;
-  /** Short forms that the sender may use. Default: none. */
+  /** Compact forms that the sender may use. Default: none. */
   readonly forms?: ShortForms | undefined;
 }
 
-/** No limits but that of nesting. */
+/** No limits except on nesting. */
 export const NO_LIMITS: DecodeLimits = {
   depth: DEPTH_MAX,
   values: Infinity,

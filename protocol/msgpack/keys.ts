@@ -1,10 +1,11 @@
 /**
- * Keys of tasks that are not strings. In Dask, a key is a string, a number, bytes, or a tuple of keys.
+ * Represents Dask's non-string task keys as strings. In Dask, a key is a string, a number, bytes, or a tuple
+ * of keys.
  *
- * Inside this package, every key is a string, so that keys can be compared with `===` and can name fields. A
- * string is its own canonical form. The canonical form of another key is U+0001 and JSON. Keys that are equal
- * in Python, such as `1`, `1.0` and `True`, have the same form. The encoder of messages writes the original
- * again.
+ * Inside this package, every key is a string, so that keys can be compared with `===` and used as property
+ * names. A string is its own *canonical form*. The canonical form of any other key is U+0001 followed by
+ * JSON. Keys that are equal in Python, such as `1`, `1.0` and `True`, have the same form. The message encoder
+ * converts canonical forms back to the original keys.
  *
  * @module
  */
@@ -15,9 +16,9 @@ import { fromHex, toHex } from "../../internal/bytes.ts";
 export const MARK = "\u0001";
 /** Character code of {@linkcode MARK}. */
 export const MARK_CODE = 1;
-/** Python's tuples are rarely nested deeper than twice. */
+/** Maximum nesting of a tuple key. Real keys are rarely nested more than twice. */
 export const DEPTH_MAX = 32;
-/** Longest form of what is no valid key, and is still named to its sender. */
+/** Maximum characters of an invalid key that is still quoted in the error sent to its sender. */
 const FORM_MAX = 2 ** 20;
 
 /** Returns the canonical form of a decoded key; `undefined` if Dask has no such keys. */
@@ -25,13 +26,13 @@ export function canonicalKey(raw: unknown): string | undefined { // hot: per key
   return keyWithin(raw, Infinity);
 }
 
-/** The same, and `undefined` if the form has more than `most` characters. */
+/** Like {@linkcode canonicalKey}, but also `undefined` if the form has more than `most` characters. */
 export function keyWithin(raw: unknown, most: number): string | undefined { // hot: per key
   if (typeof raw === "string" && raw.charCodeAt(0) !== MARK_CODE) return raw.length > most ? undefined : raw;
   return hasPrefix(raw) ? formOf(raw, most) : undefined;
 }
 
-/** Returns the form of what was sent as a key, although Dask has no such keys: its sender must hear of it. */
+/** Returns the canonical form even of a key that Dask would reject, so that an error can name it. */
 export function canonicalForm(raw: unknown): string | undefined {
   if (typeof raw === "string" && raw.charCodeAt(0) !== MARK_CODE) return raw;
   return formOf(raw, FORM_MAX);
@@ -43,8 +44,8 @@ function formOf(raw: unknown, most: number): string | undefined {
 }
 
 /**
- * Whether Dask finds a prefix for a key (`dask.utils.key_split`). Its workers end over an empty tuple, and
- * over bytes that are no text.
+ * Whether `dask.utils.key_split` can compute a prefix for a key. Dask's workers crash on an empty tuple, and
+ * on bytes that are not UTF-8.
  */
 function hasPrefix(raw: unknown): boolean {
   let first = raw;
@@ -64,8 +65,8 @@ function isUtf8(bytes: Uint8Array): boolean {
 }
 
 /**
- * JSON of a key. Bytes, and numbers that JSON lacks, are objects. Gives up soon after `room` characters: the
- * text can take far more memory than what a peer sent.
+ * Returns the JSON of a key. Bytes, and numbers that JSON can't express, become objects. Gives up soon after
+ * `room` characters, because the JSON can be far larger than the bytes that a peer sent.
  */
 function jsonOf(raw: unknown, depth: number, room: number): string | undefined {
   switch (typeof raw) {
@@ -86,7 +87,7 @@ function jsonOf(raw: unknown, depth: number, room: number): string | undefined {
 }
 
 function jsonOfNumber(raw: number): string | undefined {
-  if (Number.isNaN(raw)) return undefined; // is not equal to itself
+  if (Number.isNaN(raw)) return undefined; // NaN is not equal to itself
   if (!Number.isFinite(raw)) return `{"float":"${raw}"}`;
   if (!Number.isInteger(raw) || Number.isSafeInteger(raw)) return String(raw);
   return `{"int":"${BigInt(raw)}"}`;
@@ -103,8 +104,8 @@ function jsonOfTuple(items: readonly unknown[], depth: number, room: number): st
 }
 
 /**
- * Returns the key whose canonical form is `text`. Text that only looks like a canonical form is returned
- * unchanged.
+ * Converts a canonical form back to the original key. A string that only looks like a canonical form is
+ * returned unchanged.
  */
 export function rawKey(text: string): unknown {
   if (text.charCodeAt(0) !== MARK_CODE) return text;
@@ -121,10 +122,10 @@ function revive(value: unknown): unknown {
   const { int, float, bytes } = value as Partial<Record<"int" | "float" | "bytes", string>>;
   if (int !== undefined) return bigOrFloat(BigInt(int));
   if (float !== undefined) return Number(float);
-  return fromHex(bytes as string); // throws if there are none
+  return fromHex(bytes as string); // throws if `bytes` is missing too
 }
 
-/** MessagePack has no integers beyond 64 bit. */
+/** Falls back to a float beyond 64 bits, where MessagePack has no integers. */
 function bigOrFloat(value: bigint): bigint | number {
   return BigInt.asUintN(64, value) === value || BigInt.asIntN(64, value) === value ? value : Number(value);
 }
@@ -136,12 +137,12 @@ export function keyText(key: string): string {
   return typeof raw === "string" ? raw : representation(raw);
 }
 
-/** Parts of a key as Python writes it: brackets and commas, a string, a number. */
+/** One token of a key's Python `repr`: a parenthesis or comma, a string, or a number. */
 const PART = /\s*(?:([(),])|'((?:[^'\\]|\\.)*)'|"((?:[^"\\]|\\.)*)"|(-?\d+(?:\.\d+)?(?:e[+-]?\d+)?))\s*/gy;
 
 /**
- * Returns the canonical forms of the keys that somebody can mean who writes `text`: the string itself, and
- * the tuple or number that Python shows so. Keys with bytes are found by their canonical form alone.
+ * Returns the canonical forms of the keys that a user may mean by typing `text`: the string itself, and the
+ * tuple or number with that Python `repr`. Keys that contain bytes can only be given in canonical form.
  */
 export function keysWritten(text: string): string[] {
   const key = /^[(\d-]/.test(text) ? canonicalKey(rawWritten(text)) : undefined;

@@ -1,22 +1,22 @@
 /**
- * Strings that were read before, found by their bytes: names of fields, short addresses and hashes of
- * functions occur again and again. A string that is found costs no new memory, and its hash is known.
- * Keys with tokens are too many for that: to find one takes longer than to make it again.
+ * A cache that interns decoded strings, looked up by their bytes. Field names, short addresses and function
+ * hashes recur constantly; a cache hit allocates nothing, and V8 already knows the string's hash. Task keys
+ * are not cached: there are so many that a lookup costs more than creating the string.
  *
  * @module
  */
 
 import { codeAt } from "../../internal/code_at.ts";
 
-/** Strings up to this length are read here. For longer ones `TextDecoder` is faster (`msgpack_bench.ts`). */
+/** Maximum bytes of a string decoded here. For longer ones `TextDecoder` is faster (`msgpack_bench.ts`). */
 export const READ_BYTES = 64;
 
-/** Strings up to this length are kept. A key with a token is longer. */
+/** Maximum bytes of a cached string. Task keys, which contain a token, are longer. */
 const NAME_BYTES = 32;
-/** Those of this length are kept, too: a SHA-256 in hexadecimal digits. */
+/** Strings of exactly this length are cached too: SHA-256 hashes in hexadecimal. */
 const SHA256_DIGITS = 64;
 
-/** The *tail* of a string makes its hash: its last bytes, as three words. Addresses differ there. */
+/** A string is hashed by its *tail*, the last three 32-bit words, because addresses differ at the end. */
 const TAIL_WORDS = 3;
 const TAIL_BYTES = 4 * TAIL_WORDS;
 
@@ -25,15 +25,15 @@ const SLOTS = 1 << SLOT_BITS;
 /** 2^32 divided by the golden ratio. */
 const MIXER = 0x9e3779b1;
 
-/** A table with one place for each hash: a new string takes the place of an older one. */
+/** A direct-mapped string cache: a new string evicts the older one in its slot. */
 export class KnownStrings {
   readonly #slots: string[] = new Array<string>(SLOTS).fill("");
-  /** Their tails. To compare three words is faster than to read the characters of a string. */
+  /** The tail of each cached string. Comparing three words is faster than reading a string's characters. */
   readonly #tails = new Int32Array(TAIL_WORDS * SLOTS);
-  /** For each length an array for character codes, from which `fromCharCode` makes a string fastest. */
+  /** A reusable array of character codes per length, the fastest input for `fromCharCode`. */
   readonly #codes: (number[] | undefined)[] = new Array<undefined>(READ_BYTES + 1).fill(undefined);
 
-  /** Returns the ASCII string in `bytes`; undefined if other characters are in it. */
+  /** Returns the string of `count` bytes at `at`; undefined if it is not ASCII. */
   read(bytes: Uint8Array, at: number, count: number): string | undefined { // hot: per string
     if (count > NAME_BYTES && count !== SHA256_DIGITS) return this.#make(bytes, at, count);
     const end = at + count;
@@ -69,7 +69,7 @@ function wordAt(bytes: Uint8Array, at: number): number {
     bytes[at + 3] as number;
 }
 
-/** For one to three bytes. */
+/** Packs a string of one to three bytes into a word. */
 function shortWordAt(bytes: Uint8Array, at: number, count: number): number {
   return (bytes[at] as number) << 16 | (bytes[at + (count >> 1)] as number) << 8 |
     bytes[at + count - 1] as number;

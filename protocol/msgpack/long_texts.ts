@@ -1,25 +1,26 @@
 /**
- * Finds long texts that occur again in a value, such as the `input` of each match of a regular expression.
- * A `Map` with texts as keys would be slow: V8 hashes each character, or from 16,384 on none at all. So a
- * text is found by a *signature* of a few. If another text has taken its signature, it is written each time.
+ * Detects long strings that occur repeatedly in a value, such as the `input` of each match of a regular
+ * expression. A `Map` keyed by the strings would be slow: V8 hashes every character, or from 16,384
+ * characters on only the length. So strings are looked up by a *signature*, a hash of a few sampled
+ * characters. A string whose signature collides with an earlier string is written in full each time.
  *
  * @module
  */
 
 import { codeAt } from "../../internal/code_at.ts";
 
-/** Shorter texts are written wherever they occur. */
+/** Minimum length of a string that is deduplicated. */
 export const LONG_TEXT_LENGTH = 1024;
 
-/** Characters that count: so many at each end of a text, and so many spread over it. */
+/** Number of characters sampled at the start of a string, at its end, and spread evenly over it. */
 const SAMPLES = 12;
 
-/** Bits that the length of a text leaves in a safe integer. */
+/** Bits of a signature that hold the hash. The other bits of a safe integer hold the length. */
 const HASH_BITS = 22;
 
 /**
- * Returns a number that is the same for equal long texts, and never for those of different lengths. A change
- * of it needs a feature (`docs/wire.md`).
+ * Returns the signature of a long string: equal for equal strings, and never equal for different lengths. It
+ * is part of the wire format, so changing it needs a negotiated feature (`docs/wire.md`).
  */
 export function signatureOf(text: string): number {
   const { length } = text;
@@ -32,13 +33,13 @@ export function signatureOf(text: string): number {
   return length * 2 ** HASH_BITS + (hash >>> 32 - HASH_BITS);
 }
 
-/** The long texts of one value: the first for each signature. */
+/** The long strings seen in one value: the first one for each signature. */
 export class LongTexts {
   readonly #bySignature = new Map<number, string>();
-  /** Characters of all that occurred again. */
+  /** Total characters of all repeated occurrences. */
   repeated = 0;
 
-  /** Notes a long text. Returns its signature if that stands for it already. */
+  /** Records a long string. Returns its signature if the same string was recorded before. */
   note(text: string): number | undefined {
     const signature = signatureOf(text);
     const first = this.#bySignature.get(signature);
@@ -48,7 +49,7 @@ export class LongTexts {
     return signature;
   }
 
-  /** Returns the text that a signature stands for. */
+  /** Returns the string recorded under a signature. */
   get(signature: number): string | undefined {
     return this.#bySignature.get(signature);
   }

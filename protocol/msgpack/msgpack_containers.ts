@@ -1,5 +1,6 @@
 /**
- * Arrays and maps while they are decoded, and keys that need care.
+ * Helpers of the MessagePack decoder: partly decoded arrays and maps, special map keys, and defenses against
+ * hash flooding.
  *
  * @module
  */
@@ -10,19 +11,19 @@ import { MsgpackError } from "./msgpack_error.ts";
 import { define, isIndex } from "./plain_data.ts";
 import { EnumMember } from "./serialized.ts";
 
-/** What was rare about the keys of a record so far. */
+/** Bit flags for the special keys seen in a record so far: `MARKED` and `INDEXED`. */
 export type Rare = number;
-/** A key begins with `__`, as Dask's markers do. */
+/** Flag: a key starts with `__`, as Dask's markers do. */
 export const MARKED = 1;
 const INDEXED = 2;
 
-/** The least index with which V8 makes a dictionary of an object without elements. */
+/** The smallest index that makes V8 switch an object without elements to dictionary mode. */
 const FAR_INDEX = 1024;
 
 /**
- * Prepares an object without elements for properties whose names are numbers. For `{"1000": x}` alone, V8
- * would allocate an array of some 12 KB. It makes a dictionary if the first index is far away, and an array
- * again once there are enough elements.
+ * Prepares an object for integer-named properties by switching its elements to dictionary mode. Otherwise V8
+ * would allocate an array of about 12 KB for `{"1000": x}`. V8 switches back to an array once the elements
+ * are dense enough.
  */
 export function expectElements(object: object): void {
   const elements = object as Record<number, unknown>;
@@ -31,9 +32,9 @@ export function expectElements(object: object): void {
 }
 
 /**
- * Sets an entry of a record whose key begins with a digit, an underscore or something rare.
+ * Sets an entry of a record whose key may be special: an array index, `__proto__`, or a marker of Dask.
  *
- * @returns `rare`, with what is rare about this key.
+ * @returns The flags `rare`, plus those of this key.
  */
 export function putRare(record: Record<string, unknown>, key: string, value: unknown, rare: Rare): Rare {
   let seen = rare;
@@ -51,15 +52,15 @@ export function putRare(record: Record<string, unknown>, key: string, value: unk
   return seen;
 }
 
-/** The place of a payload in a message: the value of its placeholder. */
+/** A reference from the body of a message to a payload in later frames. */
 export interface Placeholder {
-  /** Number of its first frame. */
+  /** Index of the payload's first frame. */
   readonly index: number;
-  /** Whether it is `__Pickled__`, and not `__Serialized__`. */
+  /** Whether the marker is `__Pickled__` rather than `__Serialized__`. */
   readonly pickled: boolean;
 }
 
-/** Returns where the payload is for which a record stands, if it does (`core.py`, `loads`). */
+/** Returns the payload reference if a record is a placeholder (`core.py`, `loads`). */
 export function placeholderIn(record: Record<string, unknown>, count: number): Placeholder | undefined {
   if (count !== 1) return undefined;
   const serialized = record["__Serialized__"];
@@ -69,32 +70,32 @@ export function placeholderIn(record: Record<string, unknown>, count: number): P
   return undefined;
 }
 
-/** V8 takes the length of a longer text for its hash. */
+/** Maximum length of a string whose characters V8 hashes. Longer strings are hashed by length only. */
 const HASHED_MAX = 16_383;
 
-/** Whether `key` is a text of which a peer can't choose many with the same hash. */
+/** Whether `key` is a string for which a peer can't easily produce hash collisions. */
 export function isHashedText(key: unknown): boolean {
   return typeof key === "string" && key.length <= HASHED_MAX && !isLongNumber(key);
 }
 
-/** Values of the lowest bits of a number, which V8 takes for the hash of its text. */
+/** Number of buckets for numeric strings, which V8 hashes by the low bits of their number. */
 const RESIDUES = 2 ** 16;
-/** So many texts with the same of these cost no more than the numbers that are allowed anyway. */
+/** Maximum number of numeric strings per bucket. These cost no more than the numeric keys allowed anyway. */
 const ALIKE_MAX = 16;
 
-/** Counts numbers that are hashed in one container, also as text. */
+/** Limits the numeric keys of one map or set, including numeric strings, to prevent hash flooding. */
 export class NumericKeys {
   readonly #most: number;
   #count = 0;
-  /** Numbers of further texts, by their lowest bits. */
+  /** For numeric strings beyond the limit: how many fall into each bucket. */
   #alike: Uint8Array | undefined;
 
-  /** @param most How many are allowed; more, if they are texts that hardly collide, such as ids as keys. */
+  /** @param most Maximum number of numeric keys. More numeric strings, such as IDs, pass if few collide. */
   constructor(most: number) {
     this.#most = most;
   }
 
-  /** Counts a key. Throws {@linkcode MsgpackError} if it is one number too many. */
+  /** Counts a key if it is numeric. Throws {@linkcode MsgpackError} beyond the limit. */
   add(key: unknown): void {
     if (typeof key === "string" ? !isLongNumber(key) : typeof key !== "number" && typeof key !== "bigint") {
       return;
@@ -112,18 +113,18 @@ export class NumericKeys {
   }
 }
 
-/** Counts long texts that are hashed in one message: the names of all objects are in one table. */
+/** Limits very long string keys per message, not per map: V8 interns all property names in one table. */
 export class LongKeys {
   #most = Infinity;
   #count = 0;
 
-  /** Begins a message that may have `most` of them. */
+  /** Resets the count for a new message, which may have `most` long keys. */
   begin(most: number): void {
     this.#most = most;
     this.#count = 0;
   }
 
-  /** Counts a key. Throws {@linkcode MsgpackError} if it is one long text too many. */
+  /** Counts a key if it is very long. Throws {@linkcode MsgpackError} beyond the limit. */
   add(key: unknown): void { // hot: per key
     if (typeof key !== "string" || key.length <= HASHED_MAX || ++this.#count <= this.#most) return;
     throw new MsgpackError(
@@ -132,13 +133,13 @@ export class LongKeys {
   }
 }
 
-/** A container of which entries are missing. */
+/** A partly decoded array, map or payload header. */
 export interface Container {
-  /** Adds the next value; of a map, keys and values take turns. Returns whether more are missing. */
+  /** Adds the next value; for a map, keys and values alternate. Returns whether more are expected. */
   add(value: unknown): boolean;
 }
 
-/** An array of which entries are missing. */
+/** A partly decoded array. */
 export class ListInProgress implements Container {
   /** The array. */
   readonly value: unknown[];
@@ -146,9 +147,9 @@ export class ListInProgress implements Container {
   #read: number;
 
   /**
-   * @param value Has the entries that were read.
-   * @param read Their number.
-   * @param count Number of entries in the end.
+   * @param value The array with the entries read so far.
+   * @param read Number of entries read so far.
+   * @param count Total number of entries.
    */
   constructor(value: unknown[], read: number, count: number) {
     this.value = value;
@@ -162,9 +163,9 @@ export class ListInProgress implements Container {
   }
 }
 
-/** A map of which entries are missing. */
+/** A partly decoded map. */
 export class MapInProgress implements Container {
-  /** A record; a `Map` from the first key that is not a string. */
+  /** The result: a plain object, replaced by a `Map` at the first key that is not a string. */
   value: unknown;
   /** Number of entries. */
   readonly count: number;
@@ -179,8 +180,8 @@ export class MapInProgress implements Container {
 
   /**
    * @param count Number of entries.
-   * @param numericKeys Number of numbers that may be keys.
-   * @param longKeys Those of the whole message.
+   * @param numericKeys Maximum number of numeric keys.
+   * @param longKeys The counter of long keys for the whole message.
    */
   constructor(count: number, numericKeys: number, longKeys: LongKeys) {
     this.value = this.#record;
@@ -190,7 +191,7 @@ export class MapInProgress implements Container {
     this.#missing = 2 * count;
   }
 
-  /** Whether it is a record, and may stand for something else. */
+  /** Whether the map has a `__` key, and so may encode a set, an enum member or a payload placeholder. */
   get isMarked(): boolean {
     return this.#map === undefined && (this.#rare & MARKED) !== 0;
   }
@@ -220,7 +221,7 @@ export function mapOf(record: Readonly<Record<string, unknown>>): Map<unknown, u
   return map;
 }
 
-/** Whether a value that begins with `tag` is an array or a map. */
+/** Whether the MessagePack tag `tag` starts an array or a map. */
 export function isContainer(tag: number): boolean {
   return tag >= 0x80 && tag < 0xe0 && (tag < 0xa0 || tag >= 0xdc);
 }
@@ -230,7 +231,7 @@ export class HeaderInProgress implements Container {
   readonly #finish: (header: unknown) => unknown;
   #header: unknown;
 
-  /** @param finish Goes back to the message, and returns the payload. */
+  /** @param finish Returns the decoder to the message body, and builds the payload. */
   constructor(finish: (header: unknown) => unknown) {
     this.#finish = finish;
   }
@@ -240,7 +241,7 @@ export class HeaderInProgress implements Container {
     return false;
   }
 
-  /** Returns the payload. */
+  /** Resumes decoding the message body, and returns the payload. */
   leave(): unknown {
     return this.#finish(this.#header);
   }
@@ -274,7 +275,7 @@ export function unmark(
   return record;
 }
 
-/** Refuses a map or set with too many entries. */
+/** Throws {@linkcode MsgpackError} if a map or set has too many entries. */
 export function checkEntries(count: number, { mapEntries }: DecodeLimits): void {
   if (count <= mapEntries) return;
   throw new MsgpackError(

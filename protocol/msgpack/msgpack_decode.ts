@@ -56,26 +56,24 @@ export interface PayloadSource {
   payload(index: number, header: unknown, pickled: boolean): unknown;
 }
 
-/** Reads the values of a series. */
+/** Reads consecutive top-level values; see {@linkcode Decoder.decodeSeries}. */
 export type SeriesReader = Pick<Decoder, "next" | "floats">;
 
-/** Larger arrays grow while their entries are read, because a length alone costs a peer nothing. */
+/** Maximum preallocated entries. Longer arrays grow as they are read, because a peer can claim any length. */
 const PREALLOCATED_ENTRIES = 4096;
-/** Shorter arrays of numbers are read as all others. */
+/** Minimum length of an array for which the all-numbers fast path is tried. */
 const NUMBER_ENTRIES = 8;
-/** Minimum bytes of a value whose records are read by their kinds. */
+/** Minimum bytes of a value whose records are decoded by shape (`record_kinds.ts`). */
 const ROWS_BYTES_MIN = 256;
 
-/**
- * Work between two pauses of {@linkcode Decoder.decodeInSlices}: bytes that were read, and 64 for each value.
- */
+/** Work between two yields of {@linkcode Decoder.decodeInSlices}, counted as bytes read plus 64 per value. */
 const SLICE_WORK = 2 ** 20;
 const VALUE_WORK = 64;
-/** Bytes that are read before it checks whether to pause. */
+/** Bytes read in one step, after which the decoder checks whether to yield. */
 export const STEP_BYTES = 4096;
-/** Entries for which an array of a large message has room at first. */
+/** Entries preallocated for an array in a large message. */
 const FIRST_ENTRIES = 32;
-/** The step has ended within a container, whose next entry is not read yet. */
+/** Returned instead of a value when a step ends inside a container. */
 const OPENED = Symbol("opened");
 
 const NO_BYTES = new Uint8Array(0);
@@ -83,7 +81,7 @@ const NO_BYTES = new Uint8Array(0);
 /** Reads one value at a time. Not re-entrant. */
 export class Decoder implements ValueReader {
   #bytes: Uint8Array = NO_BYTES;
-  /** A view of the bytes, once it was needed: to make one takes longer than to read a small value. */
+  /** Created lazily, because creating a `DataView` takes longer than reading a small value. */
   #numbers: DataView | undefined = undefined;
   #at = 0;
   #depth = 0;
@@ -94,18 +92,18 @@ export class Decoder implements ValueReader {
   readonly #strings: KnownStrings;
   readonly #longKeys = new LongKeys();
   readonly #numbered = new NumberedTexts();
-  /** Where {@linkcode Decoder.decodeInSlices} next checks whether to pause. */
+  /** Position at which {@linkcode Decoder.decodeInSlices} next checks whether to yield. */
   #stepEnd = 0;
-  /** Fields of the last message in each short form, those that can repeat. */
+  /** Per compact form, the repeatable fields of the previous message. */
   #lastFields: (unknown[] | undefined)[] = [];
-  /** Those of the form that is being read. */
+  /** The repeatable fields of the compact form being read. */
   #fields: unknown[] = [];
-  /** Position of the next one. */
+  /** Index of the next repeatable field. */
   #field = 0;
-  /** A bit for each one that is the same as before. */
+  /** Bit mask of the repeatable fields that equal those of the previous message. */
   #same = 0;
 
-  /** @param strings Those that were read before, also by other decoders. */
+  /** @param strings The string cache, which decoders may share. */
   constructor(strings: KnownStrings = new KnownStrings()) {
     this.#strings = strings;
   }
@@ -127,7 +125,7 @@ export class Decoder implements ValueReader {
     }
   }
 
-  /** Has `read` take all values in `bytes`, one after the other. */
+  /** Decodes consecutive values. The callback `read` must consume all values in `bytes`. */
   decodeSeries<T>(bytes: Uint8Array, read: (input: SeriesReader) => T): T {
     this.#begin(bytes, undefined, NO_LIMITS);
     try {
@@ -140,8 +138,8 @@ export class Decoder implements ValueReader {
   }
 
   /**
-   * As {@linkcode Decoder.decode}, for large values: yields after each few milliseconds of work. Nothing else
-   * can be read with this decoder until it has returned or thrown.
+   * Like {@linkcode Decoder.decode}, for large values: yields every few milliseconds. This decoder can't be
+   * used for anything else until the generator has returned or thrown.
    */
   *decodeInSlices(
     bytes: Uint8Array,
@@ -159,7 +157,7 @@ export class Decoder implements ValueReader {
         this.#stepEnd = at + STEP_BYTES;
         let value = this.#valueOrContainer(begun);
         while (begun.length > 0) open.push(begun.pop() as Container);
-        // After a placeholder the position is one in the payload's header.
+        // After a placeholder, `#at` points into the payload's header, so the difference can be negative.
         work += Math.max(this.#at - at, 0) + VALUE_WORK * (1 + this.#values - values);
         while (value !== OPENED) {
           const container = open[open.length - 1];
@@ -201,7 +199,7 @@ export class Decoder implements ValueReader {
     return this.#numbers ??= new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
 
-  /** Keeps no large message in memory, and nothing that the next one, from another peer, could repeat. */
+  /** Drops references to the message, to free it and so that the next peer's message can't refer to it. */
   #forget(): void {
     this.#bytes = NO_BYTES;
     this.#numbers = undefined;
@@ -216,7 +214,7 @@ export class Decoder implements ValueReader {
   }
 
   /**
-   * Reads a value. Arrays and maps that go on behind this step are added to `begun`, the innermost first.
+   * Reads a value. Containers that are incomplete when the step ends are added to `begun`, innermost first.
    */
   #valueOrContainer(begun: Container[]): unknown { // hot: per value of a large message
     const tag = this.#bytes[this.#at] ?? 0;
@@ -261,11 +259,11 @@ export class Decoder implements ValueReader {
     return this.#at < this.#stepEnd ? this.#valueOrContainer(begun) : OPENED;
   }
 
-  /** Returns the value of a container that is complete. The header of a payload is opened in its place. */
+  /** Returns the value of a complete container. For a placeholder, opens the payload's header instead. */
   #finished(container: Container, open: Container[]): unknown {
     if (container instanceof HeaderInProgress) return container.leave();
     this.#depth--;
-    const { value, count, isMarked } = container as MapInProgress; // an array has no marks
+    const { value, count, isMarked } = container as MapInProgress; // `isMarked` is undefined for an array
     if (!isMarked) return value;
     const record = value as Record<string, unknown>;
     const placeholder = this.#payloads && placeholderIn(record, count);
@@ -322,7 +320,7 @@ export class Decoder implements ValueReader {
     }
   }
 
-  /** Reads what only roles of this package write. */
+  /** Reads this package's extensions of MessagePack: compact forms and string-table entries. */
   #shortened(tag: number): unknown { // hot: per message
     const { forms, repeatedBytes } = this.#limits;
     if (forms === undefined) return this.#number(tag); // throws
@@ -332,12 +330,12 @@ export class Decoder implements ValueReader {
     return this.#numbered.add(this.#string(count), count);
   }
 
-  /** Returns the next value of a short form or a series. Only for its `read`. */
+  /** Reads the next value. Only for the `read` callback of a compact form or a series. */
   next(): unknown { // hot: per value
     return this.#value();
   }
 
-  /** Reads into `values` from `i` on, until `end` or a value that is no float64. Returns the next index. */
+  /** Reads float64 values into `values[i]` onwards, until `end` or another type. Returns the next index. */
   floats(values: unknown[], i: number, end: number): number { // hot: per value
     while (i < end && this.#bytes[this.#at] === 0xcb) {
       values[i++] = this.#view().getFloat64(this.#take(NUMBER_BYTES) + 1);
@@ -345,15 +343,15 @@ export class Decoder implements ValueReader {
     return i;
   }
 
-  /** Returns the next field of a short form, or what it was before. Only for its `read`. */
+  /** Reads a repeatable field, or reuses that of the previous message. Only for a compact form's `read`. */
   repeated(): unknown { // hot: per value
     const field = this.#field++;
     return (this.#same >> field & 1) === 1 ? this.#fields[field] : this.#fields[field] = this.#value();
   }
 
   /**
-   * Reads a message in its short form, in one go: it has few values. There is none within another: if one
-   * could repeat a value twice that itself repeats another twice, few bytes would become billions of values.
+   * Reads a message in compact form without yielding, since it has few values. Compact forms can't nest:
+   * repeated fields within repeated fields would let a few bytes expand to billions of values.
    */
   #short(forms: ShortForms): unknown { // hot: per message
     if (this.#depth !== 1) throw new MsgpackError("Cannot decode: a short form is no message of a list");
@@ -362,7 +360,7 @@ export class Decoder implements ValueReader {
     if (form === undefined) throw new MsgpackError(`Cannot decode: there is no short form ${number}`);
     const most = this.#valuesMost;
     this.#valuesMost = Math.min(most, this.#values + SHORT_FORM_VALUES);
-    this.#descend(form.size); // those that repeat take no bytes
+    this.#descend(form.size); // repeated fields take no bytes, so skip the length check
     this.#same = this.#uint16();
     this.#fields = this.#lastFields[number] ??= new Array<unknown>(REPEATED_FIELDS).fill(undefined);
     this.#field = 0;
@@ -373,7 +371,7 @@ export class Decoder implements ValueReader {
   }
 
   #number(tag: number): number | bigint {
-    if (tag === 0xcc) return this.#uint8(); // these need no view
+    if (tag === 0xcc) return this.#uint8(); // these tags need no `DataView`
     if (tag === 0xcd) return this.#uint16();
     if (tag === 0xce) return this.#uint32();
     return this.#rareNumber(tag);
@@ -414,17 +412,17 @@ export class Decoder implements ValueReader {
     return kind === undefined ? this.#entries({}, 0, count) : this.#entriesOfKind(kind);
   }
 
-  /** Only values have rows, and `shared` decodes those. For few bytes, a view costs more than kinds save. */
+  /** Shapes are used only for user values, which `shared` decodes, and pay off only for larger ones. */
   #kindsWith(count: number): RecordKinds | undefined {
     return this === shared && this.#bytes.length >= ROWS_BYTES_MIN ? kindsWith(count) : undefined;
   }
 
-  /** Reads a map that may be of a kind, as far as it is. */
+  /** Reads a map that probably has the given shape. Falls back to the general path at the first other key. */
   #entriesOfKind({ names, packed, fill }: RecordKind): unknown { // hot: per record
     const view = this.#view();
     const end = this.#bytes.length;
     const record: Record<string, unknown> = {};
-    const values: unknown[] = names.slice(); // the quickest way to an array that takes any value
+    const values: unknown[] = names.slice(); // the fastest way to get an array of generic elements
     for (let i = 0; i < packed.length; i++) {
       const name = packed[i] as PackedName;
       if (!name.isAt(view, this.#at, end)) {
@@ -439,7 +437,7 @@ export class Decoder implements ValueReader {
     return record;
   }
 
-  /** Reads the entries of a map after the first `done`, which `record` has. */
+  /** Reads the remaining entries of a map into `record`, which already has the first `done`. */
   #entries(record: Record<string, unknown>, done: number, count: number): unknown {
     let rare: Rare = 0;
     for (let i = done; i < count; i++) {
@@ -447,7 +445,7 @@ export class Decoder implements ValueReader {
       if (typeof key !== "string") return this.#mapFrom(record, i, count, key);
       this.#longKeys.add(key);
       const value = this.#value();
-      if (key.charCodeAt(0) > 0x5f) record[key] = value; // nearly all begin with a small letter
+      if (key.charCodeAt(0) > 0x5f) record[key] = value; // most keys start with a lowercase letter
       else rare = putRare(record, key, value, rare);
     }
     this.#depth--;
@@ -480,14 +478,14 @@ export class Decoder implements ValueReader {
   }
 
   /**
-   * Goes to the header of a payload. It is read as a part of the message, so it counts towards the same
-   * limits.
+   * Switches the input to the header of a payload. The header is read as part of the message, so it counts
+   * towards the same limits.
    */
   #openHeader({ index, pickled }: Placeholder): HeaderInProgress {
     const payloads = this.#payloads as PayloadSource;
     const [bytes, at] = [this.#bytes, this.#at];
     this.#read(payloads.header(index));
-    this.#payloads = undefined; // a header has none
+    this.#payloads = undefined; // a header can't contain payloads
     return new HeaderInProgress((header) => {
       this.#checkOver();
       this.#read(bytes);
@@ -580,7 +578,7 @@ export function decodeMsgpack(bytes: Uint8Array): unknown { // hot: per task
   return shared.decode(bytes);
 }
 
-/** See {@linkcode Decoder.decodeSeries}. `read` must decode nothing else. */
+/** See {@linkcode Decoder.decodeSeries}. `read` must not start another decode. */
 export function decodeSeries<T>(bytes: Uint8Array, read: (input: SeriesReader) => T): T {
   return shared.decodeSeries(bytes, read);
 }

@@ -35,7 +35,7 @@ import {
 import { writeAscii, writeShortUtf8 } from "./short_utf8.ts";
 import { HAS_TABLE, isTable } from "./tables.ts";
 
-/** Stands for a field that no message had yet. */
+/** Initial value of a repeatable field, unequal to every real value. */
 const NOTHING = Symbol();
 
 /** Maximum nesting. Python's packer stops at 511 (`DEFAULT_RECURSE_LIMIT`). */
@@ -45,34 +45,35 @@ const INITIAL_BYTES = 4096;
 /** A buffer that grew beyond this size is not kept for the next message. */
 const KEPT_BYTES = 1 << 20;
 /**
- * Up to this length a loop over the characters is about as fast as `TextEncoder.encodeInto`, or faster; see
- * `msgpack_bench.ts`. The hash of a function is among them: with cold caches the loop is much faster.
+ * Maximum length of a string that is encoded by a loop. Up to here a loop is at least as fast as
+ * `TextEncoder.encodeInto` (`msgpack_bench.ts`). This covers function hashes, for which the loop is much
+ * faster when CPU caches are cold.
  */
 const LOOP_LENGTH = 64;
 
-/** Numbers for which room is made at a time: as if each took the most bytes that one can. */
+/** Number of numbers for which buffer space is reserved at a time, at 9 bytes each. */
 const NUMBERS_AT_ONCE = 4096;
 
-/** Data is left to a clone if repeated long texts have more characters than this, and are much of it. */
+/**
+ * Maximum characters of repeated long strings in plain data, unless they are a small part of it. Beyond that,
+ * structured clone is used, which writes each string once.
+ */
 export const REPEATED_MAX = 2 ** 20;
 
-/** After more bytes it does not pay to begin again for a table. */
+/** A table found after this many bytes is not worth restarting for in the columnar format. */
 const BEFORE_TABLE_BYTES = 16 * 1024;
 
 const textEncoder = new TextEncoder();
-const textNumbers = new TextNumbers(); // one batch is written at a time
+const textNumbers = new TextNumbers(); // shared: batches are written one at a time
 
 /**
  * Writes values into one growing buffer. Not re-entrant: {@linkcode Encoder.begin}, any number of values,
  * then {@linkcode Encoder.end}.
  */
 export class Encoder implements ValueWriter {
-  /**
-   * Whether only plain data is written: a value that would not be decoded as the same value throws
-   * {@linkcode NOT_PLAIN}.
-   */
+  /** Whether only plain data is accepted: a value that would not round-trip throws {@linkcode NOT_PLAIN}. */
   readonly #plain: boolean;
-  /** Whether canonical forms of keys are written as the keys. */
+  /** Whether canonical forms of keys are converted back to the original keys. */
   readonly #keys: boolean;
   #stopsAtTables = false;
   #bytes = new Uint8Array(INITIAL_BYTES);
@@ -80,29 +81,29 @@ export class Encoder implements ValueWriter {
   #length = 0;
   /** Containers that are being written, to detect a cycle at its first repetition. */
   #open: object[] = [];
-  /** The first container in plain data, and the others: one that occurs twice would become two. */
+  /** The containers seen so far in plain data. One that occurs twice would be decoded as two copies. */
   #first: object | undefined = undefined;
   readonly #others = new Set<object>();
   #texts: LongTexts | undefined = undefined;
-  /** Payloads in order; their placeholders name frames from 1 on. */
+  /** The payloads, in order. Their placeholders refer to frames from index 1 on. */
   #payloads: Payload[] = [];
   #nextFrame = 1;
   #prepare: PreparePayload | undefined = undefined;
   #values = 0;
-  /** Whether texts get numbers, until the end of this batch. */
+  /** Whether the string table is in use, for the rest of this batch. */
   #numbersTexts = false;
-  /** Fields of the last message in each short form, those that can repeat. */
+  /** Per compact form, the repeatable fields of the previous message. */
   #lastFields: (unknown[] | undefined)[] = [];
-  /** Those of the form that is being written. */
+  /** The repeatable fields of the compact form being written. */
   #fields: unknown[] = [];
-  /** Position of the next one. */
+  /** Index of the next repeatable field. */
   #field = 0;
-  /** A bit for each one that is the same as before. */
+  /** Bit mask of the repeatable fields that equal those of the previous message. */
   #same = 0;
 
   /**
-   * @param plain Whether the encoder is for plain data; else it is for messages.
-   * @param keys Whether canonical forms of keys (`keys.ts`) are written as the keys that they stand for.
+   * @param plain Whether the encoder is for plain user data rather than for messages.
+   * @param keys Whether canonical forms of keys (`keys.ts`) are converted back to the original keys.
    */
   constructor(plain: boolean, keys = false) {
     this.#plain = plain;
@@ -110,8 +111,8 @@ export class Encoder implements ValueWriter {
   }
 
   /**
-   * Returns, and forgets, the payloads for which placeholders were written since {@linkcode Encoder.begin},
-   * in order.
+   * Returns and clears the payloads whose placeholders were written since {@linkcode Encoder.begin}, in
+   * order.
    */
   takePayloads(): readonly Payload[] {
     const payloads = this.#payloads;
@@ -125,7 +126,7 @@ export class Encoder implements ValueWriter {
     return this.#values;
   }
 
-  /** Starts over, with room for so many `bytes`. */
+  /** Resets the encoder, and reserves `bytes` bytes of buffer space. */
   begin(prepare?: PreparePayload, bytes = 0): void {
     this.#length = 0;
     this.#room(bytes);
@@ -138,16 +139,18 @@ export class Encoder implements ValueWriter {
     if (this.#payloads.length > 0) this.#payloads = [];
   }
 
-  /** Starts over. A list that is better written by columns then throws {@linkcode HAS_TABLE}. */
+  /**
+   * Resets the encoder, and makes it throw {@linkcode HAS_TABLE} at an array that suits the columnar format.
+   */
   beginUnlessTable(): void {
     this.begin();
     this.#stopsAtTables = true;
   }
 
   /**
-   * Returns the bytes that were written since {@linkcode Encoder.begin}; the caller owns them.
+   * Returns the bytes written since {@linkcode Encoder.begin}; the caller owns them.
    *
-   * @param slab Has the memory for few bytes. Default: they get a buffer of their own.
+   * @param slab Pooled memory for small results. Default: the result gets its own buffer.
    */
   end(slab?: Slab): Uint8Array<ArrayBuffer> {
     this.#forget();
@@ -161,7 +164,7 @@ export class Encoder implements ValueWriter {
     return written;
   }
 
-  /** Forgets what was written, and frees a large buffer. */
+  /** Discards the output, and frees a large buffer. */
   abandon(): void {
     this.begin();
     if (this.#bytes.length > KEPT_BYTES) this.#allocate(INITIAL_BYTES);
@@ -173,7 +176,7 @@ export class Encoder implements ValueWriter {
    * @throws {MsgpackError} If it can't be written as MessagePack.
    */
   value(value: unknown): void { // hot: per value
-    // No `switch`: for that V8 would ask for the name of the type.
+    // Not a `switch`, for which V8 would compute the `typeof` string.
     if (typeof value === "string") return this.#string(value);
     if (typeof value === "number") return this.#number(value);
     if (typeof value === "boolean") return this.#byte(value ? 0xc3 : 0xc2);
@@ -184,15 +187,15 @@ export class Encoder implements ValueWriter {
     return typeof value === "bigint" ? this.#bigint(value) : this.#refuse(value);
   }
 
-  /** Writes an array that only the caller knows, so that it need not be checked. */
+  /** Writes an array that is private to the caller, and so needs no plain-data checks itself. */
   items(values: readonly unknown[]): void { // hot: per task
     this.#head(values.length, 0x90, 0xdc);
     for (let i = 0; i < values.length; i++) this.value(values[i]);
   }
 
   /**
-   * Writes a list of messages, those that can be in their short form. Returns the bytes of the texts that
-   * were written as numbers.
+   * Writes a batch of messages, in compact form where possible. Returns the total bytes of the strings that
+   * were replaced by string-table references.
    */
   messages(messages: readonly unknown[], forms: ShortForms): number { // hot: per message
     this.#head(messages.length, 0x90, 0xdc);
@@ -232,7 +235,8 @@ export class Encoder implements ValueWriter {
     this.#bytes[length + 2] = this.#same >> 8;
     this.#bytes[length + 3] = this.#same;
     if (this.#values - values <= SHORT_FORM_VALUES && this.#payloads.length === payloads) return;
-    // Its reader would refuse it, and end the link. (Headers of payloads have values, too.)
+    // Too many values (payload headers count too): the receiver would reject the compact form and close the
+    // connection. Roll back, and write an ordinary map.
     this.#length = length;
     this.#values = values;
     this.#payloads.length = payloads;
@@ -242,7 +246,7 @@ export class Encoder implements ValueWriter {
     this.value(message);
   }
 
-  /** Writes the next field of a short form, unless it is the same as before. Only for its `write`. */
+  /** Writes a repeatable field unless it equals that of the previous message. Only for a compact form. */
   repeated(value: unknown): void { // hot: per value
     const field = this.#field++;
     if (Object.is(value, this.#fields[field])) this.#same |= 1 << field;
@@ -288,7 +292,7 @@ export class Encoder implements ValueWriter {
   }
 
   #array(value: readonly unknown[]): void {
-    if (this.#plain && !isBareArray(value)) throw NOT_PLAIN; // a hole is refused as `undefined`
+    if (this.#plain && !isBareArray(value)) throw NOT_PLAIN; // holes are rejected later, as `undefined`
     if (this.#stopsAtTables && this.#length < BEFORE_TABLE_BYTES && isTable(value)) throw HAS_TABLE;
     this.#enter(value);
     const length = value.length;
@@ -300,7 +304,9 @@ export class Encoder implements ValueWriter {
     this.#open.pop();
   }
 
-  /** Writes numbers from a position on. Returns the position of the next value, which mostly is none. */
+  /**
+   * Writes consecutive numbers, starting at `values[from]`. Returns the index of the first value not written.
+   */
   numbers(values: readonly unknown[], from: number): number { // hot: per value
     const end = Math.min(values.length, from + NUMBERS_AT_ONCE);
     this.#room(NUMBER_BYTES * (end - from));
@@ -316,7 +322,7 @@ export class Encoder implements ValueWriter {
     return i;
   }
 
-  /** As {@linkcode Encoder.numbers} from the start, but reads by `at`: see `internal/v8/float_lists.ts`. */
+  /** Like {@linkcode Encoder.numbers} from index 0, but uses `at()`: see `internal/v8/float_lists.ts`. */
   #floats(values: readonly unknown[], length: number): number { // hot: per value
     for (let i = 0; i < length; i++) {
       const value = values.at(i);
@@ -375,7 +381,7 @@ export class Encoder implements ValueWriter {
     this.#open.pop();
   }
 
-  /** `distributed/protocol/serialize.py`, `msgpack_encode_default`. */
+  /** Writes a set as Dask's marked map (`distributed/protocol/serialize.py`, `msgpack_encode_default`). */
   #set(value: ReadonlySet<unknown>): void {
     this.#head(2, 0x80, 0xde);
     this.#string("__Set__");
@@ -410,7 +416,7 @@ export class Encoder implements ValueWriter {
     open.push(container);
   }
 
-  /** Whether a container occurs again in plain data. */
+  /** Records a container of plain data, and returns whether it was seen before. */
   #isKnown(container: object): boolean { // hot: per container
     if (this.#first === undefined) {
       this.#first = container;
@@ -453,7 +459,7 @@ export class Encoder implements ValueWriter {
     this.#bytes[this.#length++] = byte;
   }
 
-  /** Writes the head of an array or map: `fix` for less than 16 entries, `wide` and `wide + 1` for more. */
+  /** Writes an array or map header, with the tag `fix` below 16 entries, else `wide` or `wide + 1`. */
   #head(count: number, fix: number, wide: number): void {
     this.#values += fix === 0x80 ? 2 * count : count;
     this.#room(5);
@@ -519,7 +525,7 @@ export class Encoder implements ValueWriter {
     else this.#text(value);
   }
 
-  /** Writes a key that is no canonical form, and neither is any text in it. */
+  /** Writes an original key. Strings in it are written verbatim, never treated as canonical forms. */
   #rawKey(key: unknown): void {
     if (typeof key === "string") this.#text(key);
     else if (Array.isArray(key)) {
@@ -551,7 +557,8 @@ export class Encoder implements ValueWriter {
     }
     if (this.#plain && value.length >= LONG_TEXT_LENGTH) {
       (this.#texts ??= new LongTexts()).note(value);
-      if (this.#texts.repeated > Math.max(REPEATED_MAX, start / 4)) throw NOT_PLAIN; // one can take 3 bytes
+      // a character can take 3 bytes
+      if (this.#texts.repeated > Math.max(REPEATED_MAX, start / 4)) throw NOT_PLAIN;
     }
     const guess = stringHeadBytes(value.length);
     const written = value.length <= LOOP_LENGTH
@@ -567,7 +574,7 @@ export class Encoder implements ValueWriter {
 const shared = new Encoder(false);
 
 /**
- * Writes one value without payloads. `bytes` is its expected size: room for that is made at once.
+ * Encodes one value that contains no payloads. `bytes` is the expected size, which is reserved up front.
  *
  * @throws {MsgpackError} If it can't be written as MessagePack.
  */
@@ -580,12 +587,12 @@ export function encodeMsgpack(value: unknown, bytes = 0): Uint8Array<ArrayBuffer
   return shared.end();
 }
 
-/** Returns the bytes of the head of a string of `count` bytes. */
+/** Returns the header size of a string of `count` bytes. */
 function stringHeadBytes(count: number): number {
   return count < 32 ? 1 : count < 0x100 ? 2 : count < 0x10000 ? 3 : 5;
 }
 
-/** Writes that head. */
+/** Writes the header of a string of `count` bytes. */
 function writeStringHead(view: DataView, at: number, count: number): void {
   if (count < 32) view.setUint8(at, 0xa0 | count);
   else if (count < 0x100) view.setUint16(at, 0xd900 | count);

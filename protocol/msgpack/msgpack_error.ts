@@ -1,5 +1,5 @@
 /**
- * The error of all that reads or writes MessagePack.
+ * The error class of the MessagePack encoder and decoder.
  *
  * @module
  */

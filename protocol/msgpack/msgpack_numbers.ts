@@ -1,10 +1,11 @@
 /**
- * Writes numbers as MessagePack, and reads arrays of them. What writes returns the position behind it.
+ * Encodes and decodes numbers in MessagePack, with a fast path for arrays of numbers. The `write` functions
+ * return the position after the number.
  *
  * @module
  */
 
-/** Bytes that a number takes at most. The caller makes room for them. */
+/** Maximum bytes of an encoded number. Callers reserve this much before writing one. */
 export const NUMBER_BYTES = 9;
 
 /** Writes a number in its shortest form. */
@@ -33,7 +34,7 @@ export function writeNumber(view: DataView, at: number, value: number): number {
   return at + 5;
 }
 
-/** Writes a number as a float, also a whole one. */
+/** Writes a number as a float64, even if it is an integer. */
 export function writeFloat(view: DataView, at: number, value: number): number { // hot: per value
   view.setUint8(at, 0xcb);
   view.setFloat64(at + 1, value);
@@ -68,19 +69,19 @@ function writeNegativeOrWide(view: DataView, at: number, value: number): number 
   return at + 5;
 }
 
-/** Bytes of a number by its first byte; 0 for other values. */
+/** Encoded size of a number in bytes, by its tag; 0 for tags of other types. */
 const WIDTHS = new Uint8Array(256).fill(1, 0, 0x80).fill(1, 0xe0);
 WIDTHS.set([5, 9, 2, 3, 5, 9, 2, 3, 5, 9], 0xca);
 
 /**
- * V8 has kinds of arrays for small integers and for floats. They take a third of the memory of the general
- * kind, or become a typed array ten times as fast. A copy of these has their kind, where that of a literal
- * would depend on what became of earlier arrays.
+ * Templates for V8's specialized arrays of small integers and of floats, which take a third of the memory of
+ * a generic array, or convert to a typed array 10 times faster. A copy keeps the elements kind of its
+ * template, whereas the kind of a literal depends on how earlier arrays were used.
  */
 const INTEGERS: readonly number[] = JSON.parse(`[0${",0".repeat(255)}]`);
 const FLOATS: readonly number[] = JSON.parse(`[0.5${",0".repeat(255)}]`);
 
-/** Returns an array of the kind of `model`. To set its `length` would make it one with holes. */
+/** Returns an array with the elements kind of `model`. Setting `length` instead would make it holey. */
 function arrayLike(model: readonly number[], length: number): number[] {
   if (length <= model.length) return model.slice(0, length);
   const quarter = arrayLike(model, length >>> 2);
@@ -88,8 +89,8 @@ function arrayLike(model: readonly number[], length: number): number[] {
 }
 
 /**
- * Returns the position behind `count` numbers. Returns undefined if something else is among them, such as an
- * integer that may need a bigint, or if the bytes end.
+ * Returns the position after `count` consecutive numbers. Returns undefined if the bytes end first, or hold
+ * another type or an integer that may need a bigint.
  */
 export function endOfNumbers(bytes: Uint8Array, from: number, count: number): number | undefined {
   let at = from;
@@ -106,12 +107,12 @@ export function endOfNumbers(bytes: Uint8Array, from: number, count: number): nu
   return at <= bytes.length ? at : undefined;
 }
 
-/** Reads numbers that {@linkcode endOfNumbers} has found, at least one. */
+/** Reads `count` numbers, at least one, that {@linkcode endOfNumbers} has validated. */
 export function readNumbers(view: DataView, from: number, count: number): number[] {
   return readIntegers(view, from, count) ?? readFloats(view, from, count);
 }
 
-/** Returns undefined at the first float, or integer that needs more than 32 bits. */
+/** Reads 32-bit integers. Returns undefined at the first float or wider integer. */
 function readIntegers(view: DataView, from: number, count: number): number[] | undefined {
   if (WIDTHS[view.getUint8(from)] === NUMBER_BYTES) return undefined;
   const integers = arrayLike(INTEGERS, count);
@@ -125,7 +126,7 @@ function readIntegers(view: DataView, from: number, count: number): number[] | u
   return integers;
 }
 
-/** A loop of its own: one that writes to both kinds of arrays would make them one kind. */
+/** A separate loop from `readIntegers`: V8 would unify the elements kinds of arrays that one loop writes. */
 function readFloats(view: DataView, from: number, count: number): number[] {
   const floats = arrayLike(FLOATS, count);
   for (let i = 0, at = from; i < count; i++) { // hot: per value
@@ -136,7 +137,7 @@ function readFloats(view: DataView, from: number, count: number): number[] {
   return floats;
 }
 
-/** Returns the bytes behind the first of a number; -1 if no number begins with `tag`. */
+/** Returns how many bytes follow the tag of a number; -1 if `tag` is not a number's tag. */
 export function bytesBehind(tag: number): number {
   return WIDTHS[tag] as number - 1;
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-/** Bytes behind the tags from 0xc0 on: a number, or a length. -1 for tags that Dask does not use. */
+/** For tags from 0xc0 on: bytes of the number or length after the tag; -1 if Dask does not use the tag. */
 // deno-fmt-ignore
 const BYTES_BEHIND: readonly number[] = [
   0, -1, 0, 0, // nil, unused, false, true
@@ -16,7 +16,7 @@ const BYTES_BEHIND: readonly number[] = [
   2, 4, 2, 4, // array, map
 ];
 
-/** Whether `bytes` are one value, no more and no less. What is in its strings is not looked at. */
+/** Whether `bytes` hold exactly one value. The contents of strings are not validated. */
 export function isOneValue(bytes: Uint8Array): boolean { // hot: per task
   let at = 0;
   for (let pending = 1; pending > 0; pending--) {

@@ -1,7 +1,7 @@
 /**
- * Texts that a batch has more than once, such as a task's key, which a graph names three times or more.
- * Between peers that know short forms, the first gets a number, and the others are written as that number.
- * Their reader makes one string for all (`docs/decisions/0161-texts-have-numbers.md`).
+ * A per-batch string table for repeated strings, such as task keys, which occur three or more times in a
+ * graph. Between peers that support compact forms, the first occurrence gets a number, and later ones are
+ * written as that number. The receiver then allocates the string only once.
  *
  * @module
  */
@@ -10,47 +10,49 @@ import { codeAt } from "../../internal/code_at.ts";
 import { MsgpackError } from "./msgpack_error.ts";
 import { writeAscii } from "./short_utf8.ts";
 
-/** Begins a text that gets the next number: a byte for its length follows, then ASCII. */
+/** Tag of a string that gets the next number in the table. A length byte follows, then ASCII. */
 export const NUMBERED_TEXT = 0xc7;
-/** Begins a repeated text: its number follows in four bytes. */
+/** Tag of a reference to a string in the table. Its number follows in four bytes. */
 export const TEXT_NUMBER = 0xd6;
-/** Shorter texts get no number: they are quick to write, and their reader knows most of them. */
+/**
+ * Minimum length of a string in the table. Shorter ones are cheap to write, and mostly cached by the reader.
+ */
 const NUMBERED_LENGTH_MIN = 32;
-/** Nor do longer ones, so that few bytes can't stand for very many. */
+/** Maximum length of a string in the table, which bounds how far references can expand a message. */
 export const NUMBERED_LENGTH_MAX = 64;
 
-/** Slots for a small batch. They fit into the processor's cache. */
+/** Initial number of hash slots, small enough for the CPU cache. */
 const FEW_SLOTS = 1024;
-/** Slots for each text, at least. The fewer there are, the more texts are written again. */
+/** Minimum number of hash slots per string. With fewer, collisions make more strings be written again. */
 const SLOTS_PER_TEXT = 4;
-/** Number of characters at the end of a text that make its hash. Keys end with a token. */
+/** Number of trailing characters that are hashed. Task keys differ in the token at their end. */
 const HASHED = 6;
 
 /**
- * The numbers of the texts in the batch that is being written. A text can lose its slot to another, and is
- * then written again. So a look-up takes one step, whatever the texts are.
+ * The encoder's string table for the current batch. It is direct-mapped, so a lookup always takes one step; a
+ * string that is evicted from its slot is written in full again.
  */
 export class TextNumbers {
   readonly #fewSlots = new Int32Array(FEW_SLOTS);
-  /** By hash, the number of the last text with it. Stale entries are harmless, as texts are compared. */
+  /** By hash, the number of the latest string. Stale entries are harmless, because strings are compared. */
   #slots = this.#fewSlots;
-  /** By number. */
+  /** The strings, indexed by their number. */
   #texts: string[] = [];
   #repeatedBytes = 0;
 
-  /** Number of texts. */
+  /** Number of strings in the table. */
   get size(): number {
     return this.#texts.length;
   }
 
-  /** Bytes of the texts that were written as numbers. */
+  /** Total bytes of the strings that were replaced by references. */
   get repeatedBytes(): number {
     return this.#repeatedBytes;
   }
 
   /**
-   * Writes a text that gets a number, or the number that it has. Returns the position behind that; `at` for
-   * a text that gets no number. There must be room for the text and two bytes.
+   * Writes a reference to `text`, or writes `text` and adds it to the table. Returns the position after it,
+   * or `at` if the string is not eligible. `bytes` must have space for the string plus two bytes.
    */
   write(text: string, bytes: Uint8Array, at: number): number { // hot: per string
     const { length } = text;
@@ -72,12 +74,12 @@ export class TextNumbers {
     return at + 2 + length;
   }
 
-  /** Forgets all but the first `size` texts. */
+  /** Drops all but the first `size` strings. */
   truncate(size: number): void {
     this.#texts.length = size;
   }
 
-  /** Forgets all texts. */
+  /** Empties the table. */
   clear(): void { // hot: per batch
     this.#texts = [];
     this.#repeatedBytes = 0;
@@ -97,12 +99,12 @@ function hashOf(text: string): number { // hot: per key
   return hash ^ hash >>> 15;
 }
 
-/** The numbered texts of the batch that is being read. */
+/** The decoder's string table for the current batch. */
 export class NumberedTexts {
   #texts: string[] = [];
   #repeatedBytes = 0;
 
-  /** Gives the next number to a text that took `nbytes`, and returns the text. */
+  /** Adds a string that was `nbytes` long on the wire to the table, and returns it. */
   add(text: string, nbytes: number): string { // hot: per key
     if (nbytes > NUMBERED_LENGTH_MAX || nbytes !== text.length) {
       throw new MsgpackError(
@@ -113,7 +115,7 @@ export class NumberedTexts {
     return text;
   }
 
-  /** Returns a text once more. All that are repeated may have `most` bytes together. */
+  /** Resolves a reference. All references together may expand to at most `most` bytes. */
   repeat(number: number, most: number): string { // hot: per key
     const text = this.#texts.at(number);
     if (text === undefined) throw new MsgpackError(`Cannot decode: no text has the number ${number}`);
@@ -122,7 +124,7 @@ export class NumberedTexts {
     throw new MsgpackError(`Cannot decode: repeated texts have more than ${most} bytes`);
   }
 
-  /** Forgets all texts. */
+  /** Empties the table. */
   clear(): void { // hot: per message
     if (this.#texts.length > 0) this.#texts = [];
     this.#repeatedBytes = 0;

@@ -1,5 +1,5 @@
 /**
- * Tells which objects are plain data: MessagePack can write them, and nothing of them gets lost.
+ * Predicates for *plain data*: values that round-trip through MessagePack without loss.
  *
  * @module
  */
@@ -7,23 +7,23 @@
 import { isSurelyNameless } from "../../internal/v8/named_properties.ts";
 
 /**
- * Thrown by an encoder of plain data at the first value that is none. A constant, because this is not a
- * failure and needs no stack.
+ * Thrown by the plain-data encoder at the first value that is not plain. It is a constant, because it is
+ * control flow rather than a failure and needs no stack trace.
  */
 export const NOT_PLAIN: Error = new Error("Not plain data");
 
-/** Whether Dask would not decode a map with this key as a map (`msgpack_decode_default`, `loads`). */
+/** Whether a map key is one of Dask's markers for special values (`msgpack_decode_default`, `loads`). */
 export function isMarker(key: string): boolean {
   return key.charCodeAt(0) === 0x5f && key.charCodeAt(1) === 0x5f &&
     (key === "__Set__" || key === "__Enum__" || key === "__Serialized__" || key === "__Pickled__");
 }
 
-/** For a longer array there are quicker ways than to list its keys. */
+/** Maximum length of an array that is checked by listing its keys. Longer arrays have faster checks. */
 const SHORT_ARRAY = 16;
 
 /**
- * Whether an array, also of another realm, has no other properties, and no class of its own. If it has holes,
- * the answer can be either: look for `undefined` in it.
+ * Whether an array, possibly of another realm, has no named properties and is not of a subclass. The result
+ * is unreliable for arrays with holes, so callers must also check for `undefined` elements.
  */
 export function isBareArray(array: readonly unknown[]): boolean { // hot: per array
   const prototype: unknown = Object.getPrototypeOf(array);
@@ -33,13 +33,13 @@ export function isBareArray(array: readonly unknown[]): boolean { // hot: per ar
   return isSurelyNameless(array) || Object.values(array).length === length;
 }
 
-/** To copy a property into it throws. That is found out sooner than the keys of a date are listed. */
+/** `Object.assign` to this object throws if the source has a property, which is faster than listing keys. */
 const REJECTS_WRITES: object = Object.freeze(Object.create(null));
 
-/** Whether an object is a date without properties. A short way for the dates of many rows. */
+/** Whether an object is a `Date` without own properties. A fast path for tables with many dates. */
 export function isBareDate(object: object): object is Date { // hot: per date
   try {
-    Date.prototype.getTime.call(object); // throws if it only has the prototype
+    Date.prototype.getTime.call(object); // throws for a non-date with `Date`'s prototype
     Object.assign(REJECTS_WRITES, object);
     return true;
   } catch {
@@ -53,14 +53,14 @@ export function isPlainPrototype(prototype: object | null): boolean {
     (Object.getPrototypeOf(prototype) === null && Object.hasOwn(prototype, "isPrototypeOf"));
 }
 
-/** Whether two records have the same names, in the same order. */
+/** Whether two lists of field names are equal, including their order. */
 export function areSameNames(names: readonly string[], others: readonly string[]): boolean {
   if (names.length !== others.length) return false;
   for (let i = 0; i < names.length; i++) if (names[i] !== others[i]) return false;
   return true;
 }
 
-/** Whether a property with this name is an element of an array. */
+/** Whether a property name is an array index. */
 export function isIndex(key: string): boolean {
   if (key.length > 10) return false;
   for (let i = 0; i < key.length; i++) {

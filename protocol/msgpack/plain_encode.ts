@@ -1,5 +1,6 @@
 /**
- * Writes plain data as MessagePack, so that it is decoded as the same value.
+ * Encodes plain data (values that round-trip without loss) as MessagePack, and detects values that aren't
+ * plain.
  *
  * @module
  */
@@ -9,24 +10,24 @@ import { Encoder } from "./msgpack_encode.ts";
 import { NOT_PLAIN } from "./plain_data.ts";
 import { HAS_TABLE, hasTableAtTop } from "./tables.ts";
 
-/** A table may follow what is not plain, such as a date. It is looked for among so many values. */
+/** If a non-plain value, such as a date, occurs within this many values, the rest is searched for a table. */
 const LOOKED_VALUES_MAX = 256;
 
 const plain = new Encoder(true);
-/** Its blocks are small, as arguments and results may be kept for long. */
+/** Small blocks, because a long-lived argument or result keeps its whole block alive. */
 const slab = new Slab(1024);
 
 /**
- * Writes plain data that {@linkcode decodeMsgpack} decodes as the same value. Returns undefined if it is not
- * plain.
+ * Encodes a value so that {@linkcode decodeMsgpack} restores it exactly. Returns undefined if it is not plain
+ * data.
  *
- * @param isOwn Whether it is an array that only the caller knows, which needs no check itself.
+ * @param isOwn Whether the value is an array private to the caller, which needs no checks itself.
  */
 export function encodePlain(value: unknown, isOwn = false): Uint8Array<ArrayBuffer> | undefined {
   return encode(value, isOwn, false) as Uint8Array<ArrayBuffer> | undefined;
 }
 
-/** As {@linkcode encodePlain}, but gives up at a list that is better written by columns. */
+/** Like {@linkcode encodePlain}, but returns `"has table"` at an array that suits the columnar format. */
 export function encodeUnlessTable(value: unknown, isOwn = false): Encoded { // hot: per task
   return encode(value, isOwn, true);
 }

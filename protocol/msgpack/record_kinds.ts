@@ -1,10 +1,10 @@
 /**
- * Quick ways for records that have the same names again and again, such as the rows of a table
- * (`docs/decisions/0144-kinds-of-records.md`). Bytes and values are the same as without them, except that all
- * getters of a record run before any of its values is encoded.
+ * Specialized codecs for records that share a *shape* (the same field names in the same order), such as the
+ * rows of a table. The bytes and values are the same as on the general path, except that all getters of a
+ * record run before any of its values is encoded.
  *
- * V8 looks `record[name]` up in a hash table once that place in the code has seen two names. So each kind
- * gets functions of its own, with a place for each field.
+ * In V8, `record[name]` becomes a hash lookup once that place in the code has seen two names. So each shape
+ * gets its own generated functions, with a separate property access for each field.
  *
  * @module
  */
@@ -12,49 +12,51 @@
 import { areSameNames, isIndex, isMarker } from "./plain_data.ts";
 import { FIELDS_MAX, isWide, templateOf } from "./wide_records.ts";
 
-/** Fewer fields gain nothing. */
+/** Minimum number of fields for which a specialized codec is faster. */
 const FIELDS_MIN = 3;
-/** Characters of a name. Its UTF-8 has less than 256 bytes then. */
+/** Maximum characters of a field name, so that its UTF-8 is shorter than 256 bytes. */
 const NAME_LENGTH_MAX = 64;
-/** Kinds with the same number of fields. */
+/** Maximum number of cached shapes with the same number of fields. */
 const SIMILAR_MAX = 4;
 
-/** Records of no known kind after which one is learnt: a prime, so that kinds that take turns are seen. */
+/**
+ * Number of cache misses after which a shape is learned. A prime, so that alternating shapes are all seen.
+ */
 export const MISSES_FIRST = 1021;
-/** That number doubles with each kind that is replaced, up to this: V8 takes milliseconds to optimize one. */
+/** The miss threshold doubles with each eviction, up to this: V8 takes milliseconds to optimize a codec. */
 const MISSES_MOST = 65_521;
 
 type Fields = Record<string, unknown>;
 
-/** The values of records, by fields. */
+/** The values of records, split into one column per field. */
 export interface SplitRecords {
-  /** A place for each field of each record: first those of the first field. It has the numbers. */
+  /** The numeric values, in column-major order, with a slot for every field of every record. */
   readonly numbers: Float64Array;
-  /** For each field that has other values, these; with holes for the numbers. */
+  /** For each field with non-numeric values, an array of them, with holes where the value is a number. */
   readonly others: (unknown[] | undefined)[];
 }
 
-/** The functions of a kind. */
+/** The functions generated for a shape. */
 interface Access {
-  /** Returns the values of a record of this kind, followed by null. */
+  /** Returns the values of a record of this shape, followed by null. */
   readonly read: (record: object) => readonly unknown[];
-  /** Gives an empty record its fields. */
+  /** Sets the fields of an empty record from `values`. */
   readonly fill: (record: Fields, values: readonly unknown[]) => void;
-  /** Puts the values of records of this kind into their columns. */
+  /** Copies the values of records of this shape into columns. */
   readonly split: (records: readonly object[], into: SplitRecords) => void;
-  /** Returns the records of a column for each field, which has `count` items. */
+  /** Builds `count` records from one column per field. */
   readonly join: (columns: readonly ArrayLike<unknown>[], count: number) => object[];
 }
 
 const textEncoder = new TextEncoder();
 
-/** A name in MessagePack, which is compared and written four bytes at a time. */
+/** A field name pre-encoded as MessagePack, so that it can be compared and written four bytes at a time. */
 export class PackedName {
-  /** Its size, with the head. */
+  /** Encoded size in bytes, including the string header. */
   readonly nbytes: number;
-  /** Little-endian; the last one is filled with zeros. */
+  /** The encoded name as little-endian words; the last is padded with zeros. */
   readonly #words: readonly number[];
-  /** The bits of the last word that count. */
+  /** Mask of the bits in the last word that are not padding. */
   readonly #lastBits: number;
 
   constructor(name: string) {
@@ -66,7 +68,7 @@ export class PackedName {
     this.#lastBits = -1 >>> 8 * (4 * this.#words.length - this.nbytes) | 0;
   }
 
-  /** Whether it stands at `at`. False may also mean that less than three bytes follow it before `end`. */
+  /** Whether the name is at position `at`. May be false if fewer than three bytes follow it before `end`. */
   isAt(view: DataView, at: number, end: number): boolean { // hot: per field
     const words = this.#words;
     if (at + 4 * words.length > end) return false;
@@ -75,7 +77,7 @@ export class PackedName {
     return (view.getInt32(at + 4 * last, true) & this.#lastBits) === words[last];
   }
 
-  /** Writes it where there is room for three more bytes. Returns its end. */
+  /** Writes the name, and returns the position after it. There must be space for three bytes of padding. */
   write(view: DataView, at: number): number { // hot: per field
     const words = this.#words;
     for (let i = 0; i < words.length; i++) view.setInt32(at + 4 * i, words[i] as number, true);
@@ -83,41 +85,43 @@ export class PackedName {
   }
 }
 
-/** Records with the same names, in the same order. */
+/** A shape: a list of field names, with the codec for records that have them in that order. */
 export interface RecordKind extends Access {
-  /** None is an index, a marker of Dask, or inherited. */
+  /** The field names. None is an array index, a marker of Dask, or a property of `Object.prototype`. */
   readonly names: readonly string[];
-  /** The same in MessagePack. */
+  /** The field names encoded as MessagePack. */
   readonly packed: readonly PackedName[];
-  /** Keeps their hidden class, without which a wide one would be a dictionary (`wide_records.ts`). */
+  /** Keeps the hidden class alive, without which a wide record would be a dictionary (`wide_records.ts`). */
   readonly template: object | undefined;
 }
 
-/** The known kinds with one number of fields. */
+/** A cache of the shapes that have one particular number of fields. */
 export class RecordKinds {
-  /** The one that was learnt last comes first. */
+  /** Most recently learned first. */
   readonly #kinds: RecordKind[] = [];
   #interval = MISSES_FIRST;
   #misses = 0;
 
-  /** Returns the kind with these names. Else it counts `records` misses, and after many it learns one. */
+  /**
+   * Returns the shape with these names. Otherwise counts `records` misses, and learns it at the threshold.
+   */
   named(names: readonly string[], records = 1): RecordKind | undefined { // hot: per record
     for (const kind of this.#kinds) if (areSameNames(kind.names, names)) return kind;
     return (this.#misses += records) >= this.#interval ? this.#learn(names) : undefined;
   }
 
-  /** Returns a kind whose first name stands at `at`. */
+  /** Returns a shape whose first field name is encoded at position `at`. */
   beginningAt(view: DataView, at: number, end: number): RecordKind | undefined { // hot: per record
     for (const kind of this.#kinds) if ((kind.packed[0] as PackedName).isAt(view, at, end)) return kind;
     return undefined;
   }
 
-  /** Counts a record that was decoded from `count` entries without a kind. */
+  /** Counts a miss for a record that was decoded from `count` entries on the general path. */
   noteMiss(record: object, count: number): void { // hot: per record
     if (++this.#misses < this.#interval) return;
     this.#misses = 0;
     const names = Object.keys(record);
-    if (names.length === count) this.#learn(names); // else a name came twice
+    if (names.length === count) this.#learn(names); // otherwise a name was duplicated
   }
 
   #learn(names: readonly string[]): RecordKind | undefined {
@@ -133,20 +137,21 @@ export class RecordKinds {
 
 const kindsByFields = new Array<RecordKinds | undefined>(FIELDS_MAX + 1).fill(undefined);
 
-/** Returns the kinds of this thread for records with so many fields; undefined if those get none. */
+/** Returns this thread's shape cache for a number of fields; undefined if that number is out of range. */
 export function kindsWith(fields: number): RecordKinds | undefined { // hot: per record
   return fields < FIELDS_MIN || fields > FIELDS_MAX ? undefined : kindsByFields[fields] ??= new RecordKinds();
 }
 
 function newKind(given: readonly string[]): RecordKind | undefined {
   if (!given.every(isUsual)) return undefined;
-  // As keys they are the very strings that V8 compares with, and no slices of a longer one.
+  // Using the names as keys interns them, so V8 compares them by identity and they retain no longer string.
   const dictionary = Object.create(null) as Fields;
   for (const name of given) dictionary[name] = null;
   const names = Object.keys(dictionary);
   const access = names.length === given.length ? accessorsFor(names.length)?.(...names) : undefined;
   if (access === undefined) return undefined;
-  // Not for others: its nulls would make V8 allocate for each float that a program stores in such a record.
+  // Only for wide records: the template's nulls make V8 box each float that user code stores in such a
+  // record.
   const template = isWide(names.length) ? templateOf(names) : undefined;
   const packed = names.map((name) => new PackedName(name));
   const { read, fill, split, join } = access;
@@ -158,17 +163,17 @@ function isUsual(name: string): boolean {
     name !== "__proto__" && !(name in Object.prototype);
 }
 
-/** Makes each source differ, or V8 would share what it has learnt among kinds. */
+/** A counter that makes each generated source unique, so that V8 keeps separate type feedback per shape. */
 let sources = 0;
 
 /**
- * Compiles what makes the functions of a kind; undefined where that is forbidden. Peers choose names, so
- * these are arguments: the source is made of numbers alone.
+ * Compiles a factory for the functions of a shape; undefined if code generation is disabled. Field names come
+ * from peers, so they are passed as arguments and never appear in the source.
  */
 function accessorsFor(fields: number): ((...names: readonly string[]) => Access) | undefined {
   const each = (text: (i: number) => string) => Array.from({ length: fields }, (_, i) => text(i)).join(", ");
-  // With a null, V8 gives all lists of values the same form.
-  // Only records that a constructor fills have room for all fields in themselves. Others grow several times.
+  // The trailing null in `read` gives all arrays of values the same elements kind. `Row` is a constructor
+  // because V8 then allocates all fields in the object itself, instead of growing it several times.
   const source = `"use strict"; // kind ${++sources}
     function Row(columns, i) { ${each((i) => `this[name${i}] = columns[${i}][i]`)} }
     Row.prototype = Object.prototype;

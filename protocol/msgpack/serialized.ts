@@ -1,5 +1,6 @@
 /**
- * Payloads that are sent in messages without being decoded.
+ * Wrapper types for values in messages, mainly *payloads*: serialized values that a message carries without
+ * decoding them.
  *
  * @module
  */
@@ -24,23 +25,23 @@ export class SerializationError extends DistributedError {
   /** Path within the value, such as `args[1].rows[3].callback`; empty if the whole payload can't be read. */
   readonly path: string;
 
-  /** Names the place and the reason. */
+  /** Creates the error. `message` should name the path and the reason. */
   constructor(message: string, path = "", options?: ErrorOptions) {
     super("SERIALIZATION", message, options);
     this.path = path;
   }
 }
 
-/** Characters of a path that messages show. */
+/** Maximum characters of a path in an error message. */
 const PATH_SHOWN = 200;
 
-/** Returns what messages show of a path: one into the depth of a value can be longer than all else. */
+/** Truncates a path for an error message. The path into a deeply nested value can be very long. */
 export function shownPath(path: string): string {
   return path.length > PATH_SHOWN ? `${path.slice(0, PATH_SHOWN)}…` : path;
 }
 
 /**
- * The header of a payload: its family, and how to decode it (`distributed/protocol/serialize.py`,
+ * The header of a payload: its serializer family, and how to decode it (`distributed/protocol/serialize.py`,
  * `serialize`).
  */
 export type SerializedHeader = Readonly<Record<string, unknown>>;
@@ -55,12 +56,12 @@ export type SerializedHeader = Readonly<Record<string, unknown>>;
 export class Serialized {
   /** Family (`serializer`), type, and other fields of the family. */
   readonly header: SerializedHeader;
-  /** Data, in order. */
+  /** The data frames, in order. */
   readonly frames: readonly Uint8Array[];
-  /** Bytes of the frames. */
+  /** Total bytes of the frames. */
   readonly nbytes: number;
 
-  /** Joins a header and its frames. */
+  /** Wraps a header and its frames, without copying. */
   constructor(header: SerializedHeader, frames: readonly Uint8Array[]) {
     this.header = header;
     this.frames = frames;
@@ -75,14 +76,14 @@ export class Serialized {
  * forwarded unchanged; `protocol/pickle/pickle.ts` can decode it without running code.
  */
 export class Pickled {
-  /** `pickled-obj` is the pickle itself. */
+  /** The header, whose field `pickled-obj` holds the pickle itself. */
   readonly header: SerializedHeader;
   /** Out-of-band buffers, in order. */
   readonly frames: readonly Uint8Array[];
   /** Bytes of the pickle and its buffers. */
   readonly totalBytes: number;
 
-  /** Joins a header and its frames. */
+  /** Wraps a header and its frames, without copying. */
   constructor(header: SerializedHeader, frames: readonly Uint8Array[]) {
     this.header = header;
     this.frames = frames;
@@ -128,14 +129,14 @@ export type Payload = Serialized | Pickled;
 /** Splits and compresses a payload; called once, before its placeholder is written into the message. */
 export type PreparePayload = (payload: Payload) => Payload;
 
-/** A value that is written as MessagePack already. */
+/** A value that is already encoded as MessagePack, and is copied verbatim into a message. */
 export class Written {
   /** The value in MessagePack. */
   readonly bytes: Uint8Array;
-  /** Number of values in arrays and maps in it, as limits count them. */
+  /** Number of values in its arrays and maps, counted towards the message limits. */
   readonly values: number;
 
-  /** Takes over the bytes. */
+  /** Takes ownership of `bytes`. */
   constructor(bytes: Uint8Array, values: number) {
     this.bytes = bytes;
     this.values = values;

@@ -1,57 +1,57 @@
 /**
- * Short forms of common messages. Between peers that know them, such a message is written without the names
- * of its fields, and without values that the message of its kind before it had, too: byte 0xc1, which begins
- * no value of MessagePack, the number of the form, two bytes that say which fields are the same, and the
- * values.
+ * The mechanism for *compact forms* of frequent messages. Between peers that support them, such a message is
+ * written without field names, and without the values that equal those of the previous message of the same
+ * form. The layout is: byte 0xc1 (unused in MessagePack), the number of the form, a 16-bit mask of the
+ * repeated fields, then the values.
  *
  * @module
  */
 
-/** Begins a short form. */
+/** The tag that starts a compact form. */
 export const SHORT_FORM = 0xc1;
-/** Maximum number of values in a short form: it is decoded in one go. */
+/** Maximum number of values in a compact form, because it is decoded without yielding. */
 export const SHORT_FORM_VALUES = 1000;
 
-/** Maximum number of fields that can be the same as before. */
+/** Maximum number of repeatable fields in a form: one per bit of the mask. */
 export const REPEATED_FIELDS = 16;
 
-/** Writes the values of a short form. */
+/** Writes the values of a compact form. */
 export interface ValueWriter {
   /** Writes the next value. */
   value(value: unknown): void;
-  /** Writes the next value, unless it is the same as in the message before. */
+  /** Writes the next value, unless it equals that of the previous message. */
   repeated(value: unknown): void;
 }
 
-/** Reads the values of a short form, each as it was written. */
+/** Reads the values of a compact form. Calls must mirror those made to the {@linkcode ValueWriter}. */
 export interface ValueReader {
   /** Returns the next value. */
   next(): unknown;
-  /** Returns the next value, or that of the message before. It may belong to several messages. */
+  /** Returns the next value, or that of the previous message. Several messages may share the same object. */
   repeated(): unknown;
 }
 
-/** How a message is written without the names of its fields. */
+/** A compact form: how to write and read the messages of one operation without field names. */
 export interface ShortForm<Message = never> {
   /** Operation of the messages that can have this form. */
   readonly op: string;
   /** Number of values that {@linkcode ShortForm.write} writes. */
   readonly size: number;
-  /** Whether a message has no more than this form can hold. The others are written as maps. */
+  /** Whether this form can represent all fields of a message. Other messages are written as maps. */
   fits(message: Message): boolean;
   /** Writes the values. */
   write(message: Message, to: ValueWriter): void;
-  /** Returns the message. Its values are as unchecked as those of any other. */
+  /** Reads a message. Like any decoded message, it still has to be validated. */
   read(from: ValueReader): Readonly<Record<string, unknown>>;
 }
 
-/** The short forms that both ends of a link know. Their order is part of the protocol. */
+/** The compact forms that both ends of a connection support. Their order is part of the protocol. */
 export class ShortForms {
   readonly #forms: readonly ShortForm[];
   readonly #numbers: ReadonlyMap<unknown, number>;
   readonly #graphs: readonly unknown[];
 
-  /** `graphs`: operations whose messages name the same keys again and again. */
+  /** `graphs` lists the operations whose messages repeat task keys, and so benefit from the string table. */
   constructor(forms: readonly ShortForm[], { graphs }: { readonly graphs: readonly string[] }) {
     this.#graphs = graphs;
     this.#forms = forms;
@@ -64,7 +64,7 @@ export class ShortForms {
     return number !== undefined && this.#forms[number]?.fits(message as never) === true ? number : undefined;
   }
 
-  /** Whether it pays to number the texts of a message, and of those behind it (`numbered_texts.ts`). */
+  /** Whether to use the string table (`numbered_texts.ts`) for this message and the rest of its batch. */
   repeatsTexts(message: unknown): boolean { // hot: per message
     return this.#graphs.includes(opOf(message));
   }

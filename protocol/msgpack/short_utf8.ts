@@ -1,21 +1,22 @@
 /**
- * Reads and writes short texts in UTF-8. To call `TextDecoder` or `TextEncoder` takes longer than that.
+ * Encodes and decodes short UTF-8 strings in a loop, which is faster than calling `TextEncoder` or
+ * `TextDecoder`.
  *
  * @module
  */
 
 import { codeAt } from "../../internal/code_at.ts";
 
-/** Longer texts are left to `TextDecoder`. */
+/** Maximum bytes of a string decoded here. Longer ones are left to `TextDecoder`. */
 const BYTES_MAX = 48;
 
-/** By the number of bytes that follow the first: the least code point that needs so many. */
+/** The smallest valid code point for each number of continuation bytes, to reject overlong encodings. */
 const LEAST = [0, 0x80, 0x800, 0x10000];
 
-/** For each length an array for UTF-16 units, from which `fromCharCode` makes a string fastest. */
+/** A reusable array of UTF-16 code units per length, the fastest input for `fromCharCode`. */
 const unitsByLength = new Array<number[] | undefined>(2 * BYTES_MAX + 1).fill(undefined);
 
-/** Returns the text from `start` to `end`; undefined if it is long, or not UTF-8. */
+/** Decodes the bytes from `start` to `end`; undefined if they are too long or not UTF-8. */
 // hot: per string
 export function readShortUtf8(bytes: Uint8Array, start: number, end: number): string | undefined {
   if (end - start > BYTES_MAX) return undefined;
@@ -42,7 +43,7 @@ export function readShortUtf8(bytes: Uint8Array, start: number, end: number): st
   return String.fromCharCode.apply(null, units);
 }
 
-/** Returns the code point in the byte at `at` and `more` after it; -1 if they are none. */
+/** Decodes the lead byte at `at` and `more` continuation bytes to a code point; -1 if they are invalid. */
 function codePoint(bytes: Uint8Array, at: number, more: number): number { // hot: per character
   const first = bytes[at] as number;
   if (first < 0xc0 || first > 0xf4) return -1;
@@ -56,7 +57,7 @@ function codePoint(bytes: Uint8Array, at: number, more: number): number { // hot
   return isSurrogate || code < (LEAST[more] as number) || code > 0x10ffff ? -1 : code;
 }
 
-/** Writes a well-formed text where there is room for three times its length. Returns the number of bytes. */
+/** Writes a well-formed string, for which `bytes` must have 3 bytes per character. Returns the bytes used. */
 export function writeShortUtf8(text: string, bytes: Uint8Array, start: number): number { // hot: per string
   const { length } = text;
   let at = start;
@@ -74,7 +75,7 @@ export function writeShortUtf8(text: string, bytes: Uint8Array, start: number): 
   return at - start;
 }
 
-/** Writes a byte for each of the `length` characters of a text. Returns whether all are ASCII. */
+/** Writes one byte for each of the `length` characters of a string. Returns whether all are ASCII. */
 // hot: per string
 export function writeAscii(text: string, length: number, bytes: Uint8Array, at: number): boolean {
   let bits = 0;

@@ -1,24 +1,24 @@
 /**
- * Tells which values try to go by columns (`columns_format.ts`): those with a *table*, which is a long list
- * of records, dates or lines.
+ * Heuristics for whether to try the columnar format (`columns_format.ts`). It suits values that contain a
+ * *table*: a long array of records, dates or lines of text.
  *
  * @module
  */
 
 import { LONG_TEXT_LENGTH } from "./long_texts.ts";
 
-/** Minimum length of a table. Shorter lists gain less than a payload costs; plain data goes inline. */
+/** Minimum length of a table. Shorter arrays gain less than a payload costs, as plain data is sent inline. */
 const TABLE_LENGTH = 256;
-/** Texts of a list that are looked at, and their least mean length. Plain data is as quick for words. */
+/** Number of strings sampled, and their minimum mean length. For single words, plain data is just as fast. */
 const SAMPLE_TEXTS = 8;
 const LINE_LENGTH_MIN = 24;
-/** Objects of a value that are looked at before it is tried. */
+/** Maximum number of objects sampled before the columnar format is tried. */
 const SAMPLE_OBJECTS = 64;
 
-/** Thrown by an encoder of plain data at the first table. A constant, as it needs no stack. */
+/** Thrown by the plain-data encoder at the first table. A constant, because it needs no stack trace. */
 export const HAS_TABLE: Error = new Error("Has a table");
 
-/** Whether a list seems to be a table. */
+/** Whether an array looks like a table, judging by a sample. */
 export function isTable(list: readonly unknown[]): boolean { // hot: per array
   if (list.length < TABLE_LENGTH) return false;
   const first = elementOf(list, 0);
@@ -37,18 +37,18 @@ function hasLines(list: readonly unknown[]): boolean {
   return mean >= LINE_LENGTH_MIN && mean < LONG_TEXT_LENGTH;
 }
 
-/** Whether a table is among the values of a record or a short array. It lists them all. */
+/** Whether a record or short array directly contains a table. Enumerates all of its values. */
 export function hasTableAtTop(value: unknown): boolean { // hot: per task
   return partsOf(value)?.some((part) => Array.isArray(part) && isTable(part)) === true;
 }
 
 /**
- * Whether columns can have the objects near the root of a value, and the first element of each long list. So
- * a table is not encoded in vain before a typed array.
+ * Whether the columnar format supports a sample of the value: the objects near its root, and the first
+ * element of each long array. This avoids encoding a whole table only to fail at a typed array after it.
  */
 export function seemsToSuitColumns(value: unknown): boolean {
   const objects = [value];
-  for (const object of objects) { // also walks what is added
+  for (const object of objects) { // also visits the objects pushed below
     const parts = partsOf(object) ?? (Array.isArray(object) ? [elementOf(object, 0)] : undefined);
     if (parts === undefined && Object.getPrototypeOf(object) !== Date.prototype) return false;
     for (const part of parts ?? []) {
@@ -67,7 +67,7 @@ function partsOf(value: unknown): unknown[] | undefined {
   return isListed ? Object.values(value) : undefined;
 }
 
-/** Not `list[index]`: see `internal/v8/float_lists.ts`. */
+/** Avoids `list[index]`, which can deoptimize arrays of floats: see `internal/v8/float_lists.ts`. */
 function elementOf(list: readonly unknown[], index: number): unknown {
   return Reflect.get(list, index);
 }

@@ -1,6 +1,6 @@
 /**
- * Reads UTF-8 strictly. Deno's `TextDecoder` is up to ten times as slow if it is told to be strict, and makes
- * a new buffer for each text in shared memory, where the operands of tasks are.
+ * Fast, strict UTF-8 decoding. Deno's `TextDecoder` is up to 10 times slower with `fatal: true`, and
+ * allocates a buffer for each string in shared memory, which is where task inputs are.
  *
  * @module
  */
@@ -8,16 +8,16 @@
 const lenient = new TextDecoder("utf-8", { ignoreBOM: true });
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** What a lenient decoder puts in the place of bytes that are no UTF-8. */
+/** The character that a lenient decoder substitutes for invalid UTF-8. */
 const REPLACEMENT = "\ufffd";
 
-/** For a text from shared memory. For a longer one a new buffer does not matter. */
+/** Strings in shared memory are copied here first. For longer strings, an allocation is negligible. */
 const scratch = new Uint8Array(16 * 1024);
 
 /**
- * Returns the text in `bytes`, with its byte order mark if it has one.
+ * Decodes `bytes`, keeping a byte order mark if there is one.
  *
- * @throws {TypeError} If they are not UTF-8.
+ * @throws {TypeError} If the bytes are not UTF-8.
  */
 export function decodeUtf8(bytes: Uint8Array): string { // hot: per string
   let own = bytes;

@@ -1,9 +1,9 @@
 /**
- * Keeps decoded records with many fields fast, such as the rows of a table.
+ * Keeps decoded records with many fields, such as table rows, out of V8's slow dictionary mode.
  *
- * V8 makes a dictionary of an object that gets its 20th field by `record[name] = value`, unless the hidden
- * class for that exists. A dictionary takes five times the memory, and a hundred times as long to spread.
- * Code that has met one stays slow for all other rows. So the hidden class is made first, by a template.
+ * V8 turns an object into a dictionary when it gets its 20th field by `record[name] = value`, unless the
+ * hidden class already exists. A dictionary takes 5 times the memory and is 100 times slower to spread, and
+ * code that has seen one stays slow for all other rows. So a template object creates the hidden class first.
  *
  * @module
  */
@@ -12,51 +12,52 @@ import { sum } from "../../internal/sum.ts";
 import { areSameNames, define, isIndex } from "./plain_data.ts";
 
 const FIELDS_MIN = 20;
-/** Of an object with more, V8 makes a dictionary in any case. */
+/** V8 always makes a dictionary of an object with more fields than this. */
 export const FIELDS_MAX = 128;
 
-/** Peers choose the names, so kinds are limited, and the characters of each. The oldest kind goes. */
+/** Peers choose the names, so the number of shapes and their characters are capped. The oldest is evicted. */
 export const KINDS_MAX = 64;
 const NAMES_LENGTH_MAX = 8192;
 
 /**
- * Objects such as counts of words have other names each time, and a hidden class takes long to make. So each
- * record earns a credit, and a new kind costs so many: a prime, so that kinds that take turns are seen.
+ * Rate-limits new shapes, because a hidden class is slow to create and objects such as word counts never
+ * repeat their names. Each record earns one credit, and a new shape costs 127: a prime, so that alternating
+ * shapes are all seen.
  */
 export const KIND_CREDITS = 127;
-/** Enough for the first rows of several tables. */
+/** Maximum credits: enough for the first rows of several tables. */
 const CREDITS_MAX = 16 * KIND_CREDITS;
 
-/** Whether a record with so many fields needs {@linkcode WideRecords}. */
+/** Whether a record with this number of fields needs {@linkcode WideRecords}. */
 export function isWide(fields: number): boolean {
   return fields >= FIELDS_MIN && fields <= FIELDS_MAX;
 }
 
-/** The kinds of wide records that were learnt last. */
+/** A cache of the most recently learned shapes of wide records. */
 export class WideRecords {
-  /** Nothing reads a template: it keeps the hidden class alive. */
+  /** The templates are never read: they only keep their hidden classes alive. */
   readonly #kinds: { readonly names: readonly string[]; readonly template: object }[] = [];
   #credits = CREDITS_MAX;
 
-  /** Prepares for a record that is still empty. */
+  /** Creates the hidden class for a record that is about to get these fields. */
   expect(names: readonly string[]): void { // hot: per record
     if (this.#earn()) this.#learn(names);
   }
 
-  /** Returns a record that was just filled, or a fast copy if it is the first of its kind. */
+  /** Returns a record that was just filled, or a fast-mode copy if it is the first of its shape. */
   adopt(record: Record<string, unknown>): Record<string, unknown> { // hot: per record
     if (!this.#earn()) return record;
     const names = Object.keys(record);
     return this.#learn(names) ? templateOf(names, record) : record;
   }
 
-  /** Returns whether there are credits for a new kind. */
+  /** Earns one credit, and returns whether there are enough for a new shape. */
   #earn(): boolean {
     if (this.#credits < CREDITS_MAX) this.#credits++;
     return this.#credits >= KIND_CREDITS;
   }
 
-  /** Returns whether it has added a kind. */
+  /** Adds a shape unless it is known or unsuitable. Returns whether it was added. */
   #learn(names: readonly string[]): boolean {
     for (const kind of this.#kinds) if (areSameNames(kind.names, names)) return false;
     this.#credits -= KIND_CREDITS;
@@ -66,10 +67,10 @@ export class WideRecords {
   }
 }
 
-/** Those of all decoders of this thread. */
+/** The cache that all decoders of this thread share. */
 export const wideRecords: WideRecords = new WideRecords();
 
-/** Returns a fast record. Without `values` its fields are null, so its hidden class suits any values. */
+/** Builds a fast-mode record. Without `values` its fields are null, so its hidden class suits any values. */
 export function templateOf(
   names: readonly string[],
   values?: Readonly<Record<string, unknown>>,

@@ -18,7 +18,6 @@ import {
   checkString,
   type ClientId,
   type FunctionHash,
-  isInteger,
   isName,
   isRecord,
   isText,
