@@ -1,104 +1,113 @@
 /**
- * The format of clones (`docs/decisions/0137-clones-are-streams.md`). `structured_clone.ts` writes it, and
- * `structured_clone_decode.ts` reads it. The family `javascript` has one more: `columns_format.ts`.
+ * The binary format of *clones*: values encoded with the semantics of structured clone. `structured_clone.ts`
+ * writes it, and `structured_clone_decode.ts` reads it. The serializer family `javascript` has one other
+ * format, `columns_format.ts`.
  *
  * A body is a series of MessagePack values:
  *
  * 1. The {@linkcode BufferTable}, or nil if there are no buffers.
- * 2. The *slot* of the root.
- * 3. The *contents* of each object, in the order in which slots have made them. So there is no recursion.
+ * 2. The *slot* of the root value.
+ * 3. The *contents* of each object, in the order in which slots created them. This avoids recursion.
  *
- * A boolean, a number or a text is its own slot. Any other slot is nil, a {@linkcode CloneKind}, and its
- * *details*. *Properties* are their number, and two slots for each: name and value.
+ * A boolean, number or string is its own slot. Any other slot is nil, then a {@linkcode CloneKind}, then the
+ * *details* of that kind. *Properties* are written as their count, then two slots for each: name and value.
+ *
+ * To add a value type, add a {@linkcode CloneKind}, write it in `structured_clone.ts` and read it in
+ * `structured_clone_decode.ts`. `python_values.ts` converts values for Python.
  *
  * @module
  */
 
 import { SerializationError } from "../msgpack/serialized.ts";
 
-/** What a slot stands for. From `Array` on it makes an object; objects are numbered from 0. */
+/** The type tag of a slot. The kinds from `Array` on create an object; objects are numbered from 0. */
 export const CloneKind = {
   Null: 0,
   Undefined: 1,
   /** A hole in an array, or the end of a `Map` or `Set`. */
   Nothing: 2,
-  /** Details: its digits; in hexadecimal, such as `-0xff`, if they are many. */
+  /** Details: the digits as a string; in hexadecimal, such as `-0xff`, if there are many. */
   BigInt: 3,
-  /** A text that is not well-formed. Details: its bytes in UTF-16. */
+  /** A string with lone surrogates. Details: its bytes in UTF-16. */
   Utf16: 4,
   /**
-   * Details: a signature (`long_texts.ts`). Stands for the first long text that had it. Names, keys and slots
-   * among details neither are of this kind, nor count as that first text.
+   * A repeated long string. Details: its signature (`long_texts.ts`), which refers to the first long string
+   * with that signature. Names, keys and slots within details never use this kind, and don't count as first.
    */
   SameText: 5,
-  /** Details: the number of an object. */
+  /** A repeated object. Details: the object's number. */
   SameObject: 6,
-  /** Details: length. Contents: so many slots, then properties. */
+  /** Details: length. Contents: one slot per element, then properties. */
   Array: 7,
-  /** An array with many holes. Details: length. Contents: properties, with the elements. */
+  /** An array with many holes. Details: length. Contents: properties, including the elements. */
   Sparse: 8,
   /** An array of numbers. Details: that array. */
   Numbers: 9,
   /**
-   * Contents: nil and properties; or its *shape* and a slot for each name. A shape is an array of names where
-   * it first occurs, and later its number, from 0.
+   * Contents: nil and properties; or the object's *shape* and a slot for each name. A shape is written as an
+   * array of names the first time, and afterwards as its number, counted from 0.
    */
   Object: 10,
-  /** As `Object`, without a prototype. */
+  /** Like `Object`, with a null prototype. */
   Bare: 11,
-  /** Contents: slots of keys and values in turn, then `Nothing`. */
+  /** Contents: alternating slots of keys and values, then `Nothing`. */
   Map: 12,
   /** Contents: slots of keys, then `Nothing`. */
   Set: 13,
-  /** Details: milliseconds. */
+  /** Details: milliseconds since the epoch. */
   Date: 14,
   /** Details: slot of the source, flags, `lastIndex`. */
   RegExp: 15,
-  /** Details: slots of its name and of its family, which may be undefined. Contents: properties. */
+  /** Details: slots of the error's name and of its family, which may be undefined. Contents: properties. */
   Error: 16,
   /** Details: slot of the primitive. */
   Boxed: 17,
-  /** Details: its place among the buffers of the table. */
+  /** An `ArrayBuffer`. Details: its index in the buffer table. */
   Buffer: 18,
-  /** Details: name of its class, place of its buffer, length. Its offset is the next one of the table. */
+  /** A typed array or `DataView`. Details: class name, buffer index, length. The table has its offset. */
   View: 19,
-  /** Only in arguments. Details: its key, and the address of its worker. */
+  /** An actor handle, only in arguments. Details: the actor's key, and the address of its worker. */
   Actor: 20,
 } as const;
 
 /** One of {@linkcode CloneKind}. */
 export type CloneKind = typeof CloneKind[keyof typeof CloneKind];
 
-/** Buffers, each as its bytes or as the number of a frame behind the body; and the offset of each view. */
+/**
+ * The buffers of a value, each as bytes or as the index of a frame after the body; and each view's offset.
+ */
 export type BufferTable = readonly [buffers: readonly (Uint8Array | number)[], offsets: readonly number[]];
 
 /** Where an actor lives. */
 export interface ActorAddress {
-  /** Task that made it. */
+  /** Key of the task that created the actor. */
   readonly key: string;
-  /** Worker that has it. */
+  /** Address of the worker that hosts the actor. */
   readonly worker: string;
 }
 
-/** Returns the address of an object that is about to be sent, if it stands for an actor. */
+/** Returns the actor's address if an object being serialized is an actor handle. */
 export type AddressOf = (object: object) => ActorAddress | undefined;
 
-/** Returns the object that stands for an actor in a decoded value. */
+/** Creates the handle for an actor in a decoded value. */
 export type ActorAt = (address: ActorAddress) => object;
 
 /** Fields of an error that are encoded. */
 export const ERROR_FIELDS: readonly string[] = ["message", "stack", "cause", "errors"];
 
-/** Classes of errors that Deno has; other runtimes have none of them. */
+/** Deno's error classes (`Deno.errors`); empty in other runtimes. */
 export const DENO_ERRORS: Readonly<Record<string, new (message?: string) => Error>> =
   (globalThis as { readonly Deno?: { readonly errors: object } }).Deno?.errors as typeof DENO_ERRORS ?? {};
 
-/** A longer bigint is written in hexadecimal: to read it takes the time of its length, not of its square. */
+/**
+ * Maximum decimal digits of a bigint. Longer ones use hexadecimal, which parses in linear, not quadratic,
+ * time.
+ */
 export const DECIMALS_MAX = 1000;
 
-/** Names of a shape, at most. A few bytes repeat it, and they must not stand for much. */
+/** Maximum number of names in a shape. It bounds how far a reference to a shape can expand. */
 export const SHAPE_NAMES_MAX = 256;
-/** Characters of each, at most. */
+/** Maximum characters of each name in a shape. */
 export const SHAPE_NAME_LENGTH_MAX = 64;
 
 /** Whether these names can be a shape. */

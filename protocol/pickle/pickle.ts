@@ -21,7 +21,7 @@ import { SerializationError } from "../msgpack/serialized.ts";
 
 /** A tuple. */
 export class PyTuple {
-  /** Its items. */
+  /** The items of the tuple. */
   readonly items: readonly unknown[];
 
   /** Wraps items. */
@@ -34,7 +34,7 @@ export class PyTuple {
 export class PyGlobal {
   /** Module, such as `builtins`. */
   readonly module: string;
-  /** Name in it, such as `ValueError`. */
+  /** Name within the module, such as `ValueError`. */
   readonly name: string;
 
   constructor(module: string, name: string) {
@@ -48,11 +48,11 @@ export class PyGlobal {
   }
 }
 
-/** Description of the object that a call would return. */
+/** A Python object, described by the call that would create it. */
 export class PyObject {
   /** The called object, usually a {@linkcode PyGlobal}. */
   readonly callable: unknown;
-  /** Its arguments. */
+  /** The arguments of the call. */
   readonly args: readonly unknown[];
   /** Argument of `__setstate__`; undefined if there is none. */
   state: unknown = undefined;
@@ -70,29 +70,31 @@ export class PyObject {
 }
 
 /**
- * Called with an id, it describes an object that the reader of a pickle has, such as a result that came
- * beside it.
+ * The callable of a persistent ID: a {@linkcode PyObject} that calls it with an ID refers to an object
+ * outside the pickle, such as a result that is sent separately.
  */
 export const PERSISTENT: PyGlobal = new PyGlobal("pickle", "persistent_id");
 
 const LONG_BYTES_MAX = 4096;
-/** An integer of so many bytes, such as a time in milliseconds, is exact without the way over a bigint. */
+/**
+ * Integers of up to this many bytes, such as timestamps in milliseconds, are read exactly without a bigint.
+ */
 const SAFE_LONG_BYTES = 6;
-/** Characters of the name of a module or of its member: a pickle can refer to one many times. */
+/** Maximum characters of a module or member name, because a pickle can refer to one many times. */
 const NAME_MAX = 1000;
 
-/** Reads short texts: `TextDecoder` takes several times as long for them. */
+/** Decodes and caches short strings, several times faster than `TextDecoder`. */
 const strings = new KnownStrings();
 
-/** Returns what is kept for a key of a dict, or a member of a set; undefined leaves it out. It may throw. */
+/** Maps a dict key or set member to the value to store; undefined omits it. It may throw. */
 export type KeyFilter = (key: unknown) => unknown;
 
 /**
  * Decodes a pickle and its out-of-band buffers. Binary values share memory with them.
  *
- * @param keep For pickles of peers, who can choose numbers and long texts whose hashes collide. Default:
- * all are kept.
- * @throws {SerializationError} If it is damaged, or older than protocol 2.
+ * @param keep Filters keys in untrusted pickles, where numbers and long strings can be chosen to have
+ * colliding hashes. Default: all keys are kept.
+ * @throws {SerializationError} If the pickle is damaged, or older than protocol 2.
  */
 export function decodePickle(
   bytes: Uint8Array,
@@ -107,15 +109,15 @@ class PickleReader {
   readonly #view: DataView;
   readonly #buffers: readonly Uint8Array[];
   readonly #keep: KeyFilter;
-  /** Number of keywords that were copied into objects. */
+  /** Number of keyword arguments copied into objects so far. */
   #keywords = 0;
   #at = 0;
   #buffer = 0;
   #stack: unknown[] = [];
   #marks: number[] = [];
-  /** The memo, as far as its places were filled in order, as Python does. */
+  /** The memo entries that were stored at consecutive indexes, as Python's pickler does. */
   readonly #memo: unknown[] = [];
-  /** Its other places. With gaps in an array, a peer could make V8 rebuild that again and again. */
+  /** The other memo entries. In an array, gaps would let a peer make V8 rebuild it repeatedly. */
   readonly #scattered = new Map<number, unknown>();
 
   constructor(bytes: Uint8Array, buffers: readonly Uint8Array[], keep: KeyFilter) {
@@ -284,8 +286,8 @@ class PickleReader {
   }
 
   /**
-   * The result of a call is thrown away if the call was made for its effect: some objects have a function of
-   * their own, in place of `__setstate__`, that gives them their state (`state_setter` of `__reduce__`).
+   * Handles a popped call that was made only for its side effect. Some objects get their state from a
+   * separate function instead of `__setstate__` (the `state_setter` of `__reduce__`).
    */
   #noteSetter(popped: unknown): void {
     const object = this.#stack[this.#stack.length - 1];
@@ -322,7 +324,7 @@ class PickleReader {
   }
 
   #put(index: number): true {
-    // Python counts from 0. Among all numbers, a peer can choose many whose hashes collide.
+    // Python numbers memo entries from 0. Unbounded indexes would let a peer cause hash collisions.
     if (index > Math.max(this.#bytes.length, 0xffff)) fail(`its memo has no place ${index}`);
     const isNext = index === this.#memo.length && this.#scattered.size === 0;
     if (isNext || index < this.#memo.length) this.#memo[index] = this.#top();

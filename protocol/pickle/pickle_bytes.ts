@@ -1,5 +1,5 @@
 /**
- * Writes the bytes of a pickle: opcodes, and the values that have no parts.
+ * The low-level pickle writer: opcodes and scalar values.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { encodePythonText } from "./python_text.ts";
 import { SerializationError } from "../msgpack/serialized.ts";
 
 const BLOCK_BYTES = 64 * 1024;
-/** Bytes and texts up to this length go through the block. A character takes three bytes at most. */
+/** Maximum length of bytes and strings that are copied into the block. A character takes up to 3 bytes. */
 const COPIED_LENGTH = BLOCK_BYTES / 4;
 /** Up to this length a loop over the characters is as fast as `TextEncoder.encodeInto`, or faster. */
 const LOOP_LENGTH = 64;
@@ -18,14 +18,14 @@ const LOOP_LENGTH = 64;
 const textEncoder = new TextEncoder();
 
 /**
- * Collects small values in one block, and keeps a copy of each full one. A buffer that grows would copy large
- * values several times, and be larger than the pickle.
+ * Collects small values in a reusable block, and keeps a copy of each full block. A growing buffer would copy
+ * large values several times, and end up larger than the pickle.
  */
 export class ByteWriter {
   readonly #block = new Uint8Array(BLOCK_BYTES);
   readonly #view = new DataView(this.#block.buffer);
   #length = 0;
-  /** What comes before the block. */
+  /** The output that precedes the current block. */
   #parts: Uint8Array[] = [];
 
   /** Writes an opcode, or another single byte. */
@@ -53,7 +53,7 @@ export class ByteWriter {
     else this.#safeLong(value);
   }
 
-  /** As {@linkcode ByteWriter.long}, for such as times in milliseconds: bigints take ten times as long. */
+  /** Like {@linkcode ByteWriter.long} for safe integers, such as timestamps; bigints are 10 times slower. */
   #safeLong(value: number): void {
     let count = 5;
     for (let limit = 2 ** 39; value >= limit || value < -limit; limit *= 0x100) count++;
@@ -93,14 +93,14 @@ export class ByteWriter {
       return this.#add(bytes);
     }
     this.#room(5 + 3 * value.length);
-    const at = this.#length + 5; // behind the longer head
+    const at = this.#length + 5; // leave space for the longer header
     const { written } = textEncoder.encodeInto(value, this.#block.subarray(at));
     this.#textHead(written);
     if (this.#length < at) this.#block.copyWithin(this.#length, at, at + written);
     this.#length += written;
   }
 
-  /** Writes a short text if it is ASCII, and returns whether it is. */
+  /** Writes a short string if it is ASCII, and returns whether it was. */
   #ascii(value: string): boolean {
     const { length } = value;
     this.#room(2 + length);
@@ -120,12 +120,12 @@ export class ByteWriter {
     this.byte(count);
   }
 
-  /** Returns all that was written, and starts over. The caller owns the bytes. */
+  /** Returns the output and resets the writer. The caller owns the bytes. */
   finish(): Uint8Array<ArrayBuffer> {
     this.#flush();
     const parts = this.#parts;
     this.#parts = [];
-    return joinBytes(parts) as Uint8Array<ArrayBuffer>; // the last part has a new buffer for itself
+    return joinBytes(parts) as Uint8Array<ArrayBuffer>; // never shared: `#flush` copied the last part
   }
 
   #add(bytes: Uint8Array): void {
@@ -134,7 +134,7 @@ export class ByteWriter {
     this.#parts.push(bytes);
   }
 
-  /** Returns the position of the next bytes in the block, which the caller has to fill. */
+  /** Reserves `count` bytes in the block for the caller to fill, and returns their position. */
   #take(count: number): number {
     this.#room(count);
     const at = this.#length;

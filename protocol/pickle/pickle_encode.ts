@@ -12,10 +12,10 @@ import { ByteWriter } from "./pickle_bytes.ts";
 import { SerializationError } from "../msgpack/serialized.ts";
 
 const DEPTH_MAX = 100;
-/** Longer names are written once, if the shape of a clone could repeat them. */
+/** Field names longer than this are memoized, if a clone's shape could have repeated them cheaply. */
 const SHORT_NAME = 12;
 
-/** The writer of the last pickle, for the next one. It is taken while in use: a getter could pickle, too. */
+/** A reusable writer; undefined while in use, because a getter could start another pickle. */
 let spare: ByteWriter | undefined;
 
 /**
@@ -37,7 +37,7 @@ export function encodePickle(value: unknown): Uint8Array<ArrayBuffer> {
   return pickle;
 }
 
-/** Returns the parts of the pickle of a tuple of bytes objects. The items are among them, not copied. */
+/** Pickles a tuple of bytes objects as a list of chunks. The items are among the chunks, not copied. */
 export function pickleBytesTuple(items: readonly Uint8Array[]): Uint8Array[] {
   const parts = items.flatMap((item) => {
     const head = new Uint8Array(9);
@@ -48,16 +48,16 @@ export function pickleBytesTuple(items: readonly Uint8Array[]): Uint8Array[] {
   return [Uint8Array.of(0x80, 4, 0x28), ...parts, Uint8Array.of(0x74, 0x2e)]; // PROTO, MARK; TUPLE, STOP
 }
 
-/** Writes the values of one pickle, and knows the objects that are in it already. */
+/** Writes the values of one pickle, memoizing objects so that each is written once. */
 class Pickler {
   readonly #out: ByteWriter;
-  /** The objects that were written, and their places in the memo of the reader. */
+  /** The memo index of each object written so far. */
   readonly #memo = new Map<object, number>();
-  /** Places of long texts, by their signatures. */
+  /** Memo indexes of long strings, by their signatures. */
   #texts: Map<number, { readonly text: string; readonly place: number }> | undefined = undefined;
-  /** Places of long names of records. */
+  /** Memo indexes of long field names. */
   #names: Map<string, number> | undefined = undefined;
-  /** For each place, the levels that its object has below itself. */
+  /** For each memo index, the nesting depth within its object. */
   readonly #heights: number[] = [];
   /** The greatest depth so far in the object that is being written. */
   #deepest = 0;
@@ -90,8 +90,9 @@ class Pickler {
   }
 
   /**
-   * An object gets its place when it is complete, so one that contains itself is too deep. Its levels count
-   * wherever it occurs: Dask walks through values by recursion, and pickles their items one by one.
+   * Writes an object, or a reference to it. An object is memoized only when complete, so a cycle fails as too
+   * deep. Its depth counts at every occurrence, because Dask traverses values recursively and pickles their
+   * items separately.
    */
   #once(value: object, depth: number): void {
     const out = this.#out;
@@ -111,8 +112,10 @@ class Pickler {
   }
 
   /**
-   * A clone can repeat one string for each signature. The latest string is kept here, even an equal one. So
-   * to have a text written or compared again, a peer has to send another of that length in between.
+   * Writes a long string, or a reference to it. A clone can repeat one string per signature at almost no
+   * cost, so the latest string of each signature is remembered, even if it equals the previous one. To make
+   * this code write or compare a string again, a peer must then send another string of that length in
+   * between.
    */
   #longText(text: string): void {
     const signature = signatureOf(text);
@@ -124,7 +127,7 @@ class Pickler {
     });
   }
 
-  /** Writes a text, or its place in the memo if it has one. Returns that place. */
+  /** Writes a string, or a reference if it has the memo index `place`. Returns its memo index. */
   #textOnce(text: string, place: number | undefined): number {
     if (place !== undefined) {
       this.#out.wide(0x6a, place); // LONG_BINGET
@@ -159,7 +162,8 @@ class Pickler {
       this.write(value.callable, depth);
       out.byte(0x28); // MARK
       for (const arg of value.args) {
-        // Calls copy or unpack their bytes. In the memo, those would stay until the whole pickle is read.
+        // Don't memoize bytes: calls copy or unpack them, and the memo would keep them until the pickle is
+        // read.
         if (arg instanceof Uint8Array) this.#object(arg, depth + 1);
         else this.write(arg, depth + 1);
       }

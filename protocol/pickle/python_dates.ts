@@ -1,5 +1,5 @@
 /**
- * Reads points in time that Python pickled.
+ * Converts pickled Python `datetime` objects to `Date`.
  *
  * @module
  */
@@ -8,9 +8,9 @@ import { PyGlobal, PyObject } from "./pickle.ts";
 import { SerializationError } from "../msgpack/serialized.ts";
 
 /**
- * Returns the `Date` of a `datetime`, described by the call that makes it; undefined if it is another call.
+ * Returns the `Date` for a pickled call that creates a `datetime`; undefined for any other call.
  *
- * @throws {SerializationError} If it is no exact point in time for JavaScript.
+ * @throws {SerializationError} If a `Date` can't represent it exactly.
  */
 export function dateValue(callable: string, args: readonly unknown[]): Date | undefined {
   switch (callable) {
@@ -32,12 +32,12 @@ function dateOf(packed: Uint8Array, zone: unknown): Date {
   if (offset === undefined) throw inexact("without a time zone, or in one of changing offset");
   if (microseconds % 1000 !== 0) throw inexact("with parts of a millisecond");
   const date = new Date(0);
-  date.setUTCFullYear((y1 << 8) + y2, (month & 0x7f) - 1, day); // the first bit is Python's "fold"
+  date.setUTCFullYear((y1 << 8) + y2, (month & 0x7f) - 1, day); // the top bit is Python's "fold"
   date.setUTCHours(hour, minute, second, microseconds / 1000);
   return new Date(date.getTime() - offset * 1000);
 }
 
-/** Returns the seconds of a `datetime.timezone`. */
+/** Returns the UTC offset of a `datetime.timezone` in seconds. */
 function offsetOf(zone: unknown): number | undefined {
   const [delta] = zone instanceof PyObject && isNamed(zone, "timezone") ? zone.args : [];
   if (!(delta instanceof PyObject && isNamed(delta, "timedelta"))) return undefined;

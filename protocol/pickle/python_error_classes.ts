@@ -1,12 +1,12 @@
 /**
- * The classes that errors of JavaScript have in Python.
+ * Maps JavaScript error classes to Python exception classes.
  *
  * @module
  */
 
 import { PyGlobal } from "./pickle.ts";
 
-/** Dask's class for a link that ended. Programs catch it, or Python's `OSError`, of which it is one. */
+/** Dask's exception for a closed connection. User code catches it, or its base class `OSError`. */
 const COMM_CLOSED = new PyGlobal("distributed.comm.core", "CommClosedError");
 
 /** Python's class for each JavaScript class; others become `RuntimeError`. */

@@ -1,5 +1,5 @@
 /**
- * Functions that a pickle brings as Python source (`pickle.ts`).
+ * Builds pickles that define a function from Python source when they are loaded (see `pickle.ts`).
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { PyGlobal, PyObject } from "./pickle.ts";
 /** Python's `eval`. */
 export const EVAL: PyGlobal = new PyGlobal("builtins", "eval");
 
-/** Describes the function that Python source defines under this name. */
+/** Returns a pickle description that executes `source` and evaluates to its function `name`. */
 export function definedBy(name: string, source: string): PyObject {
   const find = new PyObject(EVAL, [`lambda source, names: (exec(source, names), names["${name}"])[1]`]);
   return new PyObject(find, [source, new Map()]);

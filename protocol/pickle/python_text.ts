@@ -1,6 +1,6 @@
 /**
- * Texts as Python's pickles have them. Texts of JavaScript and Python can have halves of surrogate pairs, and
- * UTF-8 can't: Python writes them as three bytes each (`surrogatepass`).
+ * Encodes and decodes strings as pickles do. Strings in JavaScript and Python can contain lone surrogates,
+ * which UTF-8 forbids; Python writes each as three bytes (`surrogatepass`).
  *
  * @module
  */
@@ -9,10 +9,10 @@ import { joinBytes } from "../framing/payload.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-/** With the flag `u`, it finds only those without their other half. */
+/** Matches lone surrogates only: with the flag `u`, a pair counts as one code point. */
 const HALF = /[\ud800-\udfff]/gu;
 
-/** Encodes a text exactly. */
+/** Encodes a string as UTF-8, preserving lone surrogates. */
 export function encodePythonText(text: string): Uint8Array {
   if (text.isWellFormed()) return encoder.encode(text);
   const parts: Uint8Array[] = [];
@@ -26,7 +26,7 @@ export function encodePythonText(text: string): Uint8Array {
   return joinBytes([...parts, encoder.encode(text.slice(done))]);
 }
 
-/** Decodes a text. What is neither UTF-8 nor half of a surrogate pair becomes U+FFFD. */
+/** Decodes a string. Bytes that are neither UTF-8 nor a lone surrogate become U+FFFD. */
 export function decodePythonText(bytes: Uint8Array): string {
   const text = decoder.decode(bytes);
   if (!text.includes("\ufffd")) return text;

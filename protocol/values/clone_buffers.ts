@@ -1,5 +1,6 @@
 /**
- * Decides which bytes of a value's buffers are sent, and which of them as frames.
+ * Collects the `ArrayBuffer`s of a cloned value, and decides which of their bytes are sent, and whether
+ * inline or as separate frames.
  *
  * @module
  */
@@ -9,19 +10,19 @@ import { BIG_FRAME_BYTES } from "../framing/frames.ts";
 
 /** Alignment that is sufficient for all kinds of views. */
 const ALIGNMENT = 8;
-/** Smaller buffers are part of the body. */
+/** Buffers smaller than this are inlined in the body. */
 const INLINE_BYTES = 1024;
 /**
- * In a value with more buffers than this, only big ones are frames. Links and threads copy the others anyway,
- * each by itself, and a message has a limited number of frames.
+ * If a value has more buffers than this, only big ones become frames. Connections and threads would copy each
+ * small frame anyway, and the number of frames in a message is limited.
  */
 const FEW_BUFFERS = 16;
-/** Gaps between views are left out if they have this many bytes more than the views. That takes a copy. */
+/** Gaps between views are cut out, at the cost of a copy, if they exceed the views by this many bytes. */
 const GAP_BYTES = 1024;
-/** Bytes that the table takes at most for a buffer, without its data, or for a view. */
+/** Maximum bytes of a table entry for a view, or for a buffer excluding its data. */
 const ENTRY_BYTES = 9;
 
-/** Where a view is: at first in its buffer, in the end in the bytes that are sent. */
+/** The position of a view: initially in its buffer, and after `finish` in the bytes that are sent. */
 interface ViewPlace {
   offset: number;
   readonly bytes: number;
@@ -32,38 +33,40 @@ interface UsedBuffer {
   readonly views: ViewPlace[];
   start: number;
   end: number;
-  /** Bytes of all its uses together. */
+  /** Total bytes of all uses of the buffer, counting overlaps repeatedly. */
   shown: number;
 }
 
-/** What is sent for the buffers of a value. */
+/** The encoded buffers of a value. */
 export interface SentBuffers {
-  /** For the body. */
+  /** The buffer table, which goes into the body. */
   readonly table: BufferTable;
-  /** At least the size of the encoded table. */
+  /** Upper bound on the bytes of the encoded table. */
   readonly tableBytes: number;
   /** Large buffers, not copied. */
   readonly frames: readonly Uint8Array[];
 }
 
-/** The buffers of one value. If one is not itself part of it, only the bytes that views show are sent. */
+/**
+ * The buffers of one value. Of a buffer that is only reached through views, only the viewed bytes are sent.
+ */
 export class CloneBuffers {
   readonly #used = new Map<ArrayBufferLike, UsedBuffer>();
   readonly #views: ViewPlace[] = [];
 
-  /** Notes a buffer that is part of the value. Returns its place in the table. */
+  /** Adds a buffer that is itself part of the value. Returns its index in the table. */
   addWhole(buffer: ArrayBuffer): number {
     return this.#use(buffer, 0, buffer.byteLength, []);
   }
 
-  /** Notes the next view. Returns the place of its buffer in the table. */
+  /** Adds a view. Returns the index of its buffer in the table. */
   addView(buffer: ArrayBufferLike, offset: number, bytes: number): number {
     const view = { offset, bytes };
     this.#views.push(view);
     return this.#use(buffer, aligned(offset), offset + bytes, [view]);
   }
 
-  /** Ends the value. */
+  /** Builds the table and the frames, once all buffers and views are added. */
   finish(): SentBuffers {
     const frameBytesMin = this.#used.size > FEW_BUFFERS ? BIG_FRAME_BYTES : INLINE_BYTES;
     const frames: Uint8Array[] = [];
@@ -97,14 +100,14 @@ function aligned(offset: number): number {
   return offset - offset % ALIGNMENT;
 }
 
-/** Returns the bytes of a buffer that are sent, and moves its views there. */
+/** Returns the bytes of a buffer that are sent, and rebases the offsets of its views onto them. */
 function cut(buffer: ArrayBufferLike, { views, start, end, shown }: UsedBuffer): Uint8Array {
   if (end - start - shown > shown + GAP_BYTES) return withoutGaps(buffer, views);
   for (const view of views) view.offset -= start;
   return new Uint8Array(buffer, start, end - start);
 }
 
-/** Adjacent bytes that are kept, and their new place. */
+/** A contiguous range of bytes that is kept, and its new offset. */
 interface Run {
   readonly start: number;
   end: number;
@@ -112,8 +115,8 @@ interface Run {
 }
 
 /**
- * Copies the bytes that views show. Two rows of a matrix would else be sent with all rows between them. The
- * views overlap as before, and keep their alignment.
+ * Copies only the viewed bytes of a buffer. Otherwise two rows of a matrix would be sent with all rows
+ * between them. The views keep their overlaps and their alignment.
  */
 function withoutGaps(buffer: ArrayBufferLike, views: readonly ViewPlace[]): Uint8Array {
   const runs: Run[] = [];

@@ -1,6 +1,6 @@
 /**
- * Decodes the output of `columns_encode.ts`. It creates only records, arrays and dates, at most one for each
- * byte.
+ * Decodes the columnar format (`columns_format.ts`). It creates only records, arrays and dates, and at most
+ * one per input byte.
  *
  * @module
  */
@@ -19,33 +19,33 @@ import { decodeSeries, type SeriesReader } from "../msgpack/msgpack_decode.ts";
 import { type FieldColumn, joinRecords } from "./record_columns.ts";
 import { readTexts } from "./text_columns.ts";
 
-/** The items of the kinds that have no part. */
+/** The values of the item kinds that need no data, indexed by kind. */
 const CONSTANTS: readonly unknown[] = [null, undefined, false, true];
 
-/** By the bytes of an element. */
+/** Typed array classes by bytes per element. */
 const TYPED_ARRAYS = new Map<number, new (buffer: ArrayBuffer) => FieldColumn>([
   [1, Uint8Array],
   [4, Int32Array],
   [8, Float64Array],
 ]);
 
-/** Pieces of a list that are joined by one call, whose arguments lie on the stack. */
+/** Maximum number of pieces per `concat` call, whose arguments go on the stack. */
 const PIECES_AT_ONCE = 4096;
 
 /**
- * Decodes a body for which `isColumns` holds. The value shares no memory with it.
+ * Decodes a body for which `isColumns` is true. The value shares no memory with the body.
  *
- * @throws {SerializationError} If it is damaged.
- * @throws {MsgpackError} If it is no series of MessagePack values.
+ * @throws {SerializationError} If the body is damaged.
+ * @throws {MsgpackError} If the body is not a series of MessagePack values.
  */
 export function decodeColumns(body: Uint8Array): unknown {
   return decodeSeries(body, (input) => {
-    input.next(); // the mark
+    input.next(); // skip the `ColumnsMark`
     return readColumn(input, 1, 1)[0];
   });
 }
 
-/** @param first Its first value, if that was read. */
+/** @param first The column's first MessagePack value, if the caller has already read it. */
 function readColumn(input: SeriesReader, count: number, depth: number, first = input.next()): unknown[] {
   if (depth > COLUMNS_DEPTH_MAX) throw damaged("columns that are nested too deeply");
   return first instanceof Uint8Array ? readParts(input, first, count, depth) : numbersOf(first, count);
@@ -151,7 +151,7 @@ function numbersOf(value: unknown, count?: number): number[] {
   throw damaged("numbers are missing");
 }
 
-/** For `every`: a loop would change how V8 keeps a short list of floats (`internal/v8/float_lists.ts`). */
+/** Used with `every`, because a loop would change how V8 stores floats (`internal/v8/float_lists.ts`). */
 function isNumber(value: unknown): boolean {
   return typeof value === "number";
 }

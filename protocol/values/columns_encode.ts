@@ -1,6 +1,6 @@
 /**
- * Encodes a value by columns (`columns_format.ts`), if it is a tree of records, arrays, texts, numbers,
- * dates, booleans, null and undefined.
+ * Encodes a value in the columnar format (`columns_format.ts`), if it is a tree of records, arrays, strings,
+ * numbers, dates, booleans, null and undefined.
  *
  * @module
  */
@@ -22,17 +22,17 @@ import { splitRecords } from "./record_columns.ts";
 import { writeTexts } from "./text_columns.ts";
 
 /**
- * A column takes as long as so many items. Each item earns a credit, and each column costs these. So a tree
- * whose columns have fewer items on average is left to other formats.
+ * The overhead of one column, measured in items. Each item earns one credit and each column costs this many,
+ * so a value whose columns average fewer items is left to other formats.
  */
 const COLUMN_CREDITS = 8;
-/** Enough for what stands around a table. */
+/** Initial credits: enough for the small objects around a table. */
 const FIRST_CREDITS = 256 * COLUMN_CREDITS;
 
-/** The encoder of the last value, for the next one. It is taken while in use: a getter could encode, too. */
+/** A reusable encoder; undefined while in use, because a getter could start another encode. */
 let spare: Encoder | undefined = new Encoder(false);
 
-/** Returns the body of a value; undefined if it does not suit columns. */
+/** Encodes a value and returns the body; undefined if the value does not suit the columnar format. */
 export function encodeColumns(value: unknown): Uint8Array | undefined {
   const out = spare ?? new Encoder(false);
   spare = undefined;
@@ -47,12 +47,12 @@ export function encodeColumns(value: unknown): Uint8Array | undefined {
   }
 }
 
-/** The names of the records of a column, by their kinds from `ItemKind.Record` on. */
+/** The field names of each record shape in a column, indexed by item kind minus `ItemKind.Record`. */
 type Shapes = (readonly string[])[];
 
 class ColumnWriter {
   readonly #out: Encoder;
-  /** An object that occurs twice would become two. */
+  /** The objects seen so far. One that occurs twice would be decoded as two copies. */
   readonly #objects = new Set<object>();
   readonly #longTexts = new LongTexts();
   #credits = FIRST_CREDITS;
@@ -71,7 +71,7 @@ class ColumnWriter {
     return body;
   }
 
-  /** @param items An array that only this writer knows. */
+  /** @param items An array that is private to this writer. */
   #column(items: readonly unknown[], depth: number): void {
     if (depth > COLUMNS_DEPTH_MAX) throw UNSUITED;
     this.#charge(items.length);

@@ -1,17 +1,17 @@
 /**
- * The format of values with long lists of records or lines (`docs/decisions/0158-tables-go-by-columns.md`).
- * `columns_encode.ts` writes it, and `columns_decode.ts` reads it. It is of the family `javascript`.
+ * The columnar format, for values with long arrays of records or lines of text. `columns_encode.ts` writes
+ * it, and `columns_decode.ts` reads it. It belongs to the serializer family `javascript`.
  *
- * A body is a series of MessagePack values: a {@linkcode ColumnsMark}, then a *column* with the value as its
- * only *item*. The reader of a column knows the number of its items. A column is one of these:
+ * A body is a series of MessagePack values: a {@linkcode ColumnsMark}, then a *column* whose only *item* is
+ * the whole value. The reader of a column always knows its number of items. A column is one of these:
  *
- * - An array of numbers: its items.
- * - A bin with an {@linkcode ItemKind} for each item. Then a *part* for each kind that occurs, from the least
- *   kind on. A part has all items of its kind, in their order.
- * - Only for a field of records: the bytes of each number (1, 4 or 8), then a bin with a `Uint8Array`,
+ * - An array of numbers, which are the items.
+ * - A bin with one {@linkcode ItemKind} per item, then a *part* for each kind that occurs, in ascending order
+ *   of kinds. A part holds all items of its kind, in order.
+ * - Only for a field of records: the bytes per number (1, 4 or 8), then a bin with a `Uint8Array`,
  *   `Int32Array` or `Float64Array`.
  *
- * So each item takes at least one byte.
+ * Each item therefore takes at least one byte.
  *
  * @module
  */
@@ -19,48 +19,48 @@
 import { damaged, isShape } from "../pickle/clone_format.ts";
 import { isIndex } from "../msgpack/plain_data.ts";
 
-/** The first byte of a body. That of a clone is none of them. */
+/** The first byte of a columnar body. A clone's body never starts with one of these. */
 export const ColumnsMark = {
-  /** Without dates and undefined. */
+  /** The value contains no dates and no undefined. */
   Plain: 1,
   Other: 2,
 } as const;
 
-/** What an item is, and what the part of such items has. Those before `Number` have none. */
+/** The type tag of an item. Each comment describes the part for that kind; kinds below `Number` have none. */
 export const ItemKind = {
   Null: 0,
   Undefined: 1,
   False: 2,
   True: 3,
-  /** An array of them. */
+  /** An array of the numbers. */
   Number: 4,
   /** See `text_columns.ts`. */
   Text: 5,
-  /** An array of their milliseconds. */
+  /** An array of the dates in milliseconds since the epoch. */
   Date: 6,
-  /** Arrays that have only numbers. Each as it is, so that V8 gives it the form for such. */
+  /** Arrays of only numbers. Each is written whole, so that V8 decodes it to a specialized array. */
   NumberList: 7,
   /** Other arrays. An array of their lengths; then a column for each {@linkcode BLOCK_ITEMS} elements. */
   List: 8,
-  /** From here on: records with the same names. An array of the names, then a column for each name. */
+  /** This and higher kinds: records of one shape. An array of the field names, then a column per field. */
   Record: 9,
 } as const;
 
-/** Number of kinds. The records of a column can have 32 lists of names. */
+/** Number of item kinds, which allows 32 record shapes per column. */
 export const KINDS = ItemKind.Record + 32;
 
-/** Elements of lists that make one column. What is made on the way stays small, and dies young. */
+/** Number of array elements per column. Small blocks keep temporary arrays in V8's young generation. */
 export const BLOCK_ITEMS = 4096;
 
-/** Columns within each other, at most. */
+/** Maximum nesting of columns. */
 export const COLUMNS_DEPTH_MAX = 16;
 
-/** Whether records with these names can have a part. */
+/** Whether records with these field names can be encoded as columns. */
 export function areColumnNames(names: readonly unknown[]): names is readonly string[] {
   return isShape(names) && !names.some(isIndex);
 }
 
-/** Returns a length that was read. Throws `SerializationError` if it is none. */
+/** Validates a decoded length. Throws `SerializationError` if it is not a 32-bit unsigned integer. */
 export function lengthOf(value: unknown): number { // hot: per text
   if (typeof value === "number" && value >>> 0 === value) return value;
   throw damaged("an invalid length");
@@ -71,5 +71,5 @@ export function isColumns(body: Uint8Array): boolean {
   return body[0] === ColumnsMark.Plain || body[0] === ColumnsMark.Other;
 }
 
-/** Thrown while a value is written that does not suit this format. */
+/** Thrown by the encoder when a value turns out not to suit this format. */
 export const UNSUITED: Error = new Error("Does not suit columns");

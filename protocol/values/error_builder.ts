@@ -1,5 +1,6 @@
 /**
- * Makes errors of the facts that `remote_error.ts` has decoded. No constructor of their classes is called.
+ * Rebuilds `Error` objects from the descriptions that `remote_error.ts` decodes, restoring their classes
+ * without calling their constructors.
  *
  * @module
  */
@@ -23,8 +24,8 @@ export class ErrorBuilder {
   readonly #shown: (stack: string) => string;
 
   /**
-   * @param registered Classes by name, beside those of the platform and of this package.
-   * @param shown Returns a stack as it is to be shown.
+   * @param registered Error classes by name, in addition to those of the platform and of this package.
+   * @param shown Transforms a stack trace for display.
    */
   constructor(
     registered: ReadonlyMap<string, ErrorClass> = new Map(),
@@ -34,17 +35,17 @@ export class ErrorBuilder {
     this.#shown = shown;
   }
 
-  /** Returns the error, as one of its class if that is known. */
+  /** Builds the error, as an instance of its original class if that is known here. */
   build(info: RemoteErrorInfo): Error {
     const error = new Error(info.message, this.causeOf(info));
     const known = this.classOf(info);
     if (known !== undefined) Object.setPrototypeOf(error, known.prototype);
-    // What a `DOMException` inherits as `code` throws on any other object.
+    // The `code` getter of `DOMException` throws on objects that only inherit from it, so shadow it.
     const code = error instanceof DOMException ? { code: 0 } : {};
     return this.dressed(error, info, { ...code, ...info.fields });
   }
 
-  /** As `build`, with a stand-in for each unknown class: its next reader may know that. */
+  /** Like `build`, but with a stub for each unknown class, because the next recipient may know that class. */
   buildToPassOn(info: RemoteErrorInfo): Error {
     const error = this.build(info);
     const { classNames = [] } = info;
@@ -57,9 +58,9 @@ export class ErrorBuilder {
     return Object.setPrototypeOf(error, prototype) as Error;
   }
 
-  /** Returns the class of an error, or the nearest one above it that is known. */
+  /** Returns the class of an error, or its nearest known superclass. */
   classOf({ name, classNames = [], fields }: RemoteErrorInfo): ErrorClass | undefined {
-    // A `TaskError` stands for the class of its name, which the task that threw it again did not have.
+    // A `TaskError` substitutes for the class in its `name`, which the task that rethrew it did not have.
     const [own = name, ...above] = classNames[0] === "TaskError" ? [name, ...classNames] : classNames;
     for (const wanted of classNames.includes(name) ? classNames : [own, name, ...above]) {
       const known = this.#registered.get(wanted) ?? ownErrorClass(wanted, fields?.["code"]) ??
@@ -76,7 +77,7 @@ export class ErrorBuilder {
     return cause === undefined ? undefined : { cause: this.#innerOf(cause) };
   }
 
-  /** Sets the remote name, stack, errors, and the given fields. */
+  /** Sets the remote `name`, `stack` and `errors` on an error, plus the given fields. */
   dressed(error: Error, info: RemoteErrorInfo, fields: Readonly<Record<string, unknown>>): Error {
     const hidden = { configurable: true, writable: true, enumerable: false };
     const errors = info.errors?.map((inner) => this.#innerOf(inner));

@@ -1,15 +1,15 @@
 /**
- * How much of an error `remote_error.ts` sends and reads. It is a module of its own, so that a role can set
- * it before it has loaded what encodes values.
+ * Limits on the size of errors that `remote_error.ts` sends and reads. This is a separate module so that they
+ * can be set without loading the serializers.
  *
  * @module
  */
 
-/** Longer messages are cut (`distributed.admin.max-error-length`). */
+/** Maximum characters of a message; the rest is truncated (`distributed.admin.max-error-length`). */
 export let messageMax = 10_000;
-/** Longer stacks are cut. */
+/** Maximum characters of a stack trace. */
 export let stackMax = 20_000;
-/** Larger pickles of errors are not read: they take two hundred times their size. */
+/** Maximum bytes of a pickled error that is decoded, which can take 200 times as much memory. */
 export let pickleMax = 2 ** 20;
 
 /**

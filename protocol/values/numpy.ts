@@ -17,7 +17,7 @@ const NDARRAY_CLASS = Uint8Array.from([
   ...[0x8c, 7, 0x6e, 0x64, 0x61, 0x72, 0x72, 0x61, 0x79, 0x94, 0x93, 0x94, 0x2e], // ndarray
 ]);
 
-/** numpy's name and the bytes per item, by class. */
+/** numpy's dtype and the bytes per element, by typed array class. */
 const DTYPES: Readonly<Record<string, readonly [dtype: string, bytes: number]>> = {
   Int8Array: ["|i1", 1],
   Uint8Array: ["|u1", 1],
@@ -33,10 +33,7 @@ const DTYPES: Readonly<Record<string, readonly [dtype: string, bytes: number]>> 
   Float64Array: ["<f8", 8],
 };
 
-/**
- * Returns numpy's name of the items of a typed array of the class `name`; undefined if numpy has no such
- * type.
- */
+/** Returns numpy's dtype for the typed array class `name`; undefined if numpy has none. */
 export function dtypeOf(name: string): string | undefined {
   return Object.hasOwn(DTYPES, name) ? DTYPES[name]?.[0] : undefined;
 }
@@ -53,7 +50,7 @@ export function ndarrayHeader(name: string, byteLength: number): SerializedHeade
     writeable: [true],
   };
   return {
-    // The only class that shares its dtype with another one is named here; numpy ignores the field.
+    // `Uint8ClampedArray` shares its dtype with `Uint8Array`, so name it. numpy ignores the extra field.
     "sub-header": name === "Uint8ClampedArray" ? { ...subHeader, javascript: name } : subHeader,
     "type": "numpy.ndarray",
     "type-serialized": NDARRAY_CLASS,
@@ -63,8 +60,8 @@ export function ndarrayHeader(name: string, byteLength: number): SerializedHeade
 }
 
 /**
- * Classes by numpy's names and by the codes of `struct`, which `memoryview` and `array.array` use (on 64 bit
- * Linux).
+ * Typed array classes by numpy dtype, and by the `struct` format codes that `memoryview` and `array.array`
+ * use (with the sizes of 64-bit Linux).
  */
 const CLASSES: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
@@ -78,9 +75,9 @@ const CLASSES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Decodes a typed array of the family `dask`.
+ * Decodes a typed array of the serializer family `dask`.
  *
- * @param own Returns its memory. Default: that of `bytes` if they are their whole buffer, else a copy.
+ * @param own Returns the memory for the array. Default: `bytes` if they fill their buffer, else a copy.
  * @throws {SerializationError} If JavaScript has no equivalent of Python's type.
  */
 export function typedArrayOf(
@@ -111,7 +108,7 @@ function ndarrayClass(fields: Record<string, unknown>, byteLength: number): stri
     throw unreadable("numpy.ndarray", `shape ${JSON.stringify(shape ?? null)}: only one dimension is`);
   }
   const isWhole = Array.isArray(strides) && (strides[0] === itemBytes || byteLength <= itemBytes);
-  // Dask calls all arrays with a stride of 0 broadcast, and numpy gives that stride to empty ones.
+  // Dask marks every array with a stride of 0 as broadcast, and numpy gives that stride to empty arrays.
   const { broadcast_to: full = shape } = fields;
   const isRepeated = !Array.isArray(full) || full.length !== 1 || full[0] !== shape[0];
   if (isRepeated || !isWhole || shape[0] !== byteLength / itemBytes) {
@@ -137,8 +134,7 @@ function unreadable(type: string, detail: string): SerializationError {
 }
 
 /**
- * Returns the value of a number or an array of numpy in a pickle, described by the call that makes it;
- * undefined if it is another call.
+ * Converts a pickled call that creates a numpy scalar or array; undefined for any other call.
  *
  * @throws {SerializationError} If JavaScript has no equivalent of the array.
  */
@@ -157,7 +153,8 @@ export function numpyValue(callable: string, { args, state }: PyObject): unknown
     case "numpy._core.numeric._frombuffer":
     case "numpy.core.numeric._frombuffer":
       return pickledArray(args[0], args[1], args[2]);
-    // In protocol 4, which Dask's own scheduler asks for, and for arrays that are not contiguous.
+    // numpy uses `_reconstruct` in protocol 4, which Dask's scheduler requests, and for non-contiguous
+    // arrays.
     case "numpy._core.multiarray._reconstruct":
     case "numpy.core.multiarray._reconstruct": {
       const isArray = args[0] instanceof PyGlobal && args[0].path === "numpy.ndarray";

@@ -1,5 +1,6 @@
 /**
- * Plain data for Python, as the call that reads its bytes. To pickle that call costs only a copy.
+ * Sends encoded plain data to Python as a pickled call that decodes the bytes. Pickling such a call costs
+ * only a copy, instead of re-encoding the value.
  *
  * @module
  */
@@ -10,7 +11,7 @@ import { decodeMsgpack } from "../msgpack/msgpack_decode.ts";
 import { PyGlobal, PyObject, PyTuple } from "../pickle/pickle.ts";
 import { definedBy } from "../pickle/python_source.ts";
 
-/** Reads MessagePack with lists. Left to itself, Dask makes tuples of all arrays. */
+/** Decodes MessagePack arrays as lists. Dask's own decoder would make them tuples. */
 const UNPACKB = new PyGlobal("msgpack", "unpackb");
 const UNPACK = new PyObject(
   new PyGlobal("functools", "partial"),
@@ -20,17 +21,17 @@ const UNPACK = new PyObject(
 
 const UNPACK_COLUMNS = definedBy("read_columns", READ_COLUMNS_PY);
 
-/** Describes the call that reads MessagePack. */
+/** Returns a Python call that decodes a MessagePack frame. */
 export function packMsgpack(frame: Uint8Array): PyObject {
   return new PyObject(UNPACK, [frame]);
 }
 
-/** Describes the call that reads the columns of plain data. */
+/** Returns a Python call that decodes a columnar body of plain data. */
 export function packColumns(body: Uint8Array): PyObject {
   return new PyObject(UNPACK_COLUMNS, [body]);
 }
 
-/** Returns what makes such a call here, for a pickle that came back; undefined if it is something else. */
+/** If a decoded pickle is one of these calls, returns a function that performs it locally; else undefined. */
 export function unpackerOf(value: unknown): (() => unknown) | undefined {
   if (!(value instanceof PyObject && value.callable instanceof PyObject)) return undefined;
   const [[bytes], [unpack]] = [value.args, value.callable.args];

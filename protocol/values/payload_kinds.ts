@@ -1,6 +1,6 @@
 /**
- * Kinds of payloads with one frame, whose header follows from a small number. To write, clone and keep the
- * header of a small value costs more than the value (`docs/decisions/0112-kinds-of-payloads.md`).
+ * Identifies common single-frame payloads by a small number, their *kind*, from which the header is derived.
+ * For a small value, encoding, copying and storing a full header costs more than the value itself.
  *
  * @module
  */
@@ -9,11 +9,11 @@ import { Slab } from "../../internal/v8/slab.ts";
 import { ndarrayHeader } from "./numpy.ts";
 import { Serialized, type SerializedHeader } from "../msgpack/serialized.ts";
 
-/** Numbers of kinds, as on the wire. Those of {@linkcode ARRAYS} follow them. */
+/** The kind numbers on the wire. Those of {@linkcode ARRAYS} follow them. */
 export const PayloadKind = {
   /** Plain data. */
   plain: 0,
-  /** Columns, or the clone of a value that has no large buffers. */
+  /** A columnar body, or a clone without large buffers. */
   javascript: 1,
   /** A `Uint8Array`. */
   bytes: 2,
@@ -49,10 +49,10 @@ const FIXED_HEADERS: readonly SerializedHeader[] = [
   }),
 ];
 
-/** The kinds of all headers that were made here. One that a peer sent may say more, so it has none. */
+/** The kinds of all locally created headers. A peer's header may have extra fields, so it has no kind. */
 const kinds = new WeakMap(FIXED_HEADERS.map((header, kind) => [header, kind]));
 
-/** The header of an array has its length. Mostly the next array of a kind is as long, and shares it. */
+/** The latest header per array kind. It includes the length, which the next array usually shares. */
 const lastArrays = new Map<number, { readonly bytes: number; readonly header: SerializedHeader }>();
 
 function arrayHeader(kind: number, bytes: number): SerializedHeader {
@@ -66,7 +66,7 @@ function arrayHeader(kind: number, bytes: number): SerializedHeader {
 }
 
 /**
- * Returns the payload of a frame. Makes no copy.
+ * Wraps a frame in a payload of the given kind, without copying.
  *
  * @throws {RangeError} If there is no such kind.
  */
@@ -74,10 +74,10 @@ export function payloadOfKind(kind: number, frame: Uint8Array): Serialized { // 
   return new Serialized(FIXED_HEADERS[kind] ?? arrayHeader(kind, frame.length), [frame]);
 }
 
-/** Memory for small payloads. Its blocks are small, as they may be kept for long. */
+/** Pooled memory for small payloads. Its blocks are small, because one payload keeps a whole block alive. */
 const slab = new Slab(1024);
 
-/** As {@linkcode payloadOfKind}, with a copy of the frame: it does not keep a whole message in memory. */
+/** Like {@linkcode payloadOfKind}, but copies the frame, so that it doesn't keep a whole message alive. */
 export function copiedPayload(kind: number, frame: Uint8Array): Serialized { // hot: per task
   return payloadOfKind(kind, slab.copy(frame, frame.length));
 }
@@ -104,7 +104,7 @@ const INLINE_BYTES = 1024;
 const MARK = 0xc1;
 const HEAD_BYTES = 2;
 
-/** Returns a payload of one frame and at `most` so many bytes as an inline value; undefined for others. */
+/** Converts a single-frame payload of at most `most` bytes to an inline value; undefined for others. */
 export function toInline(payload: Serialized, most = INLINE_BYTES): Uint8Array | undefined { // hot: per task
   const kind = payload.nbytes > most ? undefined : kindOf(payload);
   if (kind === undefined) return undefined;
@@ -117,12 +117,12 @@ export function toInline(payload: Serialized, most = INLINE_BYTES): Uint8Array |
   return inline;
 }
 
-/** Whether an inline value names a kind. All others are plain data, or fail when they are read as that. */
+/** Whether an inline value starts with a kind. Otherwise it is decoded as plain data, which may fail. */
 export function isMarked(inline: Uint8Array): boolean { // hot: per task
   return inline[0] === MARK && (inline[1] ?? KIND_COUNT) < KIND_COUNT;
 }
 
-/** Returns the payload of an inline value, with memory of its own. Takes any bytes. */
+/** Converts an inline value to a payload with its own memory. Accepts any bytes. */
 export function fromInline(inline: Uint8Array): Serialized { // hot: per task
   return isMarked(inline)
     ? copiedPayload(inline[1] as number, inline.subarray(HEAD_BYTES))

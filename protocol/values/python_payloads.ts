@@ -1,5 +1,6 @@
 /**
- * Payloads that Python can read: of values, and of payloads that were made for this package (`values.ts`).
+ * Creates payloads that Python can read, from values or from payloads in this package's formats
+ * (`values.ts`).
  *
  * @module
  */
@@ -15,11 +16,11 @@ import { valueForPython } from "./python_values.ts";
 import { Serialized } from "../msgpack/serialized.ts";
 import { deserializeValue } from "./values.ts";
 
-/** Up to this size, to convert columns here is quicker than to compile their reader in Python. */
+/** Up to this size, converting a columnar body here is faster than compiling its decoder in Python. */
 const CONVERTED_BYTES_MAX = 16 * 1024;
 
 /**
- * Pickles a value. Descriptions of Python objects can be in it.
+ * Pickles a value, which may contain descriptions of Python objects (`PyObject`).
  *
  * @throws {SerializationError} If Python has no equivalent of a part; the error has its path.
  */
@@ -28,8 +29,8 @@ export function pickleValue(value: unknown): Serialized {
 }
 
 /**
- * Returns a payload that Python can read: the same one, or one that was converted. Plain data arrives as if
- * it had no columns.
+ * Returns a payload that Python can read, converting it if necessary. Plain data arrives as the same value
+ * whether or not it was in the columnar format.
  *
  * @throws {SerializationError} If Python has no equivalent of a part; the error has its path.
  */
@@ -41,7 +42,7 @@ export function convertForPython(payload: Serialized): Serialized {
   return isContainer(frame[0] ?? 0) ? picklePayload(packMsgpack(frame)) : payload;
 }
 
-/** As {@linkcode convertForPython}, but it fails in Python, when the payload is read. */
+/** Like {@linkcode convertForPython}, but instead of throwing, returns a payload that raises in Python. */
 export function payloadForPython(payload: Serialized): Serialized {
   try {
     return convertForPython(payload);
@@ -60,7 +61,7 @@ function convertJavascript(payload: Serialized): Serialized {
   return frame === undefined ? pickleValue(value) : picklePayload(packMsgpack(frame));
 }
 
-/** @param described Has only what `pickle.ts` knows. */
+/** @param described A value of only the types that `encodePickle` accepts. */
 function picklePayload(described: unknown): Serialized {
   const header = { "serializer": "pickle", "writeable": [], "num-sub-frames": 1 };
   return new Serialized(header, [encodePickle(described)]);

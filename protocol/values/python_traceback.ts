@@ -7,12 +7,12 @@
 import { PyObject } from "../pickle/pickle.ts";
 import { pythonNameOf } from "./python_values.ts";
 
-/** Frames that are read: deep recursion has thousands. */
+/** Maximum number of frames read. A deep recursion has thousands. */
 const FRAMES_MAX = 100;
 
 /**
- * Returns the traceback among the arguments of a pickled exception, as the lines of a stack in JavaScript:
- * the frame that raised it comes first. Undefined if there is none.
+ * Finds the traceback among the arguments of a pickled exception, and formats it as a JavaScript stack trace,
+ * innermost frame first. Returns undefined if there is none.
  */
 export function tracebackIn(args: readonly unknown[]): string | undefined {
   const traceback = args.find((arg) =>

@@ -22,9 +22,9 @@ const DEPTH_MAX = 500;
 /**
  * Converts a decoded pickle: tuples become arrays; dicts become plain objects if all keys are strings.
  *
- * @param pickleBytes Length of the pickle and its buffers. What it holds can't be more: each item took a
+ * @param pickleBytes Size of the pickle and its buffers. It bounds the number of items, since each takes a
  * byte.
- * @param known Converts further objects. Default: there are none.
+ * @param known Converts additional classes. Default: none.
  * @throws {SerializationError} If it contains anything but Python's simple builtins; the message names the
  * class.
  */
@@ -33,8 +33,8 @@ export function plainFromPython(value: unknown, pickleBytes = Infinity, known?: 
 }
 
 /**
- * Returns what stands for an object of Python, by the name of its class and the arguments with which it is
- * made; undefined for others.
+ * Converts a Python object, given the name of its class and its constructor arguments; returns undefined for
+ * unknown classes.
  */
 export type KnownObjects = (name: string, args: readonly unknown[]) => unknown;
 
@@ -46,9 +46,9 @@ export function pythonNameOf(value: unknown): string {
 }
 
 class Converter {
-  /** What was converted, and to what: a pickle can refer to an object many times. */
+  /** Results by converted object, because a pickle can refer to an object many times. */
   readonly #done = new Map<object, unknown>();
-  /** Items that may still follow. */
+  /** Number of items that may still be converted. */
   #left: number;
 
   readonly #known: KnownObjects | undefined;
@@ -151,14 +151,14 @@ class Converter {
 
   #numpy(object: PyObject): unknown {
     const value = numpyValue(pythonNameOf(object), object);
-    if (ArrayBuffer.isView(value)) this.#count(value.byteLength); // many could be copies of the same bytes
+    if (ArrayBuffer.isView(value)) this.#count(value.byteLength); // many arrays could copy the same bytes
     return value;
   }
 }
 
-/** Holes in a value, beyond one for each element. They take no memory here, but would in a pickle. */
+/** Maximum array holes in a value, beyond one per element. Holes are free here, but not in a pickle. */
 const HOLES_MAX = 2 ** 20;
-/** Python hashes so many items of tuples in less than a second. */
+/** Maximum number of repeated tuple items in keys. Python hashes this many in under a second. */
 const REPEATED_ITEMS_MAX = 2 ** 25;
 
 const SET = new PyGlobal("builtins", "set");
@@ -167,10 +167,9 @@ const BYTEARRAY = new PyGlobal("builtins", "bytearray");
 const FROM_BUFFER = new PyGlobal("numpy", "frombuffer");
 
 /**
- * Returns `value` as `encodePickle` takes it: plain data, `Uint8Array` as bytes, other typed arrays as
- * numpy's, `Map` as dict, `Set` as set, `Date` as
- * datetime of UTC. Descriptions of Python objects in it are left as they are. An object that occurs again is
- * converted once.
+ * Converts `value` to what `encodePickle` accepts: plain data, `Uint8Array` as bytes, other typed arrays as
+ * numpy arrays, `Map` as dict, `Set` as set, `Date` as a UTC datetime. Descriptions of Python objects are
+ * left unchanged. An object that occurs repeatedly is converted once.
  *
  * @param path Name of the value in errors.
  * @throws {SerializationError} If Python has no equivalent of a part; the error has its path.
@@ -180,16 +179,18 @@ export function valueForPython(value: unknown, path: string): unknown {
 }
 
 class ForPython {
-  /** What was converted, and to what; null while that goes on. */
+  /** Results by converted object; null while its conversion is in progress. */
   readonly #done = new Map<object, unknown>();
-  /** The same for arrays that became tuples. */
+  /**
+   * Results by array that was converted to a tuple, with its total number of items; null while in progress.
+   */
   #tuples: Map<object, { readonly tuple: PyTuple; readonly items: number } | null> | undefined = undefined;
-  /** Items of tuples, each as often as Python will hash it; and those of them that are repetitions. */
+  /** Number of tuple items that Python will hash, counting repetitions; and the repetitions alone. */
   #items = 0;
   #repeatedItems = 0;
   #holes = 0;
   readonly #name: string;
-  /** Indexes and names that lead to the part at hand. Only an error makes a path of them. */
+  /** The indexes and names that lead to the current part. They are formatted as a path only for an error. */
   readonly #steps: (number | string)[] = [];
 
   constructor(name: string) {
@@ -248,12 +249,12 @@ class ForPython {
       const advice = adviceFor(value);
       throw this.#refusal(`is an instance of a class${advice === undefined ? "" : ` (${advice})`}`);
     }
-    const record: Record<string, unknown> = { ...value }; // so `__proto__` is a name like any other
+    const record: Record<string, unknown> = { ...value }; // spread, so that `__proto__` is an ordinary name
     for (const name of Object.keys(record)) record[name] = this.#inside(record[name], name);
     return record;
   }
 
-  /** Returns the key of a dict, or a member of a set: Python takes no lists and dicts there, but tuples. */
+  /** Converts a dict key or set member. Python needs hashable values there, so arrays become tuples. */
   #hashable(value: unknown, index: number): unknown {
     this.#steps.push(index);
     let converted: unknown;
@@ -300,7 +301,8 @@ class ForPython {
     if (name === "Uint8Array") return bytes;
     const dtype = dtypeOf(name);
     if (dtype === undefined) throw this.#refusal("is a view that numpy does not know");
-    return new PyObject(FROM_BUFFER, [new PyObject(BYTEARRAY, [bytes]), dtype]); // read-only with `bytes`
+    // `bytes` would make the array read-only
+    return new PyObject(FROM_BUFFER, [new PyObject(BYTEARRAY, [bytes]), dtype]);
   }
 
   #refusal(why: string): SerializationError {
@@ -314,20 +316,22 @@ class ForPython {
   }
 }
 
-/** Whether an object that can be passed has names that get lost: symbols, or properties beside elements. */
+/**
+ * Whether an object has properties that Python would lose: symbols, or names on an array, Map, Set or Date.
+ */
 function hasLooseNames(value: object): boolean {
   const isContainer = value instanceof Map || value instanceof Set || value instanceof Date;
   if (isContainer && Object.keys(value).length > 0) return true;
   if (Array.isArray(value)) {
-    // To list the keys of a long array takes longer than all else. A hole could hide a property.
+    // Listing the keys of a long array is slow, so do it only if needed. A hole could hide a property.
     const isDense = isBareArray(value) && !value.includes(undefined);
-    const last = isDense ? undefined : Object.keys(value).at(-1); // properties stand behind the elements
+    const last = isDense ? undefined : Object.keys(value).at(-1); // names are listed after indexes
     if (last !== undefined && stepTo(last) !== `[${last}]`) return true;
   } else if (!isContainer && !isPlainPrototype(Object.getPrototypeOf(value) as object | null)) return false;
   return Object.getOwnPropertySymbols(value).length > 0;
 }
 
-/** Returns a key as Python has it: it can be a tuple. */
+/** Converts a canonical key to its Python form, which may be a tuple. */
 export function pythonKey(key: string): unknown {
   return tupled(rawKey(key));
 }

@@ -1,6 +1,6 @@
 /**
- * Turns records with the same names into a column for each field, and back (`columns_format.ts`). Those of a
- * known kind are handled by its own functions, with the same result.
+ * Transposes records with the same field names into one column per field, and back (`columns_format.ts`).
+ * Records of a cached shape use its generated functions, with the same result.
  *
  * @module
  */
@@ -11,10 +11,10 @@ import { isWide, wideRecords } from "../msgpack/wide_records.ts";
 
 type Fields = Record<string, unknown>;
 
-/** The values of a field of all records. If all are numbers, they are in a typed array. */
+/** The values of one field in all records: a typed array if they are all numbers. */
 export type FieldColumn = readonly unknown[] | Float64Array | Int32Array | Uint8Array;
 
-/** Returns a column for each name. Numbers are in the smallest typed array that has them exactly. */
+/** Returns one column per name. Numbers go into the smallest typed array that holds them exactly. */
 export function splitRecords(records: readonly object[], names: readonly string[]): FieldColumn[] {
   const count = records.length;
   const split: SplitRecords = { numbers: new Float64Array(names.length * count), others: [] };
@@ -60,7 +60,7 @@ function fillHoles(others: unknown[], numbers: Float64Array): unknown[] {
   return others;
 }
 
-/** Returns the records of columns that have `count` items. */
+/** Builds `count` records from their columns. */
 export function joinRecords(
   columns: readonly FieldColumn[],
   names: readonly string[],

@@ -24,20 +24,20 @@ import { decodeClone } from "./structured_clone_decode.ts";
 import { CLASSES_MAX, read, readable, textOf } from "./thrown.ts";
 import { bytesPayload, deserializeValue } from "./values.ts";
 
-/** Facts about an error in another process. */
+/** A serializable description of an error from another process. */
 export interface RemoteErrorInfo {
   /** Class, such as `RangeError`, or Python's `ValueError`. */
   readonly name: string;
   /**
-   * Names of its class and of those above it, the nearest first, without `Error`. Absent if `name` says the
-   * same.
+   * Names of the error's class and its superclasses, nearest first, without `Error`. Absent if that would
+   * only repeat `name`.
    */
   readonly classNames?: readonly string[];
-  /** Message. */
+  /** The error's message. */
   readonly message: string;
-  /** Stack as text. */
+  /** The stack trace. */
   readonly stack?: string;
-  /** The error that caused it. */
+  /** The error's `cause`. */
   readonly cause?: RemoteErrorInfo;
   /** Errors of an `AggregateError`. */
   readonly errors?: readonly RemoteErrorInfo[];
@@ -45,7 +45,7 @@ export interface RemoteErrorInfo {
   readonly fields?: Readonly<Record<string, unknown>>;
   /** Other own fields that are errors. */
   readonly errorFields?: Readonly<Record<string, RemoteErrorInfo>>;
-  /** The value itself, in a list of one, if a cause or one of `errors` is not an `Error`. */
+  /** If a cause or an element of `errors` is not an `Error`: the value itself, wrapped in an array. */
   readonly thrown?: readonly [value: unknown];
   /** Whether it is a Python exception. */
   readonly python?: boolean;
@@ -55,48 +55,48 @@ export interface RemoteErrorInfo {
 export const TEXT_ATTRIBUTE = "_dask_text";
 
 const NAME_MAX = 200;
-/** Most characters that stand in place of what was cut. */
+/** Maximum characters of the note that replaces truncated text. */
 const CUT_TEXT = 50;
 const CAUSES_MAX = 8;
-/** So far are causes counted that are left out. */
+/** Maximum number of omitted causes that are counted. */
 const COUNTED_MAX = 1000;
-/** Errors that are read of one, causes of causes included. */
+/** Maximum number of errors described or decoded for one error, including all nested ones. */
 const ERRORS_TOTAL = 200;
-/** Bytes of fields that are written of one error and all inside. */
+/** Maximum total bytes of the fields of an error and all nested errors. */
 const FIELD_BYTES_TOTAL = 400_000;
-/** Maximum number of errors of an `AggregateError`, of own fields, and of bytes of these. */
+/** Per error: maximum number of aggregated errors, maximum number of own fields, and their maximum bytes. */
 const ERRORS_MAX = 20;
 const FIELDS_MAX = 50;
 const FIELD_BYTES_MAX = 100_000;
-/** Characters that remain of a text in a field that is too large. */
+/** Characters kept of a string field that is too large. */
 const FIELD_TEXT = 500;
-/** Fields of this size take no more room than a text that says that they are left out. */
+/** Fields up to this size are always kept, because a note that they were omitted would be no smaller. */
 const SMALL_FIELD_BYTES = 32;
-/** Properties that are told apart from the fields, or that can't be one. */
+/** Properties that are not sent as fields, because they are handled separately or are unsafe. */
 const NO_FIELDS = new Set(["name", "message", "stack", "cause", "errors", "__proto__"]);
 
 let cleanedMessage = (message: string): string => message;
 
-/** Sets what this thread makes of the messages of errors that it describes. Default: nothing. */
+/** Sets a function that rewrites the messages of errors that this thread describes. Default: none. */
 export function cleanMessagesBy(clean: (message: string) => string): void {
   cleanedMessage = clean;
 }
 
-/** Returns facts about any thrown value. */
+/** Describes any thrown value. `cleaned` rewrites its stack traces. */
 export function errorInfo(error: unknown, cleaned = (stack: string): string => stack): RemoteErrorInfo {
   return new Describer(cleaned).describe(error, 0);
 }
 
-/** Describes an error, and those inside, which can be many, or itself. */
+/** Describes an error and its nested errors within size limits, since they can be numerous or cyclic. */
 class Describer {
   readonly #cleaned: (stack: string) => string;
   #errors = ERRORS_TOTAL;
-  /** Characters of messages and stacks; they may take three bytes each. */
+  /** Remaining budget of characters for messages and stacks. Each may take three bytes. */
   #text = Math.max(pickleMax / 8, messageMax + stackMax + 2 * CUT_TEXT);
   #bytes = FIELD_BYTES_TOTAL;
   #shortFields = FIELDS_MAX;
 
-  /** @param cleaned Returns the part of a stack that is told. */
+  /** @param cleaned Returns the part of a stack trace to include. */
   constructor(cleaned: (stack: string) => string) {
     this.#cleaned = cleaned;
   }
@@ -135,7 +135,7 @@ class Describer {
   }
 
   #cause(cause: unknown, depth: number): RemoteErrorInfo {
-    const left = depth === CAUSES_MAX ? countCauses(cause) : 1; // the last place is for the number
+    const left = depth === CAUSES_MAX ? countCauses(cause) : 1; // the last level reports how many are omitted
     if (left === 1) return this.#inner(cause, depth);
     this.#errors--;
     const count = left === COUNTED_MAX ? `${left} or more causes` : `${left} more causes`;
@@ -144,7 +144,8 @@ class Describer {
 
   #all(errors: readonly unknown[], depth: number): RemoteErrorInfo[] {
     const infos: RemoteErrorInfo[] = [];
-    const shown = errors.length > ERRORS_MAX ? ERRORS_MAX - 1 : errors.length; // one place is for the number
+    // keep one entry for the omitted count
+    const shown = errors.length > ERRORS_MAX ? ERRORS_MAX - 1 : errors.length;
     for (let i = 0; i < shown && this.#errors > 0; i++) infos.push(this.#inner(errors[i], depth));
     if (errors.length > ERRORS_MAX && this.#errors-- > 0) {
       infos.push({ name: "Error", message: `${errors.length - infos.length} more errors are left out` });
@@ -152,7 +153,7 @@ class Describer {
     return infos;
   }
 
-  /** Describes a cause, or one of several errors. Anything can be one. */
+  /** Describes a cause or an aggregated error, which can be any value. */
   #inner(error: unknown, depth: number): RemoteErrorInfo {
     const info = this.describe(error, depth);
     if (isError(error)) return info;
@@ -163,9 +164,8 @@ class Describer {
   }
 
   /**
-   * Returns the fields that a program gave an error, except those that can't be sent; one that is too
-   * large becomes a text that says so. Those that a class of the platform has, such as the `code` of
-   * `DOMException`, count as well.
+   * Returns the custom fields of an error, except those that can't be serialized. A field that is too large
+   * is replaced by a note. Fields of platform classes, such as the `code` of `DOMException`, are included.
    */
   #fields(error: object, depth: number): Pick<RemoteErrorInfo, "fields" | "errorFields"> {
     const fields: Record<string, unknown> = {};
@@ -176,7 +176,7 @@ class Describer {
       const own = isError(error) ? Object.getOwnPropertyNames(error) : Object.keys(error);
       const names = new Set(own.filter((name) => !NO_FIELDS.has(name)).slice(0, FIELDS_MAX));
       if (read(error, "code")) names.add("code");
-      if (read(error, "name") === "RunError") names.add("errors"); // by worker, not a list
+      if (read(error, "name") === "RunError") names.add("errors"); // a record by worker, not an array
       if (read(error, "name") === "QuotaExceededError") names.add("quota").add("requested");
       for (const name of names) {
         const given = read(error, name);
@@ -193,7 +193,7 @@ class Describer {
         }
       }
     } catch {
-      // a proxy whose traps throw
+      // A proxy's trap threw: keep the fields read so far.
     }
     this.#bytes -= bytes;
     return {
@@ -202,7 +202,7 @@ class Describer {
     };
   }
 
-  /** Returns what stands for a field for which there is no room; one that is no larger stands for itself. */
+  /** Returns a short replacement for a field that exceeds the budget. A tiny field is kept as it is. */
   #shortened(value: unknown, size: number): unknown {
     if (size <= SMALL_FIELD_BYTES) return value;
     return typeof value === "string" ? this.#cut(value, FIELD_TEXT) : `(${size} bytes are left out)`;
@@ -215,7 +215,7 @@ class Describer {
   }
 }
 
-/** Whether other errors than its cause are inside an error, as in `AggregateError` and `SuppressedError`. */
+/** Whether an error contains errors other than its cause, like `AggregateError` and `SuppressedError`. */
 function hasErrors(error: object, errors: unknown): boolean {
   if (Array.isArray(errors) && errors.length > 0) return true;
   try {
@@ -226,7 +226,7 @@ function hasErrors(error: object, errors: unknown): boolean {
   }
 }
 
-/** Counts a cause, and those behind it, which can go round in a circle. */
+/** Counts the errors in a chain of causes, which may be cyclic. */
 function countCauses(first: unknown): number {
   const found = new Set<unknown>();
   for (let cause = first; cause !== undefined && !found.has(cause); cause = read(cause, "cause")) {
@@ -236,7 +236,7 @@ function countCauses(first: unknown): number {
   return found.size;
 }
 
-/** Returns the names of an error's class and of those above it, except that of all errors. */
+/** Returns the names of an error's class and its superclasses, excluding `Error`. */
 function classNamesOf(error: object): string[] {
   const names = new Set<string>();
   try {
@@ -248,12 +248,12 @@ function classNamesOf(error: object): string[] {
       prototype = Object.getPrototypeOf(prototype);
     }
   } catch {
-    // a proxy whose traps throw
+    // A proxy's trap threw: keep the names found so far.
   }
   return [...names];
 }
 
-/** Whether it is an error, also if it is a proxy whose traps throw. */
+/** Like `instanceof Error`, but false for a proxy whose traps throw. */
 function isError(value: unknown): value is Error {
   try {
     return value instanceof Error;
@@ -278,10 +278,10 @@ export function encodeError(error: unknown, cleaned?: (stack: string) => string)
   return bytesPayload(pickleError(error, cleaned));
 }
 
-/** Method of errors whose class Dask has, too. It returns the exception, without the attribute. */
+/** A method of errors that also exist in Dask. It returns the Python exception, without `javascript`. */
 export const TO_PYTHON: unique symbol = Symbol("toPython");
 
-/** Returns the pickle of one of Python's exceptions that says the same. */
+/** Pickles an error as the equivalent Python exception. */
 export function pickleError(error: unknown, cleaned?: (stack: string) => string): Uint8Array {
   return pickleOf(error, errorInfo(error, cleaned));
 }
@@ -360,7 +360,7 @@ function checkSize(bytes: number): void {
 
 function fromPickle(pickle: Uint8Array, buffers: readonly Uint8Array[], depth: number): RemoteErrorInfo {
   checkSize(pickle.byteLength);
-  // Of dicts and sets, only names are read; other keys can be chosen to collide.
+  // Keep only string keys of dicts and sets: no others are needed, and they could be chosen to collide.
   return fromPython(decodePickle(pickle, buffers, (key) => isHashedText(key) ? key : undefined), depth);
 }
 
@@ -373,12 +373,12 @@ function fromPython(value: unknown, depth: number): RemoteErrorInfo {
   return fromException(value, depth);
 }
 
-/** Text of another process, which may have cut it. */
+/** Truncates a string from another process, unless the sender has already truncated it. */
 function received(text: string, max: number): string {
   return text.length <= max + CUT_TEXT ? text : cut(text, max);
 }
 
-/** What may still be read of an error, which can name one cause or one field many times. */
+/** The remaining budget for decoding an error, whose pickle can refer to one cause or field many times. */
 interface Rest {
   errors: number;
   bytes: number;
@@ -432,7 +432,7 @@ function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null;
 }
 
-/** Decodes a structured clone; undefined if there is none, or too much was read. */
+/** Decodes a structured clone; undefined if there is none, or the byte budget is exhausted. */
 function decodeFrames(frames: unknown, rest: Rest): unknown {
   if (!Array.isArray(frames)) return undefined;
   const [body, ...buffers] = frames.filter((frame) => frame instanceof Uint8Array);
@@ -459,7 +459,7 @@ function fromException(exception: PyObject, depth: number): RemoteErrorInfo {
   }
 }
 
-/** Returns the arguments of an exception. Among attributes, `tblib` keeps an `OSError`'s file names apart. */
+/** Returns the arguments of an exception. `tblib` stores the file names of an `OSError` as attributes. */
 function argumentsIn(pickled: unknown): readonly unknown[] {
   if (!(pickled instanceof Map)) return pickled instanceof PyTuple ? pickled.items : [];
   if (pickled.has("filename")) {
@@ -493,7 +493,7 @@ function classNameOf(value: unknown): string {
   return "Exception";
 }
 
-/** Python's own classes of which `str()` tells the number of the error apart. */
+/** Python's `OSError` classes, whose `str()` starts with `[Errno n]`. */
 const OS_ERRORS = new RegExp(
   "^(OS|IO|Environment|BlockingIO|ChildProcess|Connection(Aborted|Refused|Reset)?|BrokenPipe|File(Exists|NotFound)|" +
     "Interrupted|(IsA|NotA)Directory|Permission|ProcessLookup|Timeout|gai|h)[eE]rror$",
@@ -519,8 +519,8 @@ const REPR_ITEMS_MAX = 20;
 const REPR_DEPTH_MAX = 3;
 
 /**
- * Returns a value as Python shows it. A pickle can refer to one text many times, so it ends after some `room`
- * characters.
+ * Approximates Python's `repr`. It stops after about `room` characters, because a pickle can refer to one
+ * string many times.
  */
 function repr(value: unknown, room = messageMax, depth = 0): string {
   if (value === null || value === undefined) return "None";
@@ -572,7 +572,7 @@ function stacksOf({ name, message, stack = `${name}: ${message}`, cause }: Remot
   return cause === undefined ? stack : `${stack}\nCaused by: ${stacksOf(cause)}`;
 }
 
-/** Returns the payload of an error and both texts, for which it is described only once. */
+/** Returns an error's payload, `exception_text` and `traceback_text`, describing the error only once. */
 export function encodeFailure(
   error: unknown,
   cleaned: (stack: string) => string,

@@ -1,13 +1,13 @@
 /**
- * What can be sent of the values that hang on an error. They are taken as well as they can be: to refuse one
- * would hide the error.
+ * Best-effort serialization of the values attached to an error. Throwing for one of them would hide the error
+ * itself.
  *
  * @module
  */
 
 import { encodeClone } from "./structured_clone.ts";
 
-/** Returns the bytes of a value; `Infinity` if it can't be sent. */
+/** Returns the serialized size of a value in bytes; `Infinity` if it can't be serialized. */
 export function sizeOf(value: unknown): number {
   try {
     const { body, buffers } = encodeClone(value, "field");
@@ -17,7 +17,7 @@ export function sizeOf(value: unknown): number {
   }
 }
 
-/** Returns a value and its bytes. Instances of classes become plain objects, as by `structuredClone`. */
+/** Returns a value and its serialized size. Class instances become plain objects, as in `structuredClone`. */
 export function sendable(value: unknown): readonly [value: unknown, size: number] {
   const size = sizeOf(value);
   if (size < Infinity) return [value, size];

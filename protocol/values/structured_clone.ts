@@ -29,13 +29,13 @@ import { adviceFor } from "./unsendable.ts";
 
 /** An array with more holes than this, and with more holes than entries, is written as a list of entries. */
 const HOLES_MAX = 64;
-/** Shapes of one value, and of these with the same first name. Further objects get none. */
+/** Maximum number of shapes per value, and per first field name. Further objects are written without one. */
 const SHAPES_MAX = 1024;
 const SIMILAR_SHAPES_MAX = 16;
 
 let cleaned = (stack: string): string => stack;
 
-/** Sets what this thread makes of the stacks of errors that it sends as values. Default: nothing. */
+/** Sets a function that rewrites the stacks of errors that this thread sends as values. Default: none. */
 export function cleanStacksBy(clean: (stack: string) => string): void {
   cleaned = clean;
 }
@@ -51,43 +51,43 @@ const TRANSFERRED = "its memory was transferred to another thread or object";
 
 /** An encoded value. */
 export interface ClonedValue {
-  /** All but large buffers. */
+  /** The encoded value, except for its large buffers. */
   readonly body: Uint8Array;
   /** Large buffers, not copied. */
   readonly buffers: readonly Uint8Array[];
 }
 
 /**
- * The way from an object to a part of it: a name, or the position of its slot. It becomes text only for an
- * error, as that takes longer than to encode the part.
+ * One step of the path from an object to a part of it: a property name, or the position of a slot. It is
+ * formatted only for an error, because formatting takes longer than encoding the part.
  */
 type Step = PropertyKey | undefined;
 
-/** Names that objects of a value have in common. */
+/** A list of field names that several objects of a value share. */
 interface Shape {
   readonly number: number;
   readonly names: readonly string[];
   recordKind: RecordKind | undefined;
 }
 
-/** What was found when an array got its slot. */
+/** The layout of an array, determined when its slot was written. */
 interface ArrayParts {
-  /** Elements that are written as slots. */
+  /** Number of elements that are written as slots. */
   readonly length: number;
   readonly hasHoles: boolean;
-  /** Those that are written as properties. */
+  /** Names of the entries that are written as properties. */
   readonly names: readonly string[];
 }
 
 const NO_NAMES: readonly string[] = [];
 
-/** The encoder of the last value, for the next one. It is taken while in use: a getter could encode, too. */
+/** A reusable encoder; undefined while in use, because a getter could start another encode. */
 let spare: Encoder | undefined = new Encoder(false);
 
 /**
  * Encodes `value`; `path` names it in errors.
  *
- * @param addressOf Finds actors. Default: they are refused.
+ * @param addressOf Recognizes actor handles. Default: they are rejected.
  * @throws {SerializationError} If it contains a value that structured clone does not support.
  */
 export function encodeClone(value: unknown, path: string, addressOf?: AddressOf): ClonedValue {
@@ -106,10 +106,10 @@ class CloneWriter {
   readonly #objects: object[] = [];
   /** How the contents of each object are written. */
   readonly #layouts: (CloneKind | ArrayParts)[] = [];
-  /** First place of each object: its parent, and the step from there. */
+  /** Where each object first occurred: its parent, and the step from there. Used for paths in errors. */
   readonly #parents: number[] = [];
   readonly #steps: Step[] = [];
-  /** By their first names. */
+  /** The known shapes, by their first field name. */
   readonly #shapes = new Map<string | undefined, Shape[]>();
   #shapeCount = 0;
   #buffers: CloneBuffers | undefined = undefined;
@@ -124,7 +124,7 @@ class CloneWriter {
   write(value: unknown): ClonedValue {
     const out = this.#out;
     out.begin();
-    out.value(null); // no table of buffers, so far
+    out.value(null); // placeholder for the buffer table
     this.#slot(value, -1, undefined);
     for (let id = 0; id < this.#objects.length; id++) this.#contents(id);
     const body = out.end();
@@ -136,7 +136,7 @@ class CloneWriter {
     return { body: out.end(), buffers: frames };
   }
 
-  /** Begins a slot that is no value of MessagePack. Returns its kind. */
+  /** Starts a slot that is not a plain MessagePack value. Returns `kind`. */
   #begin(kind: CloneKind, detail?: unknown): CloneKind { // hot: per object
     this.#out.value(null);
     this.#out.value(kind);
@@ -162,7 +162,7 @@ class CloneWriter {
     }
   }
 
-  /** Writes a slot in which a text is never repeated by its signature. */
+  /** Writes a slot without replacing a repeated long string by its signature. */
   #literalSlot(value: unknown, parent: number, step: Step): void {
     if (typeof value === "string") this.#text(value);
     else this.#slot(value, parent, step);
@@ -187,7 +187,7 @@ class CloneWriter {
     this.#layouts.push(this.#newObject(object, id));
   }
 
-  /** Checks an object, and writes the slot that makes it. */
+  /** Validates an object, and writes the slot that creates it. */
   #newObject(object: object, id: number): CloneKind | ArrayParts { // hot: per object
     const prototype = Object.getPrototypeOf(object) as object | null;
     if (Array.isArray(object)) {
@@ -206,8 +206,9 @@ class CloneWriter {
     if (tag === "Error") return this.#newError(object as Error, id);
     if (!isPlainPrototype(Object.getPrototypeOf(prototype))) throw this.#classLost(object, id);
     const kind = this.#newBuiltin(object, tag, id);
-    if (tag !== "ArrayBuffer") this.#checkSymbols(object, id); // Node marks those of its Buffers
-    const characters = tag === "String" ? String(object).length : 0; // they come first, each by its index
+    if (tag !== "ArrayBuffer") this.#checkSymbols(object, id); // Node puts symbols on its Buffers' memory
+    // a boxed string's first keys are its indexes
+    const characters = tag === "String" ? String(object).length : 0;
     const name = Object.keys(object)[characters];
     if (name !== undefined) throw this.#refused(withoutProperties(tag), id, name);
     return kind;
@@ -215,9 +216,9 @@ class CloneWriter {
 
   #newArray(array: readonly unknown[]): CloneKind | ArrayParts {
     const { length } = array;
-    if (isBareArray(array)) { // to list the keys of a long array takes longer than all else
+    if (isBareArray(array)) { // fast path: listing the keys of a long array is slow
       if (isNumberList(array)) return this.#begin(CloneKind.Numbers, array);
-      if (!hasHole(array)) { // one could hide a property
+      if (!hasHole(array)) { // a hole could hide a property
         this.#begin(CloneKind.Array, length);
         return { length, hasHoles: false, names: NO_NAMES };
       }
@@ -233,7 +234,7 @@ class CloneWriter {
     return { length, hasHoles: indices < length, names: keys.slice(indices) };
   }
 
-  /** For an object of a builtin class, whose own properties are not sent. */
+  /** Writes the slot of an instance of a builtin class. Its own properties are not written. */
   #newBuiltin(object: object, tag: string, id: number): CloneKind {
     switch (tag) {
       case "Date":
@@ -312,7 +313,7 @@ class CloneWriter {
     const kind = this.#layouts[id];
     if (typeof kind === "object") {
       this.#elements(object as readonly unknown[], kind, id);
-      this.#properties(object, kind.names, id); // in `#elements`, V8 would deoptimize after the loop
+      this.#properties(object, kind.names, id); // not in `#elements`: V8 would deoptimize after the loop
     } else if (kind === CloneKind.Object || kind === CloneKind.Bare) this.#fields(object, id);
     else if (kind === CloneKind.Map) this.#entries(object as ReadonlyMap<unknown, unknown>, id);
     else if (kind === CloneKind.Set) this.#members(object as ReadonlySet<unknown>, id);
@@ -387,7 +388,7 @@ class CloneWriter {
 
   #errorFields(error: Error, id: number): void {
     const fields = ERROR_FIELDS.filter((field) => Object.hasOwn(error, field));
-    if (error instanceof DOMException) fields.push("message"); // it is a getter there
+    if (error instanceof DOMException) fields.push("message"); // an inherited getter in `DOMException`
     const others = Object.keys(error).filter((field) => field !== "name" && !ERROR_FIELDS.includes(field));
     this.#out.value(fields.length + others.length);
     for (const name of [...fields, ...others]) {
@@ -437,7 +438,7 @@ class CloneWriter {
   }
 }
 
-/** Libraries return such subclasses, as D3 does. */
+/** Suggests how to copy a subclass of `Array`, `Map` or `Set`, which libraries such as D3 return. */
 function copyAdvice(object: object): string {
   const copy = Array.isArray(object)
     ? "[...x]"
@@ -503,20 +504,20 @@ export function isBuiltinView(view: ArrayBufferView): boolean {
   return isPlainPrototype(view instanceof DataView ? above : Object.getPrototypeOf(above));
 }
 
-/** Whether a view is a `Buffer`, the class for bytes of Node's modules. */
+/** Whether a view is a Node `Buffer`. */
 function isNodeBuffer(view: ArrayBufferView): boolean {
   const { Buffer } = globalThis as { readonly Buffer?: { isBuffer(value: unknown): boolean } };
   return Buffer?.isBuffer(view) === true;
 }
 
 /**
- * Whether a view may be cut from the pool that small `Buffer`s share. What lies around it there belongs to
- * any part of the program, and its place differs from run to run.
+ * Whether a view may be a slice of the pool that small `Buffer`s share. The surrounding bytes belong to
+ * unrelated code, and the offset varies from run to run.
  */
 function mayBeInPool(view: ArrayBufferView): view is Uint8Array {
   if (!isNodeBuffer(view)) return false;
   const { poolSize } = Reflect.get(globalThis, "Buffer") as { readonly poolSize: number };
-  const { byteLength } = view.buffer; // a pool may have some bytes more, to be aligned
+  const { byteLength } = view.buffer; // a pool may have a few extra bytes for alignment
   return view.byteLength < poolSize / 2 && byteLength >= poolSize && byteLength < 2 * poolSize;
 }
 
@@ -531,7 +532,7 @@ function utf16(text: string): Uint8Array {
   return bytes;
 }
 
-/** Where the class of an error is, if it is one of the platform's; see `makeError` in the decoder. */
+/** Returns the namespace of an error's class if the platform defines it; see `makeError` in the decoder. */
 function familyOf(error: Error): "DOMException" | "Deno.errors" | undefined {
   if (error instanceof DOMException) return "DOMException";
   const { constructor, name } = error;

@@ -1,6 +1,6 @@
 /**
- * Decodes the output of `structured_clone.ts`. It creates only builtin objects and errors of this package,
- * and runs nothing that the bytes name.
+ * Decodes the output of `structured_clone.ts`. It creates only builtin objects and this package's errors, and
+ * never runs code named by the input.
  *
  * @module
  */
@@ -25,11 +25,11 @@ import { ownBytes, sharedBytes } from "../framing/payload.ts";
 import { kindsWith, type RecordKind } from "../msgpack/record_kinds.ts";
 import { isWide, wideRecords } from "../msgpack/wide_records.ts";
 
-/** What is read for a slot of the kind `Nothing`. */
+/** The value read for a slot of the kind `Nothing`. */
 const NOTHING = Symbol("nothing");
 /** Maximum length of a sparse array. */
 const LENGTH_MAX = 2 ** 32 - 1;
-/** Characters that are made in one call. */
+/** Maximum number of code units per `fromCharCode` call. */
 const UNITS_AT_ONCE = 4096;
 
 type ErrorClass = new (message?: string) => Error;
@@ -73,24 +73,24 @@ function makeView(
   ...place: readonly [buffer: ArrayBufferLike, byteOffset: number, length: number]
 ): ArrayBufferView | undefined {
   const { Buffer } = globalThis as { readonly Buffer?: { from(...place: unknown[]): Uint8Array } };
-  if (name === "Buffer") return Buffer?.from(...place); // Node's class for bytes has no constructor
+  if (name === "Buffer") return Buffer?.from(...place); // Node's `Buffer` constructor is deprecated
   const View = viewClass(name);
   return View && new View(...place);
 }
 
 /**
- * Decodes a value. It shares memory with a buffer that is the whole of its `ArrayBuffer`.
+ * Decodes a value. It shares memory with each of `buffers` that fills its whole `ArrayBuffer`.
  *
- * @param actorAt Makes what stands for an actor. Default: they are refused.
- * @throws {SerializationError} If they are damaged.
+ * @param actorAt Creates actor handles. Default: actors are rejected.
+ * @throws {SerializationError} If the input is damaged.
  */
 export function decodeClone(body: Uint8Array, buffers: readonly Uint8Array[], actorAt?: ActorAt): unknown {
   return decodeSeries(body, (input) => new CloneReader(input, body.length, actorAt).read(buffers, ownBytes));
 }
 
 /**
- * As {@linkcode decodeClone}, but typed arrays in shared memory are not copied. Everything is copied if the
- * value has such memory in another form, too: as an `ArrayBuffer`, a `Buffer` or a `DataView`.
+ * Like {@linkcode decodeClone}, but typed arrays in shared memory are not copied. If the value would also
+ * expose shared memory as an `ArrayBuffer`, a `Buffer` or a `DataView`, everything is copied.
  */
 export function decodeCloneWithViews(body: Uint8Array, buffers: readonly Uint8Array[]): unknown {
   const decoded = decodeSeries(body, (input) => {
@@ -101,14 +101,14 @@ export function decodeCloneWithViews(body: Uint8Array, buffers: readonly Uint8Ar
   return decoded === undefined ? decodeClone(body, buffers) : decoded.value;
 }
 
-/** Returns the bytes that a value gets for those of a frame. */
+/** Returns the memory that the decoded value uses for a frame: the frame itself, or a copy. */
 type Take = (bytes: Uint8Array) => Uint8Array;
 
-/** Names that objects of a value have in common. */
+/** A list of field names that several objects of a value share. */
 interface Shape {
   readonly names: readonly string[];
   readonly hasIndex: boolean;
-  /** Whether objects inherit one of them. */
+  /** Whether one of the names is a property of `Object.prototype`. */
   readonly hasInherited: boolean;
   recordKind: RecordKind | undefined;
 }
@@ -126,7 +126,9 @@ class CloneReader {
   #buffers: readonly ArrayBufferLike[] = [];
   #offsets: readonly unknown[] = [];
   #views = 0;
-  /** Elements that further arrays may have. Each takes a byte: a length alone must not take memory. */
+  /**
+   * Remaining budget of array elements. Each takes a byte of input, so a claimed length can't exhaust memory.
+   */
   #elementsLeft: number;
 
   constructor(input: SeriesReader, bodyBytes: number, actorAt?: ActorAt) {
@@ -153,7 +155,7 @@ class CloneReader {
     return value;
   }
 
-  /** @param isKey A key is compared with others. If a few bytes could repeat a long one, that took hours. */
+  /** @param isKey Keys can't be string references: comparing cheaply repeated long keys could take hours. */
   #slot(isKey: boolean): unknown { // hot: per value
     let value = this.#input.next();
     if (typeof value === "number") return value;
@@ -171,7 +173,7 @@ class CloneReader {
     return value;
   }
 
-  /** Reads a slot that makes no object, and repeats nothing. */
+  /** Reads a slot that holds a primitive value, and not a reference. */
   #primitive(): unknown {
     const value = this.#input.next();
     if (value === null) return this.#primitiveOf(indexOf(this.#input.next()));
@@ -203,7 +205,7 @@ class CloneReader {
     return object;
   }
 
-  /** Reads the details of a slot, and makes its object, still without contents. */
+  /** Reads the details of a slot, and creates its object, still without contents. */
   #newObject(kind: number): object { // hot: per object
     switch (kind) {
       case CloneKind.Object:
@@ -313,7 +315,7 @@ class CloneReader {
     }
   }
 
-  /** Reads slots into an array that the next call uses again. */
+  /** Reads `count` slots into a scratch array that the next call overwrites. */
   #values(count: number): readonly unknown[] { // hot: per object
     const values = this.#scratch;
     for (let i = 0; i < count; i++) {
@@ -373,13 +375,13 @@ function buffersOf(
   return entries.map((entry) => {
     if (entry instanceof Uint8Array) return ownBytes(entry).buffer;
     const index = indexOf(entry);
-    if (index < taken) throw damaged("a buffer that occurs twice"); // each may be a copy
+    if (index < taken) throw damaged("a buffer that occurs twice"); // each use could cost a copy
     taken = index + 1;
     return take(frames[index] ?? missing(`frame ${index}`)).buffer;
   });
 }
 
-/** An assignment is several times as fast as `define`, but would call an inherited setter: `__proto__`. */
+/** Sets a property. Assignment is much faster than `define`, but would call the setter of `__proto__`. */
 function put(object: object, name: string, value: unknown): void {
   if (name in object) define(object, name, value);
   else (object as Record<string, unknown>)[name] = value;
@@ -388,7 +390,7 @@ function put(object: object, name: string, value: unknown): void {
 function sparseArray(length: number): unknown[] {
   if (length > LENGTH_MAX) throw damaged("an array that is too long");
   const array: unknown[] = [];
-  expectElements(array); // a length alone must not take memory
+  expectElements(array); // so that setting the length allocates nothing
   array.length = length;
   return array;
 }
@@ -409,7 +411,7 @@ function bigintOf(text: string): bigint {
   return digits === text ? value : -value;
 }
 
-/** @param family Says that it is of a class of the platform: `"DOMException"`, or one in `"Deno.errors"`. */
+/** @param family The namespace of a platform class, `"DOMException"` or `"Deno.errors"`; else undefined. */
 function makeError(name: string, family: unknown): Error {
   if (family === "DOMException") return new DOMException("", name);
   const classes = family === "Deno.errors" ? DENO_ERRORS : ERRORS;
@@ -421,7 +423,9 @@ function makeError(name: string, family: unknown): Error {
   return error;
 }
 
-/** Gives an error of this package its class, which its name and its `code` tell. No constructor is called. */
+/**
+ * Restores the class of one of this package's errors from its name and `code`, without a constructor call.
+ */
 function restoreClass(error: Error): void {
   const own = ownErrorClass(error.name, codeOf(error));
   if (own !== undefined) Object.setPrototypeOf(error, own.prototype);
@@ -446,7 +450,7 @@ function fromUtf16(bytes: unknown): string {
   return parts.join("");
 }
 
-/** Returns a value that must be text. Others are not converted: the text of nested arrays can be endless. */
+/** Asserts that a value is a string. It is never coerced: nested arrays can stringify to a huge size. */
 function textOf(value: unknown): string {
   if (typeof value !== "string") throw damaged("a name that is no text");
   return value;

@@ -1,11 +1,12 @@
 /**
- * The texts of a column (`columns_format.ts`). A call of `TextEncoder` or `TextDecoder` takes longer than to
- * convert a line, so texts are joined to *runs*. Their part has:
+ * Encodes and decodes the strings of a column (`columns_format.ts`). The overhead of calling `TextEncoder` or
+ * `TextDecoder` exceeds the cost of converting one line, so strings are concatenated into *runs*. The layout
+ * is:
  *
- * 1. Nil. Or, if they are short and few differ, the index of each among the distinct ones. Then 2 and 3
- *    describe only those.
- * 2. An array of their lengths, in units of UTF-16.
- * 3. The runs. None is empty, and no text lies in two.
+ * 1. Nil; or, if the strings are short and few are distinct, a dictionary index for each. Then 2 and 3
+ *    describe only the distinct strings.
+ * 2. An array of the strings' lengths, in UTF-16 code units.
+ * 3. The runs. None is empty, and no string spans two.
  *
  * @module
  */
@@ -17,20 +18,20 @@ import { LONG_TEXT_LENGTH, type LongTexts } from "../msgpack/long_texts.ts";
 import type { SeriesReader } from "../msgpack/msgpack_decode.ts";
 import { type Encoder, REPEATED_MAX } from "../msgpack/msgpack_encode.ts";
 
-/** Characters of a run, unless it is one text. */
+/** Maximum characters of a run, unless it is a single string. */
 const RUN_LENGTH = 8192;
-/** Longer texts seldom repeat, and take long to hash. */
+/** Maximum length of a dictionary-encoded string. Longer ones seldom repeat, and are slow to hash. */
 const HASHED_LENGTH_MAX = 64;
-/** From this length on, V8's slice of a text refers to all of it. */
+/** From this length on, a V8 string slice keeps its whole parent string alive. */
 const SLICED_LENGTH_MIN = 13;
-/** A character for which V8 needs two bytes. */
+/** Matches a character for which V8 needs two bytes. */
 const WIDE = /[\u0100-\uffff]/;
 
 /**
- * Writes the part of `texts`.
+ * Writes the strings of a column.
  *
- * @param longTexts Those of the whole value.
- * @throws {Error} {@linkcode UNSUITED}, if a text is not well-formed, or long ones repeat much.
+ * @param longTexts The long strings seen in the whole value.
+ * @throws {Error} {@linkcode UNSUITED}, if a string has lone surrogates, or long strings repeat too much.
  */
 export function writeTexts(out: Encoder, texts: readonly string[], longTexts: LongTexts): void {
   const positions = new Map<string, number>();
@@ -49,7 +50,7 @@ export function writeTexts(out: Encoder, texts: readonly string[], longTexts: Lo
   }
 }
 
-/** Joins only neighbours that are alike. All that is cut from a wide run takes two bytes a character. */
+/** Keeps one-byte and two-byte strings in separate runs, as every slice of a two-byte run is two-byte. */
 function runsByWidth(texts: readonly string[]): string[] {
   const runs: string[] = [];
   let from = 0;
@@ -63,9 +64,9 @@ function runsByWidth(texts: readonly string[]): string[] {
   return runs;
 }
 
-/** Returns the position of each text among the distinct ones; null as soon as too many differ. */
+/** Returns the dictionary index of each string; null as soon as too many are distinct. */
 function codesOf(texts: readonly string[], positions: Map<string, number>): number[] | null {
-  const surplus = Math.min(texts.length >> 3, 128); // at first, most are new in any case
+  const surplus = Math.min(texts.length >> 3, 128); // slack: early strings are mostly new
   const codes: number[] = [];
   for (let i = 0; i < texts.length; i++) { // hot: per text
     const text = texts[i] as string;
@@ -88,7 +89,7 @@ function lengthsOf(texts: readonly string[], longTexts: LongTexts): number[] {
     if (text.length >= LONG_TEXT_LENGTH) longTexts.note(text);
     lengths.push(text.length);
   }
-  if (longTexts.repeated > REPEATED_MAX) throw UNSUITED; // a clone writes them once
+  if (longTexts.repeated > REPEATED_MAX) throw UNSUITED; // structured clone writes each only once
   return lengths;
 }
 
@@ -100,9 +101,9 @@ function endOfRun(texts: readonly string[], from: number): number {
 }
 
 /**
- * Reads the part of `count` texts.
+ * Reads the `count` strings of a column.
  *
- * @throws {SerializationError} If it is damaged.
+ * @throws {SerializationError} If the input is damaged.
  */
 export function readTexts(input: SeriesReader, count: number): string[] {
   const codes = input.next();
@@ -111,7 +112,7 @@ export function readTexts(input: SeriesReader, count: number): string[] {
   if (!Array.isArray(codes) || codes.length !== count || !isNumberList(codes)) {
     throw damaged("texts are missing");
   }
-  // Whoever writes the value out again would take far more memory than it came in.
+  // Repeated long strings would expand enormously if the value were serialized again.
   if (distinct.some(({ length }) => length > HASHED_LENGTH_MAX)) throw damaged("a long text by its position");
   const texts: string[] = [];
   for (let i = 0; i < count; i++) { // hot: per text
@@ -143,7 +144,7 @@ function runOf(value: unknown): string {
   return value;
 }
 
-/** Returns an equal text that does not keep what `slice` was cut from. `a + b` would; `join` copies. */
+/** Copies a string slice, so that it doesn't keep its parent alive. `join` copies; `a + b` would not. */
 function copyOf(slice: string): string {
   return [slice[0], slice.slice(1)].join("");
 }

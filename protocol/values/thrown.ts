@@ -1,15 +1,15 @@
 /**
- * Reads and describes what tasks throw: anything, also what is no error, and objects whose getters throw.
+ * Safely reads and describes thrown values, which may be non-errors, or objects whose getters throw.
  *
  * @module
  */
 
-/** Classes of a thrown object that are looked at, its own and those above. */
+/** Maximum number of classes inspected in the prototype chain of a thrown object. */
 export const CLASSES_MAX = 5;
-/** Numbers of a typed array that are shown. To write out a column of millions takes seconds. */
+/** Maximum number of elements shown of a typed array. Formatting millions would take seconds. */
 const NUMBERS_SHOWN = 100;
 
-/** Describes a thrown value that is no error, such as `{"code":5}` or `Response {"status":404}`. */
+/** Describes a thrown value that is not an error, such as `{"code":5}` or `Response {"status":404}`. */
 export function readable(value: object): string {
   const className = read(read(value, "constructor"), "name");
   const prefix = typeof className !== "string" || ["", "Object", "Array"].includes(className)
@@ -23,7 +23,7 @@ export function readable(value: object): string {
   return prefix === "" ? text : facts === "{}" ? `a thrown ${className}` : prefix + facts;
 }
 
-/** Returns JSON that also has what JSON lacks; `{}` if there is nothing to tell. */
+/** Like `JSON.stringify`, but also shows bigints, Maps, Sets and cycles. Returns `{}` on failure. */
 function jsonOf(value: object): string {
   const seen = new Set<unknown>();
   try {
@@ -42,7 +42,7 @@ function jsonOf(value: object): string {
   }
 }
 
-/** Returns what the getters of an object's class tell, such as the status of a `Response`. */
+/** Returns the primitive values of an object's inherited getters, such as the `status` of a `Response`. */
 function factsOf(value: object): Record<string, unknown> {
   const facts: Record<string, unknown> = {};
   let prototype: object | null = Object.getPrototypeOf(value);
@@ -65,7 +65,7 @@ export function read(error: unknown, field: string): unknown {
   }
 }
 
-/** Returns the text of any value, also if it can't be converted. */
+/** Like `String(value)`, but never throws. */
 export function textOf(value: unknown): string {
   try {
     return String(value);

@@ -1,6 +1,7 @@
 /**
- * Serializes values as payloads, and deserializes them: the families of `docs/wire.md`. Those for Python are
- * made in `python_payloads.ts`.
+ * The entry point of value serialization: picks a format for each value (plain MessagePack, columnar, typed
+ * array or structured clone), and deserializes the serializer families of `docs/wire.md`. Payloads for Python
+ * are created in `python_payloads.ts`. To add a value type, start at `clone_format.ts`.
  *
  * @module
  */
@@ -33,8 +34,8 @@ export function bytesPayload(bytes: Uint8Array): Serialized {
 }
 
 /**
- * Serializes a value, so that it is decoded as the same. Memory of typed arrays and buffers is not copied, so
- * it must not change until the payload was sent.
+ * Serializes a value so that it round-trips exactly. Typed arrays and buffers are not copied, so they must
+ * not change until the payload has been sent.
  *
  * @param path Name of the value in errors.
  * @throws {SerializationError} If a part of it can't be serialized; the error has its path.
@@ -45,7 +46,7 @@ export function serializeValue(value: unknown, path = "value"): Serialized {
   return encoded ?? otherPayload(value, path);
 }
 
-/** As {@linkcode serializeValue}, but all plain data is MessagePack, which Python reads as it is. */
+/** Like {@linkcode serializeValue}, but plain data is always MessagePack, which Python reads directly. */
 export function serializeWithoutColumns(value: unknown, path = "value"): Serialized {
   const frame = encodePlain(value);
   return frame === undefined ? otherPayload(value, path) : payloadOfKind(PayloadKind.plain, frame);
@@ -55,7 +56,7 @@ function otherPayload(value: unknown, path: string): Serialized {
   return (ArrayBuffer.isView(value) ? viewPayload(value) : undefined) ?? clonePayload(value, path);
 }
 
-/** Returns a frame of plain data, or a payload with columns; undefined if the value is neither. */
+/** Returns a MessagePack frame of plain data, or a columnar payload; undefined if neither format fits. */
 function encodeData(value: unknown, isOwn: boolean): Uint8Array | Serialized | undefined { // hot: per task
   const frame = encodeUnlessTable(value, isOwn);
   if (frame !== "has table") return frame;
@@ -91,9 +92,9 @@ function clonePayload(value: unknown, path: string, addressOf?: AddressOf): Seri
  * Deserializes a payload. The value can share memory with the frames, so deserialize a payload only once, or
  * don't change the value.
  *
- * @param known Converts objects of Python's that have no equivalent. Default: they are refused.
- * @throws {SerializationError} If JavaScript can't represent it.
- * @throws {MsgpackError} If it is damaged.
+ * @param known Converts Python objects that have no JavaScript equivalent. Default: they are rejected.
+ * @throws {SerializationError} If JavaScript can't represent the value.
+ * @throws {MsgpackError} If the payload is damaged.
  */
 export function deserializeValue(payload: Serialized, known?: KnownObjects): unknown {
   return fromFrames(payload.header, joinFrames(payload), known, 0);
@@ -244,7 +245,7 @@ function missing(): never {
  * Serializes the arguments of a task for its run spec: one MessagePack frame if they are plain data, else a
  * payload.
  *
- * @param addressOf Finds actors. Default: they are refused.
+ * @param addressOf Recognizes actor handles. Default: they are rejected.
  * @throws {SerializationError} If a part of them can't be serialized; the error has its path, such as
  * `args[1].rows[3]`.
  */
@@ -255,8 +256,8 @@ export function serializeArguments(args: readonly unknown[], addressOf?: Address
 /**
  * Deserializes the output of {@linkcode serializeArguments}, also as an inline value.
  *
- * @param actorAt Makes what stands for an actor. Default: they are refused.
- * @throws {SerializationError} If it is not an array of arguments.
+ * @param actorAt Creates actor handles. Default: actors are rejected.
+ * @throws {SerializationError} If the value is not an array of arguments.
  */
 export function deserializeArguments(args: Uint8Array | Serialized, actorAt?: ActorAt): unknown[] {
   const given = args instanceof Uint8Array && isMarked(args) ? fromInline(args) : args;
@@ -273,7 +274,7 @@ function deserializeWithActors(payload: Serialized, actorAt: ActorAt | undefined
 }
 
 /**
- * Returns the name of a value's type, for people: `number`, `Array`, `Float64Array`, the class of an
+ * Returns the name of a value's type for display: `number`, `Array`, `Float64Array`, or the class of an
  * instance.
  */
 export function typenameOf(value: unknown): string {

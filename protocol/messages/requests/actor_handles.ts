@@ -1,7 +1,7 @@
 /**
- * What all callers of actors have in common: programs (`client/actors.ts`) and tasks
- * (`worker/executor/guest/task_actors.ts`). Each thread loads this, so it takes only types from its
- * neighbours.
+ * Actor handles and call batching, shared by all callers of actors: clients (`client/actors.ts`) and tasks
+ * (`worker/executor/guest/task_actors.ts`). Every task thread loads this module, so it imports only types
+ * from the other message modules.
  *
  * @module
  */
@@ -17,24 +17,26 @@ import type { ActorReplies } from "./actors.ts";
 import type { Address, Key } from "../types/common.ts";
 import type { TaskArguments } from "../types/run_spec.ts";
 
-/** Number of the calls that are sent together. */
+/** Maximum number of calls sent in one request. */
 export const CALLS_MAX = 1000;
-/** Their bytes. */
+/** Maximum bytes of arguments sent in one request, unless it has only one call. */
 const BYTES_MAX = 2 ** 20;
 
-/** The answer if the actor was lost before any call began. */
+/** The response when the actor was lost before any call started. */
 export const NONE_BEGUN: ActorReplies = { replies: [], hasMore: false };
 
-/** Codes of what `isLinkFailure` in `comm/` takes: a task gets such an error without its class. */
+/** Error codes that `isLinkFailure` in `comm/` matches. In a task, such errors arrive without their class. */
 const LINK_FAILURES = ["COMM_AUTH", "COMM_CLOSED", "TIMEOUT"];
 
-/** A global symbol, as a task's module can import another copy of this package than its worker runs. */
+/**
+ * A registered symbol, because a task's module may import a different copy of this package than its worker.
+ */
 const ADDRESS = Symbol.for("@dask/distributed/actorAddress");
 
 /**
- * An actor is gone: its worker was lost, or its thread ended. Its state is gone with it. If a call saw why,
- * that is the `cause`. A call whose link breaks fails so, too, though the actor may still be there. So
- * does the call of a task when the program has disposed of the actor.
+ * An actor and its state are gone, because its worker was lost or its thread exited. If the reason is known,
+ * it is the `cause`. A call also fails with this error if its connection breaks, although the actor may still
+ * exist, and a call from a task does if the client has disposed of the actor.
  *
  * ```ts
  * import { ActorLostError, Client } from "jsr:@dask/distributed";
@@ -46,12 +48,12 @@ const ADDRESS = Symbol.for("@dask/distributed/actorAddress");
  * ```
  */
 export class ActorLostError extends DistributedError {
-  /** Key of the task that made the actor. */
+  /** Key of the task that created the actor. */
   readonly key: Key;
-  /** Address of the worker that had it; undefined if it was lost before the program heard of it. */
+  /** Address of the actor's worker; undefined if the actor was lost before the client learned it. */
   readonly worker: Address | undefined;
 
-  /** Made by whoever calls the actor. */
+  /** Creates the error. `begun` names a method call that may have started. */
   constructor(key: Key, worker: Address | undefined, begun?: string, options?: ErrorOptions) {
     const call = begun === undefined ? "" : `. Whether it had begun "${begun}" is not known`;
     const place = worker === undefined ? "" : ` on ${worker}`;
@@ -65,19 +67,21 @@ export class ActorLostError extends DistributedError {
   }
 }
 
-/** Does the work behind a handle. */
+/** The implementation behind an actor handle, which sends its calls. */
 export interface ActorCaller {
-  /** Task that made the actor. */
+  /** Key of the task that created the actor. */
   readonly key: Key;
-  /** Calls a method after all earlier calls. The arguments are taken as they are now. */
+  /** Calls a method after all earlier calls. The arguments are captured immediately. */
   call(method: string, args: readonly unknown[]): Promise<unknown>;
-  /** Returns where the actor lives, and keeps it for those who get that. Throws if it was disposed of. */
+  /**
+   * Returns the actor's address, and keeps the actor alive for its recipients. Throws if it is disposed of.
+   */
   addressToSend(): ActorAddress;
-  /** The handle was disposed of. */
+  /** Called when the handle is disposed of. */
   release(): void;
 }
 
-/** What `console.log` and serializers see of a handle. */
+/** The proxy target of a handle, which is what `console.log` and serializers see. */
 class Actor {
   readonly #key: Key;
 
@@ -97,19 +101,19 @@ adviseAgainstSending(
     "if client.with({ key }) made it",
 );
 
-/** Returns an object that has a method of any name, which calls that of the actor. */
+/** Creates an actor handle: a proxy that forwards a call of any method to the actor. */
 export function handleOf(caller: ActorCaller): object {
   const methods = new Map<string | symbol, unknown>([
     [Symbol.dispose, () => caller.release()],
     [ADDRESS, () => caller.addressToSend()],
-    // JavaScript calls these by itself, and nobody would await such a call of the actor.
+    // JavaScript calls these two implicitly, so they must not become remote calls that nobody awaits.
     [Symbol.toPrimitive, () => `Actor "${caller.key}"`],
     ["toJSON", () => ({ key: caller.key })],
   ]);
   return new Proxy(new Actor(caller.key), {
     get: (target, name) => {
       if (typeof name !== "string") return methods.get(name) ?? Reflect.get(target, name, target);
-      if (name === "then") return undefined; // it must not look like a promise
+      if (name === "then") return undefined; // otherwise `await` would take it for a promise
       let method = methods.get(name);
       if (method === undefined) {
         method = (...args: unknown[]) => caller.call(name, args);
@@ -121,22 +125,22 @@ export function handleOf(caller: ActorCaller): object {
   });
 }
 
-/** Calls {@linkcode ActorCaller.addressToSend} if an object is a handle. */
+/** Returns the result of {@linkcode ActorCaller.addressToSend} if an object is an actor handle. */
 export function sendActor(object: object): ActorAddress | undefined {
   return (object as { readonly [ADDRESS]?: () => ActorAddress })[ADDRESS]?.();
 }
 
-/** Serializes a call. It may have the memory of typed arrays among `args`. */
+/** Serializes a call. The result may alias the memory of typed arrays in `args`. */
 export function serializeCall(method: string, args: readonly unknown[]): TaskArguments { // hot: per call
   try {
     return serializeArguments([method, ...args], sendActor);
   } catch (error) {
-    serializeArguments(args, sendActor); // its error counts the arguments as the program does
+    serializeArguments(args, sendActor); // throws again, with the argument indexes that the user sees
     throw error;
   }
 }
 
-/** Removes and returns the first calls of a queue: as many as are sent together. */
+/** Removes and returns as many calls from the front of a queue as fit in one request. */
 export function takeCalls<Call extends { readonly args: TaskArguments }>(waiting: Fifo<Call>): Call[] {
   let count = 0;
   let bytes = 0;
@@ -149,12 +153,12 @@ export function takeCalls<Call extends { readonly args: TaskArguments }>(waiting
   return calls;
 }
 
-/** Returns what a call has returned. */
+/** Deserializes the return value of a call. */
 export function deserializeResult(result: Uint8Array | Serialized): unknown { // hot: per call
   return result instanceof Uint8Array ? deserializeInline(result) : deserializeValue(result);
 }
 
-/** Returns the bytes of the arguments of a call, or of its result. */
+/** Returns the size in bytes of serialized arguments or a serialized result. */
 export function sizeOf(value: Uint8Array | Serialized): number {
   return value instanceof Uint8Array ? value.byteLength : value.nbytes;
 }

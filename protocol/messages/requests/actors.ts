@@ -1,5 +1,5 @@
 /**
- * Calls of actors: objects with a state on a worker.
+ * Messages that call methods of actors, which are stateful objects on a worker.
  *
  * @module
  */
@@ -19,28 +19,28 @@ import { isTaskArguments, type TaskArguments } from "../types/run_spec.ts";
 
 /** Client → worker: calls methods of an actor, one after the other. */
 export interface ActorExecute {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "actor_execute";
-  /** Task that made the actor. */
+  /** Key of the task that created the actor. */
   readonly actor: Key;
-  /** Not in Dask, which sends one pickle: for each call the method's name and its arguments, serialized. */
+  /** Not in Dask, which sends one pickle: the serialized method name and arguments of each call. */
   readonly calls: readonly TaskArguments[];
-  /** Not in Dask: the answer ends soon after its results have so many bytes. Default: no limit. */
+  /** Not in Dask: the response ends soon after its results exceed this many bytes. Default: no limit. */
   readonly result_bytes?: number;
 }
 
-/** Client → scheduler, not in Dask: passes calls on to the worker. The answer is the worker's. */
+/** Client → scheduler, not in Dask: relays calls to the worker, and relays its response back. */
 export interface RelayedCalls extends ActorExecute {
   /** Worker that has the actor. */
   readonly worker: Address;
 }
 
-/** Name of the error by which a scheduler says that it has no link to that worker, or lost it. */
+/** Name of the error with which a scheduler reports that it can't connect to the worker, or lost it. */
 export const OUT_OF_REACH = "WorkerOutOfReach";
 
 /**
- * What came of a call: the serialized result or error, or that the worker has no such actor (any more). If
- * its thread ended under this call, `exception` says why. A small result is an inline value.
+ * The outcome of one call: the serialized result or error, or `"lost"` if the worker has no such actor. If
+ * the actor's thread exited during the call, `exception` says why. A small result is an inline value.
  */
 export type ActorReply =
   | { readonly status: "OK"; readonly result: Uint8Array | Serialized }
@@ -48,17 +48,17 @@ export type ActorReply =
   | { readonly status: "lost"; readonly exception?: Serialized };
 
 /**
- * What came of the next calls. If the actor is lost, each call that may have begun is answered with "lost".
- * The remaining calls get no reply, and did not begin.
+ * One part of the response, with the outcomes of the next calls. If the actor is lost, each call that may
+ * have started gets `"lost"`. The remaining calls did not start, and get no reply.
  */
 export interface ActorReplies {
-  /** In the order of the calls. */
+  /** One reply per call, in order. */
   readonly replies: readonly ActorReply[];
   /** Whether another part follows. */
   readonly hasMore: boolean;
 }
 
-/** Checks a request. Throws {@linkcode MessageError}. */
+/** Parses an `actor_execute` request to a worker. Throws {@linkcode MessageError}. */
 export function parseActorExecute(message: RawMessage): ActorExecute {
   const actor = checkKey(message, "actor");
   const { calls, result_bytes: bytes } = message;
@@ -74,12 +74,12 @@ export function parseActorExecute(message: RawMessage): ActorExecute {
   );
 }
 
-/** Checks a request to a scheduler. Throws {@linkcode MessageError}. */
+/** Parses an `actor_execute` request to a scheduler. Throws {@linkcode MessageError}. */
 export function parseRelayedCalls(message: RawMessage): RelayedCalls {
   return { ...parseActorExecute(message), worker: checkAddress(message, "worker") };
 }
 
-/** Whether a message is an answer to {@linkcode ActorExecute}, or a part of it. */
+/** Whether a message is a response to {@linkcode ActorExecute}, or a part of it. */
 export function isActorReplies(value: unknown): value is ActorReplies {
   return isRecord(value) && Array.isArray(value["replies"]) && value["replies"].every(isRecord) &&
     typeof value["hasMore"] === "boolean";

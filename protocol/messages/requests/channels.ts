@@ -1,5 +1,6 @@
 /**
- * The request that turns a link into a carrier of channels. Schedulers and workers of this package answer it.
+ * The `open_channels` request, which switches a connection to multiplexing several channels. Only this
+ * package's schedulers and workers support it.
  *
  * @module
  */
@@ -15,9 +16,9 @@ import {
   SUBMIT,
 } from "../types/operations.ts";
 
-/** The last message on the link before it carries channels, or ends. */
+/** The response: the last message before the connection is multiplexed or, on refusal, closed. */
 export interface ChannelsStart {
-  /** Why it is refused; absent if it is not. */
+  /** Why the request was refused; absent on success. */
   readonly error?: string;
 }
 
@@ -25,14 +26,14 @@ function isChannelsStart(value: unknown): value is ChannelsStart {
   return isRecord(value) && (value["error"] === undefined || typeof value["error"] === "string");
 }
 
-/** The table of that request. */
+/** The operation table for `open_channels`. */
 export const CHANNEL_OPERATIONS: Named<{
   readonly open_channels: Omit<Operation<Plain<"open_channels">, ChannelsStart>, "op"> & {
     readonly answer: "stream";
   };
 }> = named({
   "open_channels": {
-    access: SUBMIT, // the memory that an observer can take is limited by the number of its links
+    access: SUBMIT, // not observers: their memory use is bounded by their number of connections
     answer: "stream",
     request: plain("open_channels"),
     reply: expecting("the beginning of channels", isChannelsStart),

@@ -1,8 +1,8 @@
 /**
- * Requests that the scheduler's extensions answer (`scheduler/extensions/`): those with which clients and
- * tasks coordinate (locks and semaphores, events, variables, queues, published datasets, metadata, topics),
- * those about copies of results, and questions about tasks and workers. `diagnostics.ts` has
- * those that watch a cluster for a while. All of them are Dask's.
+ * Requests that the scheduler's extensions handle (`scheduler/extensions/`): coordination between clients and
+ * tasks (locks, semaphores, events, variables, queues, published datasets, metadata, topics), replication,
+ * and queries about tasks and workers. `diagnostics.ts` has the requests that record activity over time.
+ * Unless marked otherwise, all of them exist in Dask.
  *
  * @module
  */
@@ -43,7 +43,7 @@ import { ADMINISTER, converted, nothing, OBSERVE, SUBMIT, WORKERS } from "../typ
 import type { PerformanceFacts } from "../types/performance.ts";
 import { forTasks, question, row, timed, waiting } from "../types/rows.ts";
 
-/** Anything that names something: a text, or whatever else can be the key of a task. */
+/** Parses the field `name`, which may be a string or anything else that is valid as a task key. */
 const named = (message: RawMessage) => ({ name: checkKey(message, "name") });
 const namedWithin = (message: RawMessage) => ({
   name: checkKey(message, "name"),
@@ -53,7 +53,7 @@ const leased = (message: RawMessage) => ({
   name: checkKey(message, "name"),
   lease_id: checkName(message, "lease_id"),
 });
-/** Both the task and what it waits for have keys. */
+/** Parses the reply to `explain`, converting the keys of the tasks and of their blockers. */
 function explanations(value: unknown): TaskExplanation[] | undefined {
   const all: TaskExplanation[] = [];
   for (const task of factsByTask<TaskExplanation>(value, "key") ?? [undefined]) {
@@ -69,7 +69,7 @@ const numberOrNull = (value: unknown): number | null => typeof value === "number
 const toNumbers = (value: unknown) => value as Readonly<Record<string, number>>;
 const toNumber = (value: unknown): number => Number(value);
 
-/** Value of a variable or a queue: plain data, or a task. */
+/** The value of a variable or a queue item: plain data, or a reference to a task. */
 export type SharedRecord =
   | { readonly type: "msgpack"; readonly value: unknown }
   | {
@@ -79,13 +79,13 @@ export type SharedRecord =
     readonly state: string;
     /** Error of a failed task. */
     readonly exception?: unknown;
-    /** Its traceback. */
+    /** Traceback of that error. */
     readonly traceback?: unknown;
-    /** Confirmed by a `variable-future-received-confirm`. */
+    /** Token that the client echoes in `variable-future-received-confirm`. */
     readonly token?: string;
   };
 
-/** A change of a task's state; Dask's scheduler tells as well which changes of other tasks followed. */
+/** One transition in a task's story. In `others`, Dask's scheduler lists the transitions that it caused. */
 export type StoryRow = readonly [
   key: Key,
   start: string,
@@ -95,12 +95,12 @@ export type StoryRow = readonly [
   seconds: number,
 ];
 
-/** Reads a value to share: the key of a task, or plain data. */
+/** Parses the value for a variable or queue: a task key, or plain data. */
 function shared(message: RawMessage): { readonly key: Key | null; readonly data: unknown } {
   return { key: optionalKey(message, "key"), data: message["data"] ?? null };
 }
 
-/** Reads what a variable or a queue has. A Future comes with the key as its maker wrote it. */
+/** Parses the content of a variable or queue, converting a Future's key to its canonical form. */
 function recordOf(answer: unknown): SharedRecord | undefined {
   const record = answer as SharedRecord;
   if (!isRecord(answer) || record.type !== "Future") return record?.type === "msgpack" ? record : undefined;
@@ -118,13 +118,13 @@ const toRecords = converted("data or Futures", (answer) => {
 
 /** A published dataset. */
 export interface Dataset {
-  /** The published data; only its runtime can read it. */
+  /** The published data, which only clients of the publisher's runtime can read. */
   readonly data: unknown;
-  /** Keys of the tasks in it. */
+  /** Keys of the tasks that the data refers to. */
   readonly keys: readonly Key[];
 }
 
-/** Names of datasets. Dask's older releases send one name, and want one dataset back. */
+/** Names of datasets. Older Dask releases send a single name, and expect a single dataset back. */
 interface DatasetNames {
   readonly names: readonly Key[];
   readonly isOne?: boolean;
@@ -135,7 +135,7 @@ function namesOf(message: RawMessage): DatasetNames {
   return { names: checkKeys(message, "names") };
 }
 
-/** What has to come first: null if the client has asked for that by itself. */
+/** The flush of the client's stream that a request must wait for; nulls if the client waited itself. */
 interface Flushed {
   readonly uid: string | null;
   readonly client: ClientId | null;
@@ -146,7 +146,7 @@ function flushed(message: RawMessage): Flushed {
   return { uid: checkToken(message), client: checkName(message, "client") as ClientId };
 }
 
-/** Returns the id of a flush as text. */
+/** Returns the ID of a flush as a string. */
 function checkToken(message: RawMessage): string {
   const { uid } = message as { readonly uid?: unknown };
   if (uid instanceof Uint8Array && uid.byteLength <= 64) return toHex(uid);
@@ -171,7 +171,7 @@ function publication(message: RawMessage) {
   };
 }
 
-/** Names of topics of one event, at most. */
+/** Maximum number of topics of one event. */
 const TOPICS_MAX = 1000;
 
 /** Returns the topics of an event. Throws {@linkcode MessageError}. */
@@ -186,19 +186,19 @@ export function checkTopics(message: RawMessage): readonly string[] {
   return isValid ? topics : refuse(message, "topic", `a name, or a list of at most ${TOPICS_MAX} names`);
 }
 
-/** Topics to which a client can subscribe at a time. All clients may, also those that only look. */
+/** Maximum number of topics that one client subscribes to. Observers may subscribe too. */
 export const SUBSCRIPTIONS_MAX = 100;
 
-/** An event, and when it came, in seconds since the epoch. */
+/** A logged event with its arrival time, in seconds since the epoch. */
 export type TopicEvent = readonly [time: number, msg: unknown];
 
-/** Answer to a request that copies results. */
+/** Response to `replicate` and `rebalance`. */
 export interface CopyReply {
   /** `"partial-fail"` if some results could not be copied. */
   readonly status: "OK" | "partial-fail";
-  /** Their keys. */
+  /** Keys of the results that could not be copied. */
   readonly keys?: readonly Key[];
-  /** Ours: why the first of them was not copied. */
+  /** Not in Dask: why the first of those results was not copied. */
   readonly reason?: string;
 }
 
@@ -216,7 +216,7 @@ export const COORDINATION = {
     name: checkKey(message, "name"),
     max_leases: checkCount(message, "max_leases"),
     lease_timeout: optionalSeconds(message, "lease_timeout"),
-  }), numberOrNull)), // ours: the time-out that counts, if it is shorter
+  }), numberOrNull)), // not in Dask: the effective lease timeout, if it is shorter
   semaphore_acquire: forTasks(timed("semaphore_acquire", (message) => ({
     ...leased(message),
     timeout: optionalSeconds(message, "timeout"),
@@ -225,7 +225,7 @@ export const COORDINATION = {
   semaphore_refresh_leases: forTasks(row("semaphore_refresh_leases", (message) => ({
     name: checkKey(message, "name"),
     lease_ids: checkArray(message, "lease_ids").filter(isName),
-  }), isTrue)), // ours: whether one of them had ended
+  }), isTrue)), // not in Dask: whether one of the leases had expired
   semaphore_value: forTasks(row("semaphore_value", named, toNumber)),
   semaphore_close: forTasks(row("semaphore_close", named, nothing)),
 
@@ -249,7 +249,7 @@ export const COORDINATION = {
   ),
   variable_get: timed("variable_get", (message) => {
     const client = checkName(message, "client") as ClientId;
-    // Not in Dask: the client says under this name if it gave up ("variable-get-ended").
+    // Not in Dask: identifies this request in `variable-get-ended`, which the client sends if it gives up.
     const token = optional(message, "token", isName);
     return { ...namedWithin(message), client, ...token !== undefined && { token } };
   }, toRecord),
@@ -259,7 +259,7 @@ export const COORDINATION = {
     maxsize: optionalNumber(message, "maxsize") ?? 0,
   }), nothing),
   queue_put: timed("queue_put", (message) => {
-    // Not in Dask: limits the wait for an unknown task alone, while `timeout` limits that for room, too.
+    // Not in Dask: limits only the wait for an unknown task; `timeout` also limits the wait for queue space.
     const arrival = optionalSeconds(message, "arrival");
     return { ...namedWithin(message), ...shared(message), ...arrival !== null && { arrival } };
   }, nothing),
@@ -267,7 +267,7 @@ export const COORDINATION = {
     const batch = typeof message["batch"] === "number"
       ? checkCount(message, "batch")
       : isTrue(message["batch"]);
-    // Not in Dask: the client says under this name whether it got the item ("queue-get-ended").
+    // Not in Dask: identifies this request in `queue-get-ended`, which says whether the client got the item.
     const token = optional(message, "token", isName);
     return { ...namedWithin(message), batch, ...token !== undefined && { token } };
   }, toRecords),
@@ -297,7 +297,7 @@ export const COORDINATION = {
     (value) => value,
   ),
 
-  // A nanny has the certificate of a worker, and no stream.
+  // Workers may send this request because a nanny has a worker's certificate but no stream.
   log_event: forTasks(
     row("log_event", (message) => ({ topic: checkTopics(message), msg: message["msg"] ?? null }), nothing),
   ),
@@ -453,7 +453,7 @@ export type CoordinationRequest = ReturnType<
   typeof COORDINATION[keyof typeof COORDINATION]["request"]
 >;
 
-/** Returns the parser of a message of a client about one shared thing. */
+/** Builds the table row of a client's stream message about one variable, queue, dataset or topic. */
 function about<const Op extends string, Fields extends object>(
   op: Op,
   fields: (message: RawMessage) => Fields,
@@ -520,16 +520,14 @@ export type CoordinationMessage =
       readonly op: "queue-get-ended";
       readonly name: Key;
       readonly token: string;
-      /** Whether the client has the item. */
+      /** Whether the client received the item. */
       readonly got: boolean;
     }
     | { readonly op: "publish_flush_batched_send"; readonly uid: string }
     | {
       readonly op: "subscribe-topic";
       readonly topic: string;
-      /**
-       * Not in Dask: after a break of the link, how many events have arrived since the first subscription.
-       */
+      /** Not in Dask: after a reconnect, the number of events received since the first subscription. */
       readonly heard?: number;
     }
     | { readonly op: "unsubscribe-topic"; readonly topic: string }
@@ -537,13 +535,13 @@ export type CoordinationMessage =
 
 /** Scheduler → client: an event of a topic to which the client has subscribed. */
 export interface TopicReport {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "event";
   /** Topic. */
   readonly topic: string;
   /** The event. */
   readonly event: TopicEvent;
-  /** Set if the client may not subscribe; the event says why. Not Dask's. */
+  /** Not in Dask: set if the client may not subscribe. The event then holds the reason. */
   readonly refused?: true;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Requests that Dask's own scheduler sends to workers: it copies and frees results by them
- * (`Client.replicate`, `Client.rebalance`), where schedulers of this package use a worker's stream. These
- * send only `gather`, for broadcasts to workers of Python.
+ * Requests with which Dask's Python scheduler copies and frees results on workers (`Client.replicate`,
+ * `Client.rebalance`). This package's scheduler uses the worker's stream instead, except that it sends
+ * `gather` to broadcast values to Python workers.
  *
  * @module
  */
@@ -9,40 +9,40 @@
 import { type Address, checkKeys, checkWhoHas, type Key, type RawMessage } from "../types/common.ts";
 import { nothing, type Operation, THE_SCHEDULER } from "../types/operations.ts";
 
-/** Scheduler → worker: fetches copies of these results, and answers when they are there. */
+/** Scheduler → worker: fetches replicas of these results, and responds once they have arrived. */
 export interface GatherCopies {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "gather";
-  /** Holders of each. */
+  /** Addresses of the workers that hold each key. */
   readonly who_has: Readonly<Record<Key, readonly Address[]>>;
 }
 
-/** Answer to {@linkcode GatherCopies}, with the keys that no holder gave. */
+/** Response to {@linkcode GatherCopies}, with the keys that could not be fetched. */
 export type GatherCopiesReply =
   | { readonly status: "OK" }
   | { readonly status: "partial-fail"; readonly keys: readonly Key[] };
 
 /** Scheduler → worker: these results are no longer needed. */
 export interface FreeWorkerKeys {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "free_keys";
-  /** Keys. */
+  /** Keys of the tasks. */
   readonly keys: readonly Key[];
 }
 
-/** Worker → Dask's own scheduler: adds a plugin that is written in Python. */
+/** Worker → Dask's Python scheduler: registers a plugin written in Python. */
 export interface RegisterDaskPlugin {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "register_scheduler_plugin";
   /** Pickle of the plugin. */
   readonly plugin: Uint8Array;
-  /** Its name. */
+  /** Name of the plugin. */
   readonly name: string;
-  /** Whether nothing happens if there is one of this name. */
+  /** Whether to do nothing if a plugin with this name is already registered. */
   readonly idempotent: boolean;
 }
 
-/** The operation `register_scheduler_plugin` of Dask's own scheduler, which takes no other fields. */
+/** The operation `register_scheduler_plugin` of Dask's Python scheduler, which accepts no other fields. */
 export const REGISTER_DASK_PLUGIN: Operation<RegisterDaskPlugin, null> = {
   op: "register_scheduler_plugin",
   access: { roles: ["worker"] },
@@ -51,7 +51,7 @@ export const REGISTER_DASK_PLUGIN: Operation<RegisterDaskPlugin, null> = {
   reply: nothing,
 };
 
-/** The requests, by operation. */
+/** The rows for these requests in the worker's operation table. */
 export const DASK_REQUESTS = {
   "gather": {
     access: THE_SCHEDULER,

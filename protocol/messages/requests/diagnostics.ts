@@ -1,6 +1,6 @@
 /**
- * Requests that watch what a cluster does for a while: which tasks ran when, what workers told of them, and
- * how much memory is used. All of them are Dask's.
+ * Requests that record cluster activity over time: the task stream, task metadata, and memory samples. All of
+ * them exist in Dask.
  *
  * @module
  */
@@ -25,19 +25,19 @@ import type { StartStop } from "../types/start_stop.ts";
 /** A point in time: seconds since the epoch, or seconds before now. */
 export type Moment = { readonly at: number } | { readonly ago: number };
 
-/** A run of a task that ended. */
+/** One finished run of a task, as recorded in the task stream. */
 export interface TaskRecord {
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
-  /** Worker that ran it. */
+  /** Address of the worker that ran the task. */
   readonly worker: Address;
-  /** Whether it has a result. */
+  /** Whether the run succeeded. */
   readonly status: "OK" | "error";
-  /** Thread that ran it. */
+  /** ID of the thread that ran the task. */
   readonly thread: number | null;
-  /** Timed steps. */
+  /** Start and stop times of each step of the task. */
   readonly startstops: readonly StartStop[];
-  /** What caused the message of the worker. */
+  /** ID of the stimulus that caused the worker's report. */
   readonly stimulus_id: string;
   /** Bytes of the result. */
   readonly nbytes?: number;
@@ -45,21 +45,21 @@ export interface TaskRecord {
   readonly typename?: string;
   /** Pickle of the result's type. */
   readonly type?: Uint8Array | null;
-  /** What the worker added. */
+  /** Metadata that the worker attached to the task. */
   readonly metadata?: unknown;
-  /** Short text of the error. */
+  /** Short description of the error. */
   readonly exception_text?: string;
 }
 
-/** What was collected of tasks, by key. */
+/** Metadata and final states collected from tasks, by key. */
 export interface TaskMetadata {
-  /** What workers added to the results. */
+  /** Metadata that workers attached to each task. */
   readonly metadata: Readonly<Record<Key, unknown>>;
-  /** How the tasks ended. */
+  /** Final state of each task. */
   readonly state: Readonly<Record<Key, string>>;
 }
 
-/** What of a cluster's memory can be sampled (`distributed.scheduler.MemoryState`). */
+/** The measures of cluster memory that can be sampled (`distributed.scheduler.MemoryState`). */
 export type MemoryMeasure =
   | "process"
   | "managed"
@@ -70,7 +70,7 @@ export type MemoryMeasure =
   | "unmanaged_recent"
   | "optimistic";
 
-/** Each {@linkcode MemoryMeasure}. */
+/** All values of {@linkcode MemoryMeasure}. */
 export const MEMORY_MEASURES: readonly MemoryMeasure[] = [
   "process",
   "managed",
@@ -95,8 +95,8 @@ function measureOf(message: RawMessage): MemoryMeasure {
 }
 
 /**
- * Requests that watch, by operation. What the scheduler goes on doing until it is told to stop is not for
- * clients that may only look.
+ * The table rows for diagnostics requests. Observers may not start a recording, because the scheduler keeps
+ * it running until it is told to stop.
  */
 export const DIAGNOSTICS = {
   get_task_stream: {

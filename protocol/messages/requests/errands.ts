@@ -1,6 +1,6 @@
 /**
- * Requests for which the scheduler asks workers or their nannies, and then answers with what they said. All
- * of them are Dask's.
+ * Fan-out requests: the scheduler forwards them to workers or nannies, and responds with the collected
+ * replies. All of them exist in Dask.
  *
  * @module
  */
@@ -35,7 +35,7 @@ function row<const Op extends string, Fields extends object, Reply>(
   return { access, answer: "small", request, reply } as const;
 }
 
-/** Answers by the address of the worker that gave them. */
+/** Replies by the address of the worker that sent them. */
 export type ByWorker<Answer = unknown> = Readonly<Record<Address, Answer>>;
 
 const byWorker = (value: unknown): ByWorker => value as ByWorker;
@@ -52,9 +52,7 @@ function stacksByWorker(value: unknown): ByWorker | undefined {
   return Object.fromEntries(all);
 }
 
-/**
- * What happens if a worker can't be asked: the request fails, or the answer has the error or nothing there.
- */
+/** What to do if a worker can't be reached: fail the request, return the error as its reply, or omit it. */
 export type OnError = "raise" | "return" | "return_pickle" | "ignore";
 
 const ON_ERROR: readonly unknown[] = ["raise", "return", "return_pickle", "ignore"];
@@ -66,31 +64,31 @@ function checkOnError(message: RawMessage): OnError {
     : refuse(message, "on_error", `one of ${ON_ERROR.join(", ")}`);
 }
 
-/** A request to workers, as the client wrote it. */
+/** Parses the field `msg`: the request to forward to workers, unchanged. */
 function passedOn(message: RawMessage): { readonly msg: RawMessage & { readonly op: string } } {
   const { msg } = message as { readonly msg?: unknown };
   if (!isRecord(msg) || !isName(msg["op"])) return refuse(message, "msg", `a request: a map with "op"`);
   return { msg: msg as RawMessage & { readonly op: string } };
 }
 
-/** A plugin, which the scheduler can't read. */
+/** Parses a plugin registration. The plugin's bytes are opaque to the scheduler. */
 function plugin(message: RawMessage) {
   const { idempotent } = message as { readonly idempotent?: unknown };
   return { ...named(message), plugin: pluginBytes(message), idempotent: idempotent === true };
 }
 
-/** Returns the names in a list or set; none of what is no such thing. */
+/** Returns the names in an array or set; an empty array for any other value. */
 export function namesIn(value: unknown): readonly string[] {
   return Array.isArray(value) || value instanceof Set ? [...value].filter(isName) : [];
 }
 
-/** Name of a plugin, and the runtime of the workers that can run it (not in Dask; `docs/wire.md`). */
+/** Parses a plugin's name, and the runtime of the workers that can run it (not in Dask; `docs/wire.md`). */
 const named = (message: RawMessage): { readonly name: string; readonly runtime: Runtime } => ({
   name: checkName(message, "name"),
   runtime: message["runtime"] === "deno" ? "deno" : "python",
 });
 
-/** Requests that need answers of workers, by operation. */
+/** The table rows for fan-out requests. */
 export const ERRANDS = {
   broadcast: {
     ...row("broadcast", ADMINISTER, (message) => ({

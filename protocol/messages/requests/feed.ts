@@ -1,7 +1,7 @@
 /**
- * The request `feed`. In Dask it has the scheduler run pickled functions, again and again, and send what they
- * return. This scheduler runs none. It knows those of Dask itself by their names: progress bars, and streams
- * of events.
+ * The `feed` request. In Dask, the scheduler periodically runs pickled functions and sends their results.
+ * This scheduler runs no Python, but recognizes Dask's own functions by name: progress bars and event
+ * streams.
  *
  * @module
  */
@@ -21,48 +21,45 @@ import {
 } from "../types/common.ts";
 import { keysFromWire } from "../types/keys.ts";
 
-/**
- * How a progress bar sorts its tasks: by the first part of their keys, or by the spans in which they were
- * made.
- */
+/** How a progress bar groups its tasks: by key prefix, or by the spans in which they were submitted. */
 export type Grouping = "prefix" | "spans";
 
-/** What a feed tells of. */
+/** The data that a feed reports. */
 export type FeedSource =
-  /** How many of some tasks, and of those that they need, are done. `by`: null for one number for all. */
+  /** Progress of some tasks and their dependencies. With `by: null`, there is one count for all of them. */
   | {
     readonly kind: "progress";
     readonly keys: readonly Key[];
-    /** Whether tasks count that were done before. */
+    /** Whether to count tasks that had already finished. */
     readonly complete: boolean;
     readonly by: Grouping | null;
   }
-  /** Runs of tasks that ended since the last message. */
+  /** The task runs that finished since the last message. */
   | { readonly kind: "events" }
-  /** Number of all tasks by name and state. */
+  /** Number of tasks by prefix and state. */
   | { readonly kind: "counts" }
-  /** What this scheduler can't tell of. */
+  /** A feed that this scheduler does not support. */
   | { readonly kind: "refused"; readonly reason: string };
 
-/** Any client → scheduler: tells the client of something from time to time, until the link ends. */
+/** Any client → scheduler: requests periodic updates until the connection closes. */
 export interface Feed {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "feed";
-  /** What the client is told of. */
+  /** The data to report. */
   readonly setup: FeedSource;
   /** Seconds between two messages. */
   readonly interval: number;
 }
 
 const PROGRESS = "distributed.diagnostics.progressbar";
-/** Keys of dicts and members of sets that can be chosen to collide: numbers, and very long texts. */
+/** Maximum number of dict or set keys whose hashes a peer can make collide: numbers and very long strings. */
 const COLLIDING_MAX = 1000;
-/** Characters that keys can have for each byte of their pickle, in which they share their names. */
+/** Maximum characters of expanded keys per byte of their pickle, in which they can share strings. */
 const ROOM_PER_BYTE = 128;
-/** Characters for which a tuple or a byte counts: it takes as long. */
+/** A tuple or a byte counts as this many characters, because it takes about as long to process. */
 const PART_ROOM = 32;
 
-/** A key such as `"20260101"` in a set. Its hash as text can be chosen; that of an object can't. */
+/** Wraps a numeric string key such as `"20260101"`. A peer can choose its hash, but not that of an object. */
 class Digits {
   readonly text: string;
 
@@ -85,7 +82,7 @@ export function parseFeed(message: RawMessage): Feed {
   };
 }
 
-/** Clients of this package say in plain words what they want to know (`docs/wire.md`). */
+/** Parses the form that this package's clients send: a plain map instead of a pickle (`docs/wire.md`). */
 function ownProgress(setup: RawMessage): FeedSource {
   const keys = checkKeys({ op: "feed", ...setup }, "progress");
   return { kind: "progress", keys, complete: true, by: "prefix" };
@@ -101,7 +98,7 @@ function pickledSource(pickle: Uint8Array): FeedSource {
   return sourceOf(setup, ROOM_PER_BYTE * pickle.length);
 }
 
-/** @param room Characters that all keys may have together. */
+/** @param room Maximum total characters of all keys. */
 function sourceOf(setup: unknown, room: number): FeedSource {
   if (setup instanceof PyGlobal) {
     if (setup.path === "distributed.diagnostics.eventstream.EventStream") return { kind: "events" };
@@ -122,7 +119,7 @@ function refused(what: string): FeedSource {
   return { kind: "refused", reason: `This scheduler runs no Python: it ${what}` };
 }
 
-/** Returns the name of a pickled function, and the variables that it took from around it. */
+/** Returns the name of a pickled function, and the variables that its closure captured. */
 function closureOf(pickled: unknown): { name?: string; variables: ReadonlyMap<unknown, unknown> } {
   const none = { variables: new Map() };
   if (!(pickled instanceof PyObject && pickled.state instanceof PyTuple)) return none;
@@ -148,7 +145,9 @@ function progressOf(variables: ReadonlyMap<unknown, unknown>, by: Grouping | nul
   return { kind: "progress", keys, complete: variables.get("complete") === true, by };
 }
 
-/** Makes arrays of tuples. In a pickle they can share their parts: a few bytes can stand for billions. */
+/**
+ * Converts tuple keys to arrays, within a budget: pickled tuples share parts, and can expand exponentially.
+ */
 function plainKeys(keys: ReadonlySet<unknown>, room: number): unknown[] {
   let left = room;
   const plain = (key: unknown, depth: number): unknown => {
@@ -157,7 +156,7 @@ function plainKeys(keys: ReadonlySet<unknown>, room: number): unknown[] {
     if (left < 0 || depth > DEPTH_MAX) {
       throw new MessageError(`Cannot handle "feed": the keys of a progress bar are too long, or too deep`);
     }
-    if (Array.isArray(key)) return undefined; // a list is no key
+    if (Array.isArray(key)) return undefined; // a list is not a valid key
     return key instanceof PyTuple ? key.items.map((item) => plain(item, depth + 1)) : key;
   };
   return Array.from(keys, (key) => plain(key instanceof Digits ? key.text : key, 0));

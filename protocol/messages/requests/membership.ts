@@ -1,5 +1,6 @@
 /**
- * How clients and workers join a scheduler, and how workers stay and leave.
+ * Messages for cluster membership: registration of clients, workers and nannies, heartbeats, retirement and
+ * restart.
  *
  * @module
  */
@@ -36,7 +37,7 @@ import { type Digests, digestsOf } from "../types/performance.ts";
 
 /** Maximum number of threads of a worker. */
 export const NTHREADS_MAX = 65_536;
-/** Characters of the name of a cause: stories outlive what they tell of. A longer one is left out. */
+/** Maximum characters of a stimulus ID, which stories retain for a long time. A longer ID is dropped. */
 const CAUSE_MAX = 256;
 
 /**
@@ -44,63 +45,65 @@ const CAUSE_MAX = 256;
  * of one {@linkcode StreamStart}.
  */
 export interface RegisterClient {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "register-client";
   /** Name of the client. */
   readonly client: ClientId;
-  /** Versions of its host and packages. */
+  /** Versions of the client's host and packages. */
   readonly versions: Versions;
   /** Always false: the answer is a stream message. */
   readonly reply: false;
   /**
-   * Not in Dask: seconds for which the client looks for the scheduler if this link breaks. What it wants is
-   * kept for so long at most. Absent: it does not come back.
+   * Not in Dask: seconds for which the client tries to reconnect if the connection breaks. The scheduler
+   * keeps its keys for at most that long. Absent: the client does not reconnect.
    */
   readonly reconnect?: number;
   /**
-   * Not in Dask: the secret of {@linkcode StreamStart.session}, with which a client whose link broke takes
-   * its registration up again.
+   * Not in Dask: the secret from {@linkcode StreamStart.session}, with which a reconnecting client resumes
+   * its session.
    */
   readonly session?: string;
-  /** Not in Dask: key of the task whose client this is. Dask's clients name it in each graph. */
+  /**
+   * Not in Dask: key of the task that this client runs in. Dask's clients send it with each graph instead.
+   */
   readonly task?: Key;
 }
 
 /** First message on a client's stream. */
 export interface StreamStart {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "stream-start";
-  /** Text to show to the user. */
+  /** Warning to show to the user. */
   readonly warning?: string;
-  /** If not empty, the client must give up. */
+  /** If not empty, the registration was refused for this reason. */
   readonly error?: string;
   /** Not in Dask: the secret for {@linkcode ClientPulse}. */
   readonly pulse?: string;
   /**
-   * Not in Dask: the scheduler tells which of the client's messages it has handled (`docs/wire.md`): so far
-   * none, or all up to this one if the client is back.
+   * Not in Dask: number of the last client message that the scheduler handled; 0 unless the client has
+   * reconnected. If present, the scheduler acknowledges messages (`docs/wire.md`).
    */
   readonly heard?: number;
-  /** Not in Dask: `Scheduler-<uuid>`. A scheduler that was started again has another one. */
+  /** Not in Dask: `Scheduler-<uuid>`, which changes when the scheduler is restarted. */
   readonly id?: string;
-  /** Not in Dask: the secret for {@linkcode RegisterClient.session}. Absent: the client can't come back. */
+  /** Not in Dask: the secret for {@linkcode RegisterClient.session}. Absent: the client can't reconnect. */
   readonly session?: string;
-  /** Not in Dask: the scheduler checks that it reaches workers, so clients may choose to go through it. */
+  /** Not in Dask: the scheduler verifies that it can reach workers, so clients may use it as a relay. */
   readonly relays?: boolean;
 }
 
 /**
- * Not in Dask, client → scheduler: a sign of life that a thread gives while the program is busy. The first
- * one, which the program sends when it starts the thread, is a promise of more.
+ * Not in Dask, client → scheduler: a heartbeat that a helper thread sends while the client's main thread is
+ * busy. The main thread sends the first one when it starts the helper, to announce that more will follow.
  */
 export interface ClientPulse {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "client_pulse";
   /** Name of the client. */
   readonly client: ClientId;
-  /** From {@linkcode StreamStart}, so that nobody else can keep a client registered that is gone. */
+  /** The secret from {@linkcode StreamStart}, so that no other peer can keep a dead client registered. */
   readonly secret: string;
-  /** Takes the promise back: the thread can't run. */
+  /** Whether no more heartbeats will follow, because the helper thread can't run. */
   readonly ends: boolean;
 }
 
@@ -109,7 +112,7 @@ export interface ClientPulse {
  * single map.
  */
 export interface RegisterWorker {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "register-worker";
   /** Always false: the handler itself sends the {@linkcode RegisterWorkerReply}. */
   readonly reply: false;
@@ -117,65 +120,65 @@ export interface RegisterWorker {
   readonly address: Address;
   /** `"init"`; `"running"` follows on the stream. */
   readonly status: WorkerStatus;
-  /** Number of tasks that it runs at once. */
+  /** Number of tasks that the worker runs at once. */
   readonly nthreads: number;
-  /** Unique in the cluster. */
+  /** Name of the worker, unique in the cluster. */
   readonly name: string;
-  /** Whether the name is a number, which is another one than its text in Python. Default: false. */
+  /** Whether the name is a number; in Python, `7` and `"7"` are different names. Default: false. */
   readonly isNumbered?: boolean;
-  /** Seconds since the epoch. */
+  /** The worker's current time, in seconds since the epoch. */
   readonly now: number;
   /** Abstract resources. */
   readonly resources: Readonly<Record<string, number>>;
   /** Memory limit in bytes; null for no limit. */
   readonly memory_limit: number | null;
-  /** Folder that it spills to. */
+  /** Directory that the worker spills to. */
   readonly local_directory: string;
   /** Ports of HTTP services. */
   readonly services: Readonly<Record<string, number>>;
-  /** Its nanny, if any. */
+  /** Address of the worker's nanny, if any. */
   readonly nanny: Address | null;
   /** Process id. */
   readonly pid: number;
-  /** Versions of its host and packages. */
+  /** Versions of the worker's host and packages. */
   readonly versions: Versions;
-  /** First metrics. */
+  /** Initial metrics. */
   readonly metrics: WorkerMetrics;
   /** Any data; workers of this package send `{ runtime: "deno" }`. */
   readonly extra: Readonly<Record<string, unknown>>;
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
   /** `Worker-<uuid>`: id of this instance. */
   readonly server_id: string;
 }
 
-/** Answer to {@linkcode RegisterWorker}. */
+/** Response to {@linkcode RegisterWorker}. */
 export interface RegisterWorkerReply {
   /** `"OK"`, or `"error"` with `message`. */
   readonly status: "OK" | "error";
   /** Reason of the refusal. */
   readonly message?: string;
-  /** Seconds since the epoch. */
+  /** The scheduler's current time, in seconds since the epoch. */
   readonly time: number;
   /** Seconds until the next heartbeat. */
   readonly "heartbeat-interval"?: number;
   /** Plugins by name; those of a Python scheduler are pickles. */
   readonly "worker-plugins"?: Readonly<Record<string, Uint8Array>>;
-  /** Text for the log. */
+  /** Warning for the worker's log. */
   readonly warning?: string;
 }
 
 /** Worker → scheduler: a heartbeat. */
 export interface HeartbeatWorker {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "heartbeat_worker";
   /** Address of the worker. */
   readonly address: Address;
-  /** Seconds since the epoch. */
+  /** The worker's current time, in seconds since the epoch. */
   readonly now: number;
   /** Metrics of the worker. */
   readonly metrics: WorkerMetrics;
-  /** What of the metrics has labels. Not sent: it is read from `metrics`. */
+  /** The labelled metrics. Not on the wire: the parser extracts them from `metrics`. */
   readonly digests?: Digests | undefined;
   /** Seconds that each running task has run, by key. */
   readonly executing: Readonly<Record<string, number>>;
@@ -184,17 +187,18 @@ export interface HeartbeatWorker {
 }
 
 /**
- * Answer to {@linkcode HeartbeatWorker}. `"missing"`: the scheduler does not know the worker, which must end.
+ * Response to {@linkcode HeartbeatWorker}. `"missing"` means that the scheduler does not know the worker,
+ * which must then shut down.
  */
 export interface HeartbeatWorkerReply {
   /** Whether the worker is known. */
   readonly status: "OK" | "missing";
   /**
-   * Not in Dask: the worker is missing because it could not be reached for a while. It may register again.
-   * False: it was removed on purpose. Absent: the scheduler knows nothing of it.
+   * Not in Dask. True: the worker was removed because it was unreachable, and may register again. False: it
+   * was removed on purpose. Absent: the scheduler has no record of it.
    */
   readonly lost?: boolean;
-  /** Seconds since the epoch. */
+  /** The scheduler's current time, in seconds since the epoch. */
   readonly time?: number;
   /** Seconds until the next heartbeat. */
   readonly "heartbeat-interval"?: number;
@@ -202,27 +206,27 @@ export interface HeartbeatWorkerReply {
 
 /** Worker → scheduler: the sender leaves on purpose. */
 export interface Unregister {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "unregister";
   /** Address of the worker. */
   readonly address: Address;
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id?: string;
 }
 
 /**
- * How the `stimulus_id` of a retirement begins if the workers close whatever comes of it, as in Dask's
- * `Worker.close_gracefully`. A field for that would be refused by Dask's own scheduler.
+ * Prefix of a retirement's `stimulus_id` when the workers will close even if it fails, as in Dask's
+ * `Worker.close_gracefully`. It isn't a field because Dask's scheduler rejects unknown fields.
  */
 export const CLOSES_ANYWAY = "worker-close-gracefully";
 
 /** Client or worker → scheduler: copies these workers' results to others, then removes the workers. */
 export interface RetireWorkers {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "retire_workers";
-  /** Addresses. */
+  /** Addresses of the workers to retire. */
   readonly workers?: readonly string[] | undefined;
-  /** Names, instead of addresses. */
+  /** Names of the workers to retire, instead of addresses. */
   readonly names?: readonly string[] | undefined;
   /** Number of workers to retire, the cheapest first, if no workers are named. */
   readonly n?: number | undefined;
@@ -234,18 +238,20 @@ export interface RetireWorkers {
   readonly memory_ratio?: number | undefined;
   /** Whether the workers are told to shut down. Default false. */
   readonly close_workers?: boolean | undefined;
-  /** Whether the scheduler forgets them at once. Default true. */
+  /** Whether the scheduler removes the workers immediately. Default true. */
   readonly remove?: boolean | undefined;
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id?: string | undefined;
 }
 
-/** Names under which the scheduler itself wants tasks (`scheduler/extensions/coordination/`). */
+/**
+ * Reserved client names, under which the scheduler itself holds tasks (`scheduler/extensions/coordination/`).
+ */
 const HOLDER = /^(?:fire-and-forget$|(?:published|queue|variable)-)/;
 
-/** Checks a `register-client`. Throws {@linkcode MessageError}. */
+/** Parses a `register-client` message. Throws {@linkcode MessageError}. */
 export function parseRegisterClient(message: RawMessage): RegisterClient {
-  // Whoever had such a name, and left, would have all these tasks cancelled.
+  // If a client with a reserved name disconnected, all tasks held under that name would be cancelled.
   if (HOLDER.test(checkName(message, "client"))) {
     refuse(message, "client", "no name of what keeps tasks without a client");
   }
@@ -265,7 +271,7 @@ export function parseRegisterClient(message: RawMessage): RegisterClient {
 
 const TEXTS = ["warning", "error", "pulse", "id", "session"] as const;
 
-/** Whether `value` is the first batch of a client's stream. Messages can follow in it. */
+/** Whether `value` is the first batch of a client's stream, in which other messages may follow the start. */
 export function isStreamStart(value: unknown): value is readonly [StreamStart, ...RawMessage[]] {
   const start: unknown = Array.isArray(value) ? value[0] : undefined;
   if (!isRecord(start) || start["op"] !== "stream-start") return false;
@@ -273,7 +279,7 @@ export function isStreamStart(value: unknown): value is readonly [StreamStart, .
   return TEXTS.every((field) => isTextOrAbsent(start[field])) && isInteger(heard);
 }
 
-/** Checks a `client_pulse`. Throws {@linkcode MessageError}. */
+/** Parses a `client_pulse` message. Throws {@linkcode MessageError}. */
 export function parseClientPulse(message: RawMessage): ClientPulse {
   return {
     op: "client_pulse",
@@ -283,10 +289,10 @@ export function parseClientPulse(message: RawMessage): ClientPulse {
   };
 }
 
-/** A number as Python writes it. */
+/** Matches an integer as Python prints it. */
 const NUMBER = /^(?:0|-?[1-9]\d{0,14})$/;
 
-/** Checks a `register-worker`. Throws {@linkcode MessageError}. */
+/** Parses a `register-worker` message. Throws {@linkcode MessageError}. */
 export function parseRegisterWorker(message: RawMessage): RegisterWorker {
   const { name, nanny } = message as { readonly name?: unknown; readonly nanny?: unknown };
   if (!isWorkerName(name)) refuse(message, "name", `a number, or a name of at most ${NAME_MAX} characters`);
@@ -315,7 +321,7 @@ export function parseRegisterWorker(message: RawMessage): RegisterWorker {
   };
 }
 
-/** Whether `value` is an answer to {@linkcode RegisterWorker}. */
+/** Whether `value` is a response to {@linkcode RegisterWorker}. */
 export function isRegisterWorkerReply(value: unknown): value is RegisterWorkerReply {
   return isRecord(value) && (value["status"] === "OK" || value["status"] === "error") &&
     isTextOrAbsent(value["message"]) && hasInterval(value) && isPlugins(value["worker-plugins"] ?? {});
@@ -325,19 +331,19 @@ function isPlugins(value: unknown): value is Readonly<Record<string, Uint8Array>
   return isRecord(value) && Object.values(value).every((plugin) => plugin instanceof Uint8Array);
 }
 
-/** Nanny → scheduler: the supervisor of a worker's process joins. The link stays open while it lives. */
+/** Nanny → scheduler: registers a nanny, which supervises a worker process. The connection stays open. */
 export interface RegisterNanny {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "register_nanny";
-  /** Address that is dialled. */
+  /** Address at which the nanny can be reached. */
   readonly address: Address;
 }
 
-/** Answer to {@linkcode RegisterNanny}. */
+/** Response to {@linkcode RegisterNanny}. */
 export interface RegisterNannyReply {
-  /** `"error"` if it is refused. */
+  /** `"error"` if the registration is refused. */
   readonly status: "OK" | "error";
-  /** Why. */
+  /** Reason for the refusal. */
   readonly message?: string;
   /** Plugins by name; those of a Python scheduler are pickles. */
   readonly "nanny-plugins": Readonly<Record<string, Uint8Array>>;
@@ -345,13 +351,13 @@ export interface RegisterNannyReply {
 
 /** Client → scheduler: cancels all tasks of all clients, and restarts all workers. */
 export interface Restart {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "restart";
-  /** Seconds to wait for the workers; null: without end. */
+  /** Seconds to wait for the workers; null for no limit. */
   readonly timeout: number | null;
   /** Whether the answer waits until the workers are back. */
   readonly wait_for_workers: boolean;
-  /** What caused it; only Dask's own scheduler needs it. */
+  /** ID of the stimulus that caused this message. Only Dask's Python scheduler needs it. */
   readonly stimulus_id?: string;
 }
 
@@ -359,8 +365,8 @@ export interface Restart {
 const RESTART_SECONDS = 30;
 
 /**
- * Returns the seconds after which a restart is given up; null: never. As in Dask, null differs from a field
- * that is absent.
+ * Returns the timeout of a restart in seconds; null for no limit. As in Dask, null differs from an absent
+ * field, which means the default.
  */
 export function restartSeconds(message: RawMessage): number | null {
   const { timeout = RESTART_SECONDS } = message as { readonly timeout?: unknown };
@@ -368,7 +374,7 @@ export function restartSeconds(message: RawMessage): number | null {
   return seconds === null ? null : Math.max(seconds, 0);
 }
 
-/** Checks a `restart`. Throws {@linkcode MessageError}. */
+/** Parses a `restart` message. Throws {@linkcode MessageError}. */
 export function parseRestart(message: RawMessage): Restart {
   return {
     op: "restart",
@@ -377,17 +383,17 @@ export function parseRestart(message: RawMessage): Restart {
   };
 }
 
-/** Checks a `register_nanny`. Throws {@linkcode MessageError}. */
+/** Parses a `register_nanny` message. Throws {@linkcode MessageError}. */
 export function parseRegisterNanny(message: RawMessage): RegisterNanny {
   return { op: "register_nanny", address: checkAddress(message, "address") };
 }
 
-/** Whether `value` is an answer to {@linkcode RegisterNanny}. */
+/** Whether `value` is a response to {@linkcode RegisterNanny}. */
 export function isRegisterNannyReply(value: unknown): value is RegisterNannyReply {
   return isRecord(value) && isPlugins(value["nanny-plugins"]);
 }
 
-/** Checks a `heartbeat_worker`. Throws {@linkcode MessageError}. */
+/** Parses a `heartbeat_worker` message. Throws {@linkcode MessageError}. */
 export function parseHeartbeatWorker(message: RawMessage): HeartbeatWorker {
   return {
     op: "heartbeat_worker",
@@ -396,7 +402,7 @@ export function parseHeartbeatWorker(message: RawMessage): HeartbeatWorker {
     metrics: metricsOf(message),
     digests: digestsOf(message),
     executing: secondsByKey(message),
-    extensions: {}, // none is known here
+    extensions: {}, // no extension's heartbeat data is used
   };
 }
 
@@ -407,12 +413,12 @@ function secondsByKey(message: RawMessage): Readonly<Record<Key, number>> {
     : refuse(message, "executing", "a map of numbers");
 }
 
-/** Whether `value` is an answer to {@linkcode HeartbeatWorker}. */
+/** Whether `value` is a response to {@linkcode HeartbeatWorker}. */
 export function isHeartbeatWorkerReply(value: unknown): value is HeartbeatWorkerReply {
   return isRecord(value) && (value["status"] === "OK" || value["status"] === "missing") && hasInterval(value);
 }
 
-/** Checks an `unregister`. Throws {@linkcode MessageError}. */
+/** Parses an `unregister` message. Throws {@linkcode MessageError}. */
 export function parseUnregister(message: RawMessage): Unregister {
   const { stimulus_id } = message as { stimulus_id?: unknown };
   return {
@@ -422,7 +428,7 @@ export function parseUnregister(message: RawMessage): Unregister {
   };
 }
 
-/** Checks a `retire_workers`. Throws {@linkcode MessageError}. */
+/** Parses a `retire_workers` message. Throws {@linkcode MessageError}. */
 export function parseRetireWorkers(message: RawMessage): RetireWorkers {
   for (const field of ["key", "attribute"]) {
     if (message[field] !== undefined && message[field] !== null) {
@@ -432,7 +438,7 @@ export function parseRetireWorkers(message: RawMessage): RetireWorkers {
   const cause = optional(message, "stimulus_id", isText);
   return {
     op: "retire_workers",
-    // Python's `SpecCluster` sends its own names, such as numbers. Dask passes over what is no address.
+    // Python's `SpecCluster` sends its own names here, such as numbers. Like Dask, skip non-addresses.
     workers: optional<unknown[]>(message, "workers", Array.isArray)?.filter(isName),
     names: optional(message, "names", listOf(isWorkerName))?.map((name) => canonicalForm(name) ?? ""),
     n: optional(message, "n", isInteger),
@@ -457,7 +463,7 @@ function versionsOf({ versions }: RawMessage): Versions {
   return { host: textsOf(host), packages: textsOf(packages) };
 }
 
-/** Returns a text that roles may keep; an empty one if it is missing or too long. */
+/** Returns a string field that is short enough to retain; an empty string if it is missing or too long. */
 function textOf(message: RawMessage, field: string): string {
   const value = message[field];
   return isName(value) ? value : "";

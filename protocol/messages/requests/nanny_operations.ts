@@ -1,6 +1,6 @@
 /**
- * Requests to a nanny, the process that watches that of a worker. All of them are Dask's
- * (`distributed/nanny.py`).
+ * The table of requests that a nanny (the supervisor of a worker process) handles. They follow Dask's
+ * `distributed/nanny.py`.
  *
  * @module
  */
@@ -17,24 +17,24 @@ const CONTROL: Access = { client: "administer", roles: ["scheduler"] };
 /** Level and text of a line in the log. */
 type LogLine = readonly [level: string, line: string];
 
-/** What a nanny is. */
+/** A nanny's response to `identity`. */
 export interface NannySelf {
-  /** Always this. */
+  /** Always `"Nanny"`. */
   readonly type: "Nanny";
-  /** Name of its worker, or its own address. */
+  /** Name of the nanny's worker, or else the nanny's address. */
   readonly id: string;
   /** Address of the scheduler. */
   readonly scheduler: Address;
-  /** Address of its worker; null while there is none. */
+  /** Address of the nanny's worker; null while there is none. */
   readonly worker: Address | null;
 }
 
 function row<const Op extends string, Reply>(op: Op, reply: (value: unknown) => Reply) {
   const request = (message: RawMessage) => ({
     op,
-    /** Seconds to wait; null: without end. */
+    /** Seconds to wait; null for no limit. */
     timeout: restartSeconds(message),
-    /** For the log. */
+    /** Reason, for the log. */
     reason: isName(message["reason"]) ? message["reason"] : `nanny-${op}`,
   });
   return { access: CONTROL, answer: "small", request, reply, mayWait: true } as const;
@@ -54,15 +54,15 @@ export const NANNY_OPERATIONS = named({
   },
   "echo": ECHO,
   "links": LINKS,
-  /** Ends the worker's process. As after any other end, another one is started. */
+  /** Kills the worker process. As after any other exit, a new one is started. */
   "kill": row("kill", () => null),
-  /** Answers when there is a worker. */
+  /** Responds once a worker is running. */
   "instantiate": row("instantiate", String),
-  /** Ends the worker's process, and answers when there is another: `"OK"`, or `"timed out"`. */
+  /** Stops the worker process, and responds once a new one runs: `"OK"`, or `"timed out"`. */
   "restart": row("restart", String),
-  /** Ends the worker and the nanny. */
+  /** Shuts down the worker and the nanny. */
   "terminate": { ...row("terminate", expecting("a text", isText)), mayWait: false },
-  /** The worker is about to end, and no other one is to follow. */
+  /** Announces that the worker is about to exit, and must not be restarted. */
   "close_gracefully": { ...row("close_gracefully", () => null), mayWait: false },
   "get_logs": {
     access: CONTROL,
@@ -75,5 +75,5 @@ export const NANNY_OPERATIONS = named({
   ...lacking(["connection_stream", "dump_state", "run"]),
 });
 
-/** The topic to which a nanny logs that it ended its worker for using too much memory, as in Dask. */
+/** The topic to which a nanny logs that it killed its worker for using too much memory, as in Dask. */
 export const MEMORY_RESTART_TOPIC = "worker-restart-memory";

@@ -1,5 +1,5 @@
 /**
- * Requests that give plugins to workers and nannies, or take them away.
+ * Requests that add plugins to workers and nannies, or remove them.
  *
  * @module
  */
@@ -8,16 +8,16 @@ import { Pickled, type Serialized } from "../../msgpack/serialized.ts";
 import { checkName, isRecord, type RawMessage, refuse } from "../types/common.ts";
 import { type Access, expecting, type Operation } from "../types/operations.ts";
 
-/** What became of a plugin. */
+/** The outcome of adding or removing a plugin. */
 export type PluginReply =
   | { readonly status: "OK" }
   | {
     readonly status: "error";
-    /** What it threw; see `protocol/values/remote_error.ts`. */
+    /** The error that the plugin threw; see `protocol/values/remote_error.ts`. */
     readonly exception: Serialized;
   };
 
-/** The bytes of a plugin: a pickle for Python, or what `client/plugins.ts` makes. */
+/** Returns the serialized plugin: a pickle for Python, or the output of `client/plugins.ts`. */
 export function pluginBytes(message: RawMessage): Uint8Array {
   const { plugin: given } = message as { readonly plugin?: unknown };
   const bytes = given instanceof Pickled ? given.header["pickled-obj"] : given;
@@ -32,17 +32,17 @@ const reply = expecting(
     isRecord(value) && (value["status"] === "OK" || value["status"] === "error"),
 );
 
-/** Gives a plugin. */
+/** Request to add a plugin. */
 export interface PluginAdd<Op extends string> {
-  /** Operation. */
+  /** Operation name. */
   readonly op: Op;
-  /** It takes the place of a plugin with the same name. */
+  /** Name of the plugin, which replaces any plugin with the same name. */
   readonly name: string;
   /** See {@linkcode pluginBytes}. */
   readonly plugin: Uint8Array;
 }
 
-/** Takes a plugin away. */
+/** Request to remove a plugin. */
 export type PluginRemove<Op extends string> = Omit<PluginAdd<Op>, "plugin">;
 
 type Row<Request> = Omit<Operation<Request, PluginReply>, "op">;

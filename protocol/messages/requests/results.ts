@@ -1,5 +1,5 @@
 /**
- * Requests about results and values: where they are, and how they are transferred.
+ * Requests that locate and transfer results: `get_data`, `gather`, `scatter`, `who_has` and related ones.
  *
  * @module
  */
@@ -31,108 +31,108 @@ import { keyedFromWire, keyList } from "../types/keys.ts";
 const SCATTER_SECONDS = 2;
 
 /**
- * Any peer → worker: asks for results. The answer is a {@linkcode GetDataReply}; the caller confirms data
+ * Any peer → worker: asks for results. The response is a {@linkcode GetDataReply}; the caller confirms data
  * with `"OK"`.
  */
 export interface GetData {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "get_data";
-  /** Keys. */
+  /** Keys of the tasks. */
   readonly keys: readonly Key[];
   /** Address of the caller, if it is a worker. */
   readonly who: Address | null;
-  /**
-   * Families of values that the caller can read. Default: all if it is of this package, else those of Python.
-   */
+  /** Serializer families that the caller can read. Default: all for this package's peers, else Python's. */
   readonly serializers?: readonly string[];
 }
 
-/** Answer to {@linkcode GetData}. Keys that the worker does not hold are left out. */
+/** Response to {@linkcode GetData}. Keys that the worker does not hold are left out. */
 export type GetDataReply =
   | {
     readonly status: "OK";
     readonly data: Readonly<Record<string, Serialized>>;
     /**
-     * Not in Dask, between workers of this package: for each key of the request, its result as an inline
-     * value if it is small, else null. These are not in `data`.
+     * Not in Dask, only between Deno workers: for each requested key, the result as an inline value if it is
+     * small, else null. Inline results are not in `data`.
      */
     readonly inline?: readonly (Uint8Array | null)[];
   }
   | { readonly status: "busy" };
 
-/** What went wrong with a request for results. */
+/** Why a request for results failed. */
 export interface GatherFault {
-  /** As a sentence that names both ends. */
+  /** The reason, as a sentence that names both peers. */
   readonly reason: string;
-  /** Whether trying again does not help: a certificate is refused, say, or nobody answers at the address. */
+  /** Whether a retry is pointless, for example because a certificate is rejected or nothing listens there. */
   readonly isFinal: boolean;
 }
 
 /** Client → scheduler: asks for results through the scheduler. */
 export interface Gather {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "gather";
-  /** Keys. */
+  /** Keys of the tasks. */
   readonly keys: readonly Key[];
   /**
-   * Families of values that the client can read. Dask's own scheduler passes them on to workers. Schedulers
-   * of this package see who asks.
+   * Serializer families that the client can read. Dask's scheduler forwards them to workers; this package's
+   * scheduler infers them from the client's runtime.
    */
   readonly serializers?: readonly string[];
 }
 
-/** Answer to {@linkcode Gather}. An error has the keys that no worker gave. */
+/** Response to {@linkcode Gather}. An error lists the keys that no worker could provide. */
 export type GatherReply =
   | { readonly status: "OK"; readonly data: Readonly<Record<string, Serialized>> }
   | { readonly status: "error"; readonly keys: readonly Key[] };
 
-/** Client → scheduler: stores these values on workers; the client wants them. The answer has the keys. */
+/** Client → scheduler: stores these values on workers; the client wants them. The response has the keys. */
 export interface Scatter {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "scatter";
   /** Values by key. */
   readonly data: Readonly<Record<string, Serialized>>;
   /** Addresses, names or hosts of the workers to choose from, or null for all. */
   readonly workers: readonly string[] | null;
-  /** Client that wants them. */
+  /** The client that wants the values. */
   readonly client: ClientId;
   /** Number of workers that get each value; `true` for all. */
   readonly broadcast: boolean | number;
   /** Seconds to wait for a worker. */
   readonly timeout: number;
   /**
-   * Not in Dask: only workers of this package take them; if there is none, the answer has no keys. Values
-   * that the cluster has are not stored again, unless `workers` or `broadcast` ask for it. A worker that is
-   * slow to answer, or fails, is left out.
+   * Not in Dask: store the values only on Deno workers; if there is none, the response has no keys. Values
+   * that the cluster already has are not stored again, unless `workers` or `broadcast` require it. A worker
+   * that responds slowly, or fails, is skipped.
    */
   readonly typescript?: boolean;
 }
 
 /** Client → worker: stores these values. */
 export interface UpdateWorkerData {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "update_data";
   /** Values by key. */
   readonly data: Readonly<Record<string, Serialized>>;
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id?: string;
 }
 
-/** Answer to {@linkcode UpdateWorkerData}. */
+/** Response to {@linkcode UpdateWorkerData}. */
 export interface UpdateWorkerDataReply {
   /** Bytes by key. */
   readonly nbytes: Readonly<Record<string, number>>;
   /** Always `"OK"`. */
   readonly status: "OK";
-  /** Not in Dask: how many keys the scheduler had told the worker to free when it took the values. */
+  /**
+   * Not in Dask: number of keys that the scheduler had ordered the worker to free when it stored the values.
+   */
   readonly frees?: number;
 }
 
-/** Client → scheduler: runs these failed tasks again. The answer has the keys that run again. */
+/** Client → scheduler: runs these failed tasks again. The response has the keys that run again. */
 export interface Retry {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "retry";
-  /** Keys. */
+  /** Keys of the tasks. */
   readonly keys: readonly Key[];
   /** Client that asks. */
   readonly client?: ClientId;
@@ -140,29 +140,29 @@ export interface Retry {
 
 /** Any peer → scheduler: asks which workers hold these keys. Unknown keys have no holders. */
 export interface WhoHas {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "who_has";
   /** Keys, or null for all. */
   readonly keys: readonly Key[] | null;
 }
 
-/** Any peer → scheduler: asks which results each worker holds. The answer has keys by address. */
+/** Any peer → scheduler: asks which results each worker holds. The response has keys by address. */
 export interface HasWhat {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "has_what";
   /** Addresses or names, or null for all. */
   readonly workers: readonly string[] | null;
 }
 
-/** Any peer → scheduler: asks which tasks each worker runs. The answer has keys by address. */
+/** Any peer → scheduler: asks which tasks each worker runs. The response has keys by address. */
 export interface Processing {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "processing";
   /** Addresses or names, or null for all. */
   readonly workers: readonly string[] | null;
 }
 
-/** Checks a `get_data`. Throws {@linkcode MessageError}. */
+/** Parses a `get_data` message. Throws {@linkcode MessageError}. */
 export function parseGetData(message: RawMessage): GetData {
   const { who, serializers } = message as { who?: unknown; serializers?: unknown };
   return {
@@ -173,7 +173,7 @@ export function parseGetData(message: RawMessage): GetData {
   };
 }
 
-/** Returns an answer to {@linkcode GetData}. The caller checks the values. */
+/** Parses a response to {@linkcode GetData}; undefined if it is invalid. The caller validates the values. */
 export function getDataReply(value: unknown): GetDataReply | undefined {
   if (!isRecord(value)) return undefined;
   if (value["status"] === "busy") return { status: "busy" };
@@ -185,12 +185,12 @@ export function getDataReply(value: unknown): GetDataReply | undefined {
 
 const isFrames = listOf((frame): frame is Uint8Array | null => frame === null || frame instanceof Uint8Array);
 
-/** Checks a `gather`. Throws {@linkcode MessageError}. */
+/** Parses a `gather` message. Throws {@linkcode MessageError}. */
 export function parseGather(message: RawMessage): Gather {
   return { op: "gather", keys: checkKeys(message, "keys") };
 }
 
-/** Returns an answer to {@linkcode Gather}. The caller checks the values. */
+/** Parses a response to {@linkcode Gather}; undefined if it is invalid. The caller validates the values. */
 export function gatherReply(value: unknown): GatherReply | undefined {
   if (!isRecord(value)) return undefined;
   if (value["status"] !== "error") return dataOf(value);
@@ -198,7 +198,7 @@ export function gatherReply(value: unknown): GatherReply | undefined {
   return keys === undefined ? undefined : { status: "error", keys };
 }
 
-/** Checks a `scatter`. Throws {@linkcode MessageError}. */
+/** Parses a `scatter` message. Throws {@linkcode MessageError}. */
 export function parseScatter(message: RawMessage): Scatter {
   const { broadcast } = message as Partial<Record<keyof Scatter, unknown>>;
   return {
@@ -213,19 +213,19 @@ export function parseScatter(message: RawMessage): Scatter {
 }
 
 /**
- * Checks an `update_data` to a scheduler, which is the stream's `update-data`. Throws {@linkcode
- * MessageError}.
+ * Parses an `update_data` request to a scheduler as the stream's `update-data`. Throws
+ * {@linkcode MessageError}.
  */
 export function parseUpdateDataRequest(message: RawMessage): UpdateData {
   return { ...parseUpdateData(message), op: "update-data" };
 }
 
-/** Checks an `update_data` to a worker. Throws {@linkcode MessageError}. */
+/** Parses an `update_data` request to a worker. Throws {@linkcode MessageError}. */
 export function parseUpdateWorkerData(message: RawMessage): UpdateWorkerData {
   return { op: "update_data", data: valuesOf(message) };
 }
 
-/** Returns an answer to {@linkcode UpdateWorkerData}. */
+/** Parses a response to {@linkcode UpdateWorkerData}; undefined if it is invalid. */
 export function updateWorkerDataReply(value: unknown): UpdateWorkerDataReply | undefined {
   const nbytes = isRecord(value) && value["status"] === "OK" ? keyedReply(value["nbytes"]) : undefined;
   if (nbytes === undefined || !isSizes(nbytes)) return undefined;
@@ -233,7 +233,7 @@ export function updateWorkerDataReply(value: unknown): UpdateWorkerDataReply | u
   return { status: "OK", nbytes, ...isNumber(frees) && { frees } };
 }
 
-/** Checks a `retry`. Throws {@linkcode MessageError}. */
+/** Parses a `retry` message. Throws {@linkcode MessageError}. */
 export function parseRetry(message: RawMessage): Retry {
   const { client } = message as { client?: unknown };
   return {
@@ -243,28 +243,28 @@ export function parseRetry(message: RawMessage): Retry {
   };
 }
 
-/** Checks a `who_has`. Throws {@linkcode MessageError}. */
+/** Parses a `who_has` message. Throws {@linkcode MessageError}. */
 export function parseWhoHas(message: RawMessage): WhoHas {
   return { op: "who_has", keys: optionalKeys(message, "keys") };
 }
 
-/** Checks a `has_what`. Throws {@linkcode MessageError}. */
+/** Parses a `has_what` message. Throws {@linkcode MessageError}. */
 export function parseHasWhat(message: RawMessage): HasWhat {
   return { op: "has_what", workers: checkWorkers(message) };
 }
 
-/** Checks a `processing`. Throws {@linkcode MessageError}. */
+/** Parses a `processing` message. Throws {@linkcode MessageError}. */
 export function parseProcessing(message: RawMessage): Processing {
   return { op: "processing", workers: checkWorkers(message) };
 }
 
-/** Returns a reply that maps keys to addresses of workers. */
+/** Parses a reply that maps keys to worker addresses; undefined if it is invalid. */
 export function holdersByKey(value: unknown): Record<Key, readonly Address[]> | undefined {
   const keyed = keyedReply(value);
   return keyed !== undefined && isHolders(keyed) ? keyed : undefined;
 }
 
-/** Returns a reply that maps addresses of workers to keys. */
+/** Parses a reply that maps worker addresses to keys; undefined if it is invalid. */
 export function keysByWorker(value: unknown): Record<Address, Key[]> | undefined {
   if (!isRecord(value)) return undefined;
   const byWorker: Record<Address, Key[]> = {};
@@ -288,7 +288,7 @@ function dataOf(reply: RawMessage): Extract<GatherReply, { readonly status: "OK"
   return data === undefined ? undefined : { status: "OK", data: data as Readonly<Record<Key, Serialized>> };
 }
 
-/** Returns the values by key, without checks of their content. */
+/** Returns the serialized values by key, without checking their content. */
 function valuesOf(message: RawMessage): Readonly<Record<string, Serialized>> {
   const data = checkKeyed(message, "data");
   for (const key in data) {

@@ -1,5 +1,6 @@
 /**
- * Requests to a scheduler.
+ * The table of requests that a scheduler handles. To add an operation, add a row here, and its handler in
+ * `scheduler/handlers/operations.ts`.
  *
  * @module
  */
@@ -89,13 +90,13 @@ export interface WaitForWorkers extends Plain<"wait_for_workers"> {
   readonly workers: readonly string[] | null;
   /** Seconds to wait; null for no limit. */
   readonly timeout: number | null;
-  /** Whether only workers of TypeScript count. Default: false. */
+  /** Whether only Deno workers count. Default: false. */
   readonly typescript?: boolean;
 }
 
 /**
- * Worker → scheduler: the worker has copies of results. Workers say so on their stream; this is Dask's older
- * way.
+ * Worker → scheduler: the worker has replicas of these results. This is Dask's legacy form of the stream
+ * message `add-keys`.
  */
 export interface AddKeysRequest extends Plain<"add_keys"> {
   /** Address of the worker. */
@@ -104,7 +105,7 @@ export interface AddKeysRequest extends Plain<"add_keys"> {
   readonly keys: readonly Key[];
 }
 
-/** Any client → scheduler: asks for all that the scheduler knows, to find out what went wrong. */
+/** Client → scheduler: requests a dump of the scheduler's whole state, for debugging. */
 export interface DumpState extends Plain<"dump_state"> {
   /** Names of fields that are left out. */
   readonly exclude: readonly string[];
@@ -311,7 +312,7 @@ function parseAddKeys(message: RawMessage): AddKeysRequest {
   return { op: "add_keys", worker: checkAddress(message, "worker"), keys: checkKeys(message, "keys") };
 }
 
-/** Whoever asks for these streams takes the first message for an answer. */
+/** Refuses a stream with an error reply, since its callers treat the first message as the response. */
 function forbidden(text: string): unknown {
   return errorReply(Object.assign(new Error(text), { name: "PermissionError" }));
 }

@@ -1,5 +1,5 @@
 /**
- * Requests to every role that answers requests.
+ * Requests that every server handles: schedulers, workers and nannies.
  *
  * @module
  */
@@ -8,15 +8,15 @@ import { isRecord, isText, listOf, type RawMessage } from "../types/common.ts";
 import type { LinkFacts } from "../types/facts.ts";
 import { EVERYBODY, expecting, OBSERVE, plain } from "../types/operations.ts";
 
-/** Any peer → any role: asks for the same data again. */
+/** Any peer → any server: asks the server to send `data` back. */
 export interface Echo {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "echo";
-  /** Anything. */
+  /** Any value. */
   readonly data: unknown;
 }
 
-/** Ends the link. */
+/** The `close` operation, which closes the connection. */
 export const CLOSE = {
   access: EVERYBODY,
   answer: "small",
@@ -25,7 +25,7 @@ export const CLOSE = {
   endsLink: true,
 } as const;
 
-/** Returns what it is given. */
+/** The `echo` operation, which returns its data. */
 export const ECHO = {
   access: EVERYBODY,
   answer: "small",
@@ -33,7 +33,7 @@ export const ECHO = {
   reply: (value: unknown): unknown => value,
 } as const;
 
-/** Not in Dask: asks for the open links of a role. */
+/** Not in Dask: the `links` operation, which lists a server's open connections. */
 export const LINKS = {
   access: OBSERVE,
   answer: "question",

@@ -1,5 +1,6 @@
 /**
- * Requests to a worker.
+ * The table of requests that a worker handles. To add an operation, add a row here, and its handler in
+ * `worker/operations.ts`.
  *
  * @module
  */
@@ -45,23 +46,23 @@ import { DASK_REQUESTS } from "./dask_requests.ts";
 
 /** Any administrator → worker: asks for lines of the worker's log, the latest first. */
 export interface GetLogs {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "get_logs";
   /** Number of lines; null for as many as are kept. */
   readonly n: number | null;
 }
 
-/** Any administrator → worker: calls a function outside of all tasks. */
+/** Any administrator → worker: calls a function outside the task system. */
 export interface Run {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "run";
   /** Not in Dask, which sends a pickle: the function's body (`docs/wire.md`). */
   readonly body: Uint8Array;
-  /** Its arguments. */
+  /** Serialized arguments of the function. */
   readonly args: TaskArguments;
 }
 
-/** What came of a {@linkcode Run}: the serialized result or error. */
+/** The outcome of a {@linkcode Run}: the serialized result or error. */
 export type RunReply =
   | { readonly status: "OK"; readonly result: Serialized }
   | { readonly status: "error"; readonly exception: Serialized };
@@ -75,23 +76,23 @@ function parseRun(message: RawMessage): Run {
   return isTaskArguments(args) ? { op: "run", body, args } : refuse(message, "args", "serialized arguments");
 }
 
-/** What a worker runs now: lines of text by the key of the task. */
+/** The call stack of each running task, as lines of text, by key. */
 export type CallStacks = Readonly<Record<Key, readonly string[]>>;
 
-/** What a worker's process and machine did lately (`distributed/system_monitor.py`). */
+/** Recent resource usage of a worker's process and machine (`distributed/system_monitor.py`). */
 export interface MonitorInfo {
-  /** Samples by name, the oldest first; or only the last one of each. */
+  /** Samples by metric name, oldest first; or only the latest sample of each. */
   readonly range_query: Readonly<Record<string, number | readonly number[]>>;
   /** Number of samples that were taken so far. */
   readonly count: number;
-  /** Time of the last one in seconds, by a clock of its own. */
+  /** Time of the latest sample in seconds, on the monitor's own clock. */
   readonly last_time: number;
 }
 
 /** Bytes per second by size, such as `"10 MiB"`. */
 export type Speeds = Readonly<Record<string, number>>;
 
-/** Seconds for which each size is measured, two at most; 0 measures nothing. */
+/** Parses the seconds for which a benchmark measures each size: at most 2; 0 measures nothing. */
 function lasting(message: RawMessage): { readonly duration: number } {
   return { duration: Math.min(optionalSeconds(message, "duration") ?? 0.1, 2) };
 }
@@ -163,7 +164,8 @@ export const WORKER_OPERATIONS = named({
     mayWait: true,
   },
   "actor_execute": {
-    access: { client: "submit", roles: ["scheduler"] }, // workers call no actors: clients in their tasks do
+    // not workers: tasks call actors through their own client
+    access: { client: "submit", roles: ["scheduler"] },
     answer: "parts",
     request: parseActorExecute,
     reply: expecting("what came of calls", isActorReplies),
@@ -223,7 +225,7 @@ export const WORKER_OPERATIONS = named({
     mayWait: true,
   },
   ...DASK_REQUESTS,
-  // The caller took this role for a scheduler, and waits for a scheduler's answer.
+  // The caller mistook this worker for a scheduler, so refuse in the format that a scheduler would use.
   "register-client": misplaced(SCHEDULER_OPERATIONS["register-client"]),
   "register-worker": misplaced(SCHEDULER_OPERATIONS["register-worker"]),
   ...lacking([

@@ -1,7 +1,7 @@
 /**
- * Messages of a client on its stream to the scheduler; those in the other direction are in
- * `scheduler_client.ts`. Fields and their meaning are Dask's, except for the graph: Dask sends a pickled
- * expression, this package sends rows (see `docs/wire.md`).
+ * Stream messages from a client to the scheduler; the other direction is in `scheduler_client.ts`. The fields
+ * follow Dask, except for graphs: Dask sends a pickled expression, and this package sends one row per task
+ * (see `docs/wire.md`).
  *
  * @module
  */
@@ -55,8 +55,8 @@ import {
 } from "../types/run_spec.ts";
 
 /**
- * A task in a graph: its key, its arguments, and the places of other tasks' results in them. A task for
- * Python workers has its whole pickle in place of the arguments.
+ * A task in a graph: its key, its arguments, and the positions in them where other tasks' results go. A task
+ * for Python workers has its whole pickle instead of the arguments.
  */
 export type TaskRow = readonly [key: Key, args: TaskArguments | OpaqueSpec, references: readonly Reference[]];
 
@@ -66,14 +66,14 @@ export interface TaskGroupRows {
   readonly function: FunctionHash;
   /** One row per task. */
   readonly tasks: readonly TaskRow[];
-  /** Index of their options in {@linkcode UpdateGraph.variants}. Default: they have those of the graph. */
+  /** Index of the tasks' options in {@linkcode UpdateGraph.variants}. Default: the graph's `annotations`. */
   readonly variant?: number;
 }
 
-/** Maximum number of {@linkcode UpdateGraph.variants}: each part of a graph repeats them. */
+/** Maximum number of {@linkcode UpdateGraph.variants}, because every part of a split graph repeats them. */
 export const VARIANTS_MAX = 15;
 
-/** Options of tasks, in the spelling of Dask's annotations. */
+/** Task options, named as Dask's annotations. */
 export interface GraphAnnotations {
   /** Higher runs earlier. Default: 0. */
   readonly priority?: number;
@@ -83,34 +83,37 @@ export interface GraphAnnotations {
   readonly allow_other_workers?: boolean;
   /** Number of times that a failed task runs again. Default: 0. */
   readonly retries?: number;
-  /** Not in Dask: when failed tasks run again, and after which errors. Default: at once, after all. */
+  /** Not in Dask: retry delays, and which errors are retried. Default: immediately, after any error. */
   readonly retry_policy?: RetryPolicy;
   /** Abstract resources that each task needs while it runs. Default: none. */
   readonly resources?: Readonly<Record<string, number>>;
-  /** Whether each task makes an actor. Default: false. */
+  /** Whether each task creates an actor. Default: false. */
   readonly actor?: boolean;
   /** Not in Dask: seconds that a run may take. Default: no limit. */
   readonly timeout?: number;
-  /** Not in Dask: what the tasks may do, if that is less than their workers allow. */
+  /** Not in Dask: restricts the tasks to fewer permissions than their workers have. */
   readonly permissions?: Permissions;
-  /** Not in Dask, where they lie beside the others: what a program notes about its tasks. */
+  /** User-defined annotations. Not in Dask, which mixes them with the others. */
   readonly own?: Readonly<Record<string, unknown>>;
 }
 
 /** Client → scheduler: new tasks. The sender wants all of them. */
 export interface UpdateGraph extends Numbered {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "update-graph";
   /**
-   * The tasks, by function. A task can refer to tasks before it in the message, and to tasks that the
-   * scheduler knows. In a small graph it can also refer to tasks behind it.
+   * The tasks, grouped by function. A task can refer to earlier tasks in the message, and to tasks that the
+   * scheduler knows. In a small graph it can also refer to later tasks.
    */
   readonly groups: readonly TaskGroupRows[];
   /** Function bodies that this client has not sent yet, or has released since. */
   readonly functions: readonly HashedBody[];
   /** Options of the tasks whose group names no variant. */
   readonly annotations: GraphAnnotations;
-  /** Other options, with the same priority. Only tasks of one message are put in order together. */
+  /**
+   * Alternative sets of options, all with the same priority. They let differing tasks share one message,
+   * which matters because only the tasks of one message are ordered together.
+   */
   readonly variants?: readonly GraphAnnotations[];
   /** Seconds within which graphs share a generation. */
   readonly fifo_timeout: number;
@@ -118,7 +121,7 @@ export interface UpdateGraph extends Numbered {
 
 /** Client → scheduler: this client no longer needs these function bodies. */
 export interface ClientReleasesFunctions {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "client-releases-functions";
   /** Hashes sent before in {@linkcode UpdateGraph.functions}. */
   readonly functions: readonly FunctionHash[];
@@ -126,73 +129,73 @@ export interface ClientReleasesFunctions {
 
 /** Client → scheduler: the sender wants these keys, which other clients submitted. */
 export interface ClientDesiresKeys extends Numbered {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "client-desires-keys";
-  /** Keys. */
+  /** Keys of the tasks. */
   readonly keys: readonly Key[];
-  /** In the name of {@linkcode FIRE_AND_FORGET}, as {@linkcode FireAndForget}. */
+  /** With {@linkcode FIRE_AND_FORGET} here, the message means {@linkcode FireAndForget}. */
   readonly client?: ClientId;
 }
 
-/** Name under which the scheduler wants tasks that run although no client waits for them. */
+/** The reserved client name that holds tasks which must run although no client waits for them. */
 export const FIRE_AND_FORGET = "fire-and-forget" as ClientId;
 
 /**
- * Client → scheduler: these tasks are to run to their end, also when no client wants them any more. On the
- * wire it is a {@linkcode ClientDesiresKeys} in the name of {@linkcode FIRE_AND_FORGET}.
+ * Client → scheduler: run these tasks to completion, even if no client wants them any more. On the wire it is
+ * a {@linkcode ClientDesiresKeys} from the client {@linkcode FIRE_AND_FORGET}.
  */
 export interface FireAndForget extends Numbered {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "fire-and-forget";
-  /** Keys. */
+  /** Keys of the tasks. */
   readonly keys: readonly Key[];
 }
 
 /** Client → scheduler: the sender no longer wants these keys. */
 export interface ClientReleasesKeys {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "client-releases-keys";
-  /** Keys. */
+  /** Keys of the tasks. */
   readonly keys: readonly Key[];
 }
 
 /** Client → scheduler: cancels these keys. */
 export interface CancelKeys extends Numbered {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "cancel-keys";
-  /** Keys. */
+  /** Keys of the tasks. */
   readonly keys: readonly Key[];
-  /** Whether they are cancelled even if other clients want them. */
+  /** Whether to cancel the keys even if other clients want them. */
   readonly force: boolean;
-  /** Reason that clients are told. */
+  /** Short reason, reported to clients. */
   readonly reason: string;
-  /** Longer text, or null. */
+  /** Longer explanation, or null. */
   readonly msg: string | null;
 }
 
 /** Client → scheduler: asks for another report about this key. */
 export interface ReportKey {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "report-key";
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
 }
 
 /** Client → scheduler: a heartbeat. */
 export interface HeartbeatClient {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "heartbeat-client";
 }
 
 /** Client → scheduler: the sender leaves; all keys that it wants are released. */
 export interface CloseClient {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "close-client";
 }
 
 /** Either side of any stream: the last message. */
 export interface CloseStream {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "close-stream";
 }
 
@@ -202,8 +205,8 @@ function parseReleaseFunctions(message: RawMessage): ClientReleasesFunctions {
 }
 
 /**
- * Returns keys that are only looked up. They can be longer than keys may be: there is no such task, and a
- * client names it among others.
+ * Parses keys that are only looked up. Overlong keys are tolerated: they match no task, and must not make the
+ * valid keys in the same message fail.
  */
 function namedKeys(message: RawMessage): readonly Key[] {
   const { keys } = message;
@@ -242,7 +245,7 @@ export function taskCount({ groups }: UpdateGraph): number { // hot: per batch
   return sum(groups, ({ tasks }) => tasks.length);
 }
 
-/** Whether any task of a graph takes the result of another, which may be of an earlier graph. */
+/** Whether any task of a graph has a dependency, which may be in an earlier graph. */
 export function takesResults({ groups }: UpdateGraph): boolean { // hot: per batch
   for (const { tasks } of groups) for (const row of tasks) if (row[2].length > 0) return true;
   return false;
@@ -268,7 +271,7 @@ function parseUpdateGraph(message: RawMessage): UpdateGraph | PickledGraph {
       if (!isRow || references === undefined) {
         throw new MessageError(`Cannot handle "update-graph": a task is not [key, args, references]`);
       }
-      if (references !== row[2]) row[2] = references; // Futures of Python's programs can have tuples as keys
+      if (references !== row[2]) row[2] = references; // Futures of Python clients can have tuples as keys
     }
   }
   checkBodies(message);
@@ -290,7 +293,7 @@ function checkVariants(message: RawMessage, { priority }: RawMessage): readonly 
   return variants;
 }
 
-/** Workers that a graph can name: they are looked through for each task. */
+/** Maximum number of workers in a restriction, because the list is scanned for each task. */
 const PLACES_MAX = 10_000;
 
 const ANNOTATIONS: Readonly<Record<string, (value: unknown) => boolean>> = {
@@ -335,7 +338,7 @@ export const CLIENT_STREAM = named({
   },
   "cancel-keys": { access: SUBMIT, parse: parseCancelKeys, parts: cancelParts },
   "update-data": { access: SUBMIT, parse: parseUpdateData, parts: valueParts },
-  // The answer can contain a small result, or an error with arguments in it.
+  // Not for observers: the report can contain a small result, or an error that quotes arguments.
   "report-key": { access: SUBMIT, parse: aboutKey<ReportKey> },
   "heartbeat-client": { access: OBSERVE, parse: unchecked<HeartbeatClient> },
   "close-client": { access: OBSERVE, parse: unchecked<CloseClient> },
@@ -352,8 +355,8 @@ export function awaitedKeys(message: ClientStreamMessage): readonly Key[] {
 }
 
 /**
- * Returns the keys that the sender of a message waits for, although it could not be parsed; undefined if they
- * can't be read. They can be longer than keys may be.
+ * Returns the keys that the sender of an invalid message waits for, including overlong ones; undefined if
+ * even the keys can't be read.
  */
 export function keysOfInvalid(message: RawMessage): readonly Key[] | undefined {
   const { op, groups, keys, who_has: whoHas } = message;
@@ -397,5 +400,5 @@ export type ClientStreamMessage = MessageOf<typeof CLIENT_STREAM>;
 export const parseClientStreamMessage: (message: RawMessage) => ClientStreamMessage | undefined =
   streamParser(CLIENT_STREAM, () => undefined);
 
-/** Cuts a large message from a client. */
+/** Splits a large message from a client into parts. */
 export const clientStreamParts: (message: RawMessage) => Parts | undefined = streamParts(CLIENT_STREAM);

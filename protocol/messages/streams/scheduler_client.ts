@@ -1,7 +1,6 @@
 /**
- * Messages of the scheduler on a client's stream; those in the other direction are in `client_scheduler.ts`.
- * Fields and their meaning are Dask's. Additions of this package are marked "Not in Dask", and described in
- * `docs/wire.md`.
+ * Stream messages from the scheduler to a client; the other direction is in `client_scheduler.ts`. The fields
+ * follow Dask. This package's additions are marked "Not in Dask", and described in `docs/wire.md`.
  *
  * @module
  */
@@ -32,11 +31,11 @@ import { withShortError } from "../types/short_error.ts";
 import { aboutKey, type CloseStream } from "./client_scheduler.ts";
 
 /**
- * Scheduler → client, not in Dask: the client's message with this number was handled. Reports after this one
- * are about the time after that, reports before it about the time before.
+ * Scheduler → client, not in Dask: acknowledges the client's message with this number. Later reports reflect
+ * that message; earlier ones don't.
  */
 export interface Heard {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "heard";
   /** Number of the message. */
   readonly number: number;
@@ -44,9 +43,9 @@ export interface Heard {
 
 /** Scheduler → client: the task's result is in the memory of a worker. */
 export interface KeyInMemory {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "key-in-memory";
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
   /** Pickle of the result's type, or of its name. */
   readonly type?: Uint8Array | null;
@@ -54,15 +53,15 @@ export interface KeyInMemory {
   readonly workers?: readonly Address[];
   /** The result itself as an inline value, if it is small and was just computed (see `docs/wire.md`). */
   readonly result?: Uint8Array | undefined;
-  /** Not in Dask: bytes of a result that has to be fetched, as its worker counts them. */
+  /** Not in Dask: size in bytes of a result that must be fetched, as measured by its worker. */
   readonly nbytes?: number | undefined;
 }
 
 /** Scheduler → client: the task failed. */
 export interface ClientTaskErred {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "task-erred";
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
   /** The error; see `protocol/values/remote_error.ts`. */
   readonly exception: Serialized | Uint8Array | string | null;
@@ -72,74 +71,74 @@ export interface ClientTaskErred {
   readonly blame?: Blame;
 }
 
-/** Where the error of a failed task comes from. */
+/** The origin of a failed task's error. */
 export interface Blame {
-  /** Keys from the task that raised it to the one that was asked for; a long path lacks its middle. */
+  /** Keys from the task that raised the error to the requested task. A long path has its middle omitted. */
   readonly path: readonly Key[];
-  /** Worker that ran the task that raised it; null if none did. */
+  /** The worker that ran the task which raised the error; null if it never ran. */
   readonly worker: Address | null;
-  /** Number of that run, from 1. */
+  /** Attempt number of that run, starting at 1. */
   readonly attempt: number;
 }
 
 /** Scheduler → client: the result was lost. It is computed again if possible. */
 export interface LostData {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "lost-data";
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
 }
 
 /** Scheduler → client: the failed task runs again. */
 export interface TaskRetried {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "task-retried";
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
 }
 
 /** Scheduler → client: these keys will never be computed. */
 export interface CancelledKeys {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "cancelled-keys";
-  /** Keys. */
+  /** Keys of the tasks. */
   readonly keys: readonly Key[];
-  /** Why. */
+  /** Short reason for the cancellation. */
   readonly reason?: string | null;
-  /** Longer reason. */
+  /** Longer explanation. */
   readonly msg?: string | null;
 }
 
 /** Scheduler → client: the interval between {@linkcode HeartbeatClient}s. */
 export interface AdjustHeartbeatInterval {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "adjust-heartbeat-interval";
-  /** Seconds. */
+  /** The interval in seconds. */
   readonly interval: number;
 }
 
-/** Scheduler → client: goodbye. */
+/** Scheduler → client: the scheduler is closing the stream gracefully. */
 export interface StreamClosed {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "stream-closed";
 }
 
 /**
- * Scheduler → client, not in Dask: these tasks are still wanted by the client, which is back after its link
- * broke. Those that it wants and that are not named before {@linkcode Resumed} were cancelled meanwhile.
+ * Scheduler → client, not in Dask: after a reconnect, lists tasks that the scheduler still holds for the
+ * client. Any that are not listed before {@linkcode Resumed} were cancelled while it was disconnected.
  */
 export interface StillWanted {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "still-wanted";
-  /** How far these tasks are. */
+  /** Status of these tasks. */
   readonly status: "pending" | "finished" | "error";
-  /** Keys. */
+  /** Keys of the tasks. */
   readonly keys: readonly Key[];
 }
 
-/** Scheduler → client, not in Dask: all that the client still wants was named. */
+/** Scheduler → client, not in Dask: ends the {@linkcode StillWanted} messages of a reconnect. */
 export interface Resumed {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "resumed";
 }
 
@@ -178,9 +177,9 @@ function parseAdjustHeartbeat(message: RawMessage): AdjustHeartbeatInterval {
   return message as unknown as AdjustHeartbeatInterval;
 }
 
-/** Scheduler → client: the cluster was restarted, and nothing that the client wants is there any more. */
+/** Scheduler → client: the cluster was restarted, and all of the client's tasks are gone. */
 export interface RestartReport {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "restart";
 }
 
@@ -209,7 +208,7 @@ export const CLIENT_REPORTS = named({
 /** Any message from the scheduler on a client's stream, after the registration. */
 export type ClientReport = MessageOf<typeof CLIENT_REPORTS>;
 
-/** Cuts a large message from the scheduler to a client. */
+/** Splits a large message from the scheduler to a client into parts. */
 export const clientReportParts: (message: RawMessage) => Parts | undefined = streamParts(CLIENT_REPORTS);
 
 /**

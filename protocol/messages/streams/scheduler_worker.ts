@@ -1,7 +1,6 @@
 /**
- * Messages of the scheduler on a worker's stream; those in the other direction are in `worker_scheduler.ts`.
- * Fields and their meaning are Dask's. Additions of this package are marked "Not in Dask", and described in
- * `docs/wire.md`.
+ * Stream messages from the scheduler to a worker; the other direction is in `worker_scheduler.ts`. The fields
+ * follow Dask. This package's additions are marked "Not in Dask", and described in `docs/wire.md`.
  *
  * @module
  */
@@ -43,47 +42,47 @@ import { functionParts, holderParts, keyParts, type Parts, resultParts, valuePar
 import { checkBodies, type HashedBody, parseRunSpec, type RunSpec } from "../types/run_spec.ts";
 import { type AboutKeys, aboutKeys, parseStatusChange } from "./worker_scheduler.ts";
 
-/** A result that a task takes. */
+/** A dependency of a task: its key, its size, and the workers that hold it. */
 export type Input = readonly [key: Key, nbytes: number, holders: readonly Address[]];
 
 /** Scheduler → worker: run a task. */
 export interface ComputeTask {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "compute-task";
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
-  /** Grows with each assignment, so that late answers can be recognised. */
+  /** Increases with each assignment, so that reports about an earlier one can be recognized. */
   readonly run_id: number;
-  /** Smaller runs first. */
+  /** Priority of the task; smaller runs first. */
   readonly priority: Priority;
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
   /** Holders of each dependency. */
   readonly who_has: Readonly<Record<string, readonly Address[]>>;
   /** Bytes of each dependency. */
   readonly nbytes: Readonly<Record<string, number>>;
-  /** The task. */
+  /** Definition of the task. */
   readonly run_spec: RunSpec;
-  /** Abstract resources. */
+  /** Abstract resources that the task needs, or null. */
   readonly resource_restrictions: Readonly<Record<string, number>> | null;
   /** Whether the result is an actor. */
   readonly actor: boolean;
-  /** Any data. */
+  /** Annotations of the task. */
   readonly annotations: Readonly<Record<string, unknown>>;
   /** Dask's span, or null. */
   readonly span_id: string | null;
   /**
-   * Not in Dask: the dependencies, in place of `who_has` and `nbytes`. V8 takes long for objects whose
-   * properties have ever new names. Read both forms by {@linkcode inputsOf}.
+   * Not in Dask: the dependencies as an array, replacing `who_has` and `nbytes`, because V8 is slow to create
+   * objects with new property names each time. {@linkcode inputsOf} reads both forms.
    */
   readonly inputs?: readonly Input[];
-  /** Not in Dask: the scheduler has use for the result, so {@linkcode TaskFinished} includes a small one. */
+  /** Not in Dask: whether {@linkcode TaskFinished} should include the result, if it is small. */
   readonly inline_result?: boolean;
-  /** Not in Dask: number of this run, if the task failed before. */
+  /** Not in Dask: attempt number of this run, if the task failed before. */
   readonly attempt?: number;
 }
 
-/** Returns the dependencies of a task. A size that is not known, or is none, is -1. */
+/** Returns the dependencies of a task. An unknown or invalid size becomes -1. */
 export function inputsOf( // hot: per task
   { inputs, who_has, nbytes }: Pick<ComputeTask, "inputs" | "who_has" | "nbytes">,
 ): readonly Input[] {
@@ -95,160 +94,160 @@ export function inputsOf( // hot: per task
 
 /** Scheduler → worker: these results are no longer needed. */
 export interface FreeKeys extends AboutKeys {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "free-keys";
   /**
-   * Not in Dask: the scheduler knew of these results here, and counts them as gone already. The worker need
-   * not confirm those of which it told only that it had computed them.
+   * Not in Dask: the scheduler knew that this worker held these results, and already counts them as freed.
+   * The worker need not confirm those that it only ever reported as computed.
    */
   readonly quiet?: true;
 }
 
 /**
- * Not in Dask, scheduler → worker: a thread idles elsewhere, so the worker gives back those of these tasks
- * that have not begun. Each comes back as {@linkcode Reschedule}.
+ * Not in Dask, scheduler → worker: give back those of these tasks that have not started, because another
+ * worker has an idle thread. The worker returns each with a {@linkcode Reschedule}.
  */
 export interface RecallTasks extends AboutKeys {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "recall-tasks";
 }
 
 /** Scheduler → worker: fetches copies of these results. */
 export interface AcquireReplicas {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "acquire-replicas";
-  /** Holders of each. */
+  /** Addresses of the workers that hold each key. */
   readonly who_has: Readonly<Record<string, readonly Address[]>>;
-  /** Bytes of each. */
+  /** Size in bytes of each value. */
   readonly nbytes: Readonly<Record<string, number>>;
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
 }
 
 /**
- * Not in Dask, scheduler → worker: holds these results from now on. Each is answered with
- * `add-keys`, or with `release-worker-data` if it can't be taken.
+ * Not in Dask, scheduler → worker: store these results. The worker confirms each with `add-keys`, or with
+ * `release-worker-data` if it can't store it.
  */
 export interface KeepResults {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "keep-results";
-  /** Each as one MessagePack frame. */
+  /** The results, each as one MessagePack frame. */
   readonly results: readonly (readonly [key: Key, frame: Uint8Array])[];
-  /** The answers have it, too. */
+  /** Stimulus ID, which the worker echoes in its confirmations. */
   readonly stimulus_id: string;
 }
 
 /** Scheduler → worker: drops the worker's copies of these results. */
 export interface RemoveReplicas extends AboutKeys {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "remove-replicas";
 }
 
 /** Scheduler → worker: the current holders of keys. */
 export interface RefreshWhoHas {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "refresh-who-has";
-  /** Holders of each. */
+  /** Addresses of the workers that hold each key. */
   readonly who_has: Readonly<Record<string, readonly Address[]>>;
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
 }
 
 /** Scheduler → worker: a peer left. */
 export interface RemoveWorker {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "remove-worker";
-  /** The peer. */
+  /** Address of the worker that left. */
   readonly worker: Address;
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
 }
 
 /** Scheduler → worker: shut down. */
 export interface CloseWorker {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "close";
-  /** Why. {@linkcode RESTART} means that a worker of this package registers again. */
+  /** Reason for closing. After {@linkcode RESTART}, a Deno worker registers again. */
   readonly reason: string;
 }
 
-/** Why a worker is closed that is to come back. */
+/** The reason given to a worker that is closed for a restart. */
 export const RESTART = "scheduler-restart";
 
 /** Not in Dask, scheduler → worker: bodies of functions that later tasks name. */
 export interface RegisterFunctions {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "register-functions";
-  /** The bodies. */
+  /** The function bodies, with their hashes. */
   readonly functions: readonly HashedBody[];
 }
 
 /**
- * Not in Dask, scheduler → worker: functions that later tasks will not name unless their bodies are sent
- * again.
+ * Not in Dask, scheduler → worker: forget these functions. A later task that needs one is preceded by its
+ * body again.
  */
 export interface FreeFunctions {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "free-functions";
-  /** Hashes. */
+  /** Hashes of the functions. */
   readonly functions: readonly FunctionHash[];
 }
 
 /**
- * Not in Dask, scheduler → worker: whether a client wants to know what tasks write to their console. Then the
- * worker sends each line as an event of {@linkcode CONSOLE_TOPIC}.
+ * Not in Dask, scheduler → worker: turns forwarding of the tasks' console output on or off. While it is on,
+ * the worker sends each line as an event of {@linkcode CONSOLE_TOPIC}.
  */
 export interface TellConsole {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "tell-console";
-  /** Whether from now on. */
+  /** Whether to forward console output from now on. */
   readonly wanted: boolean;
 }
 
-/** Topic of what tasks write to their console. */
+/** The topic for the console output of tasks. */
 export const CONSOLE_TOPIC = "console";
-/** Topics of what Python's tasks print and warn of. Python's clients subscribe to them by themselves. */
+/** The topics for prints and warnings of Python tasks. Python clients subscribe to them automatically. */
 export const PYTHON_TOPICS: readonly string[] = ["print", "warn"];
 
-/** Whether a topic has what tasks say. That is for those who may have their results. */
+/** Whether a topic carries task output, which only clients with access to results may read. */
 export function isOfTasks(topic: string): boolean {
-  // `Client.forward_logging` makes the last ones.
+  // Dask's `Client.forward_logging` creates the `forwarded-log-record` topics.
   return topic === CONSOLE_TOPIC || PYTHON_TOPICS.includes(topic) || topic.startsWith("forwarded-log-record");
 }
 
 /**
- * Scheduler → worker: gives a task back, if it has not begun. This package's scheduler sends it to Python's
- * workers alone; ours get `recall-tasks`. With a key of no task, it asks whether the orders to free values
- * before it were carried out (`docs/wire.md`).
+ * Scheduler → worker: give a task back if it has not started. This package's scheduler steals this way only
+ * from Python workers; Deno workers get `recall-tasks`. With a key that is not a task, it is a barrier: the
+ * response shows that earlier `free-keys` messages were handled (`docs/wire.md`).
  */
 export interface StealRequest {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "steal-request";
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
 }
 
-/** Python's scheduler → worker: this task is not wanted any more. Does nothing if it has begun. */
+/** Python's scheduler → worker: cancels this task, unless it has started. */
 export interface CancelCompute {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "cancel-compute";
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
 }
 
-/** Scheduler → Python worker: a run of a shuffle is over. */
+/** Scheduler → Python worker: a run of a shuffle has failed or ended. */
 export interface ShuffleFail {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "shuffle-fail";
-  /** The shuffle. */
+  /** ID of the shuffle. */
   readonly shuffle_id: string;
-  /** Its run. */
+  /** ID of the shuffle's run. */
   readonly run_id: number;
-  /** Why. */
+  /** Why the run ended. */
   readonly message: string;
 }
 
@@ -300,7 +299,7 @@ function withInputs(message: RawMessage): RawMessage { // hot: per task
   return { ...message, inputs: canonical };
 }
 
-/** Checks where results are, and how large. Returns the message with canonical keys. */
+/** Validates `who_has` and `nbytes`. Returns the message with canonical keys. */
 function withHolders(message: RawMessage): RawMessage { // hot: per task
   const whoHas = checkWhoHas(message, "who_has");
   const nbytes = checkKeyed(message, "nbytes");
@@ -406,5 +405,5 @@ export const parseWorkerCommand: (message: RawMessage) => WorkerCommand = stream
   },
 );
 
-/** Cuts a large message from the scheduler to a worker. */
+/** Splits a large message from the scheduler to a worker into parts. */
 export const workerCommandParts: (message: RawMessage) => Parts | undefined = streamParts(WORKER_COMMANDS);

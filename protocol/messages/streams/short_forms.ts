@@ -1,6 +1,6 @@
 /**
- * The messages of which there is one for each task, in short. Roles of this package write them so to each
- * other; see `docs/wire.md`.
+ * Compact forms of the messages that are sent once per task. Only peers that both run this package use them;
+ * see `docs/wire.md`.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import type { ComputeTask } from "./scheduler_worker.ts";
 import { isNative, type NativeSpec } from "../types/run_spec.ts";
 import type { ReleaseWorkerData, TaskFinished } from "./worker_scheduler.ts";
 
-/** A task with more dependencies is written as a map, which can be decoded bit by bit. */
+/** A task with more dependencies than this is written as a map, which can be decoded incrementally. */
 const REFERENCES_MAX = 50;
 
 const NONE: readonly never[] = [];
@@ -105,7 +105,7 @@ function readSteps(from: ValueReader): unknown { // hot: per task
   const run = { action: "compute", start: from.next(), stop: from.next() };
   const earlier = from.next();
   if (earlier === null) return [run];
-  return Array.isArray(earlier) ? [...earlier, run] : earlier; // the message's parser refuses others
+  return Array.isArray(earlier) ? [...earlier, run] : earlier; // the message's parser rejects non-arrays
 }
 
 const keyInMemory: ShortForm<KeyInMemory> = { // hot: per task
@@ -140,7 +140,7 @@ const releaseWorkerData: ShortForm<ReleaseWorkerData> = { // hot: per task
   read: (from) => ({ op: "release-worker-data", key: from.next(), stimulus_id: from.repeated() }),
 };
 
-/** All short forms. Peers rely on their order and values: a new form needs a feature (`docs/wire.md`). */
+/** All compact forms. Their order and layout are wire format: a new one needs a feature (`docs/wire.md`). */
 export const SHORT_FORMS: ShortForms = new ShortForms(
   [computeTask, taskFinished, keyInMemory, releaseWorkerData],
   { graphs: ["update-graph"] },

@@ -1,5 +1,6 @@
 /**
- * Smaller messages that a sender puts in place of one: if the peer does not take it, or can begin sooner.
+ * Splits a stream message at the sender, because it exceeds the peer's limits or so that the peer can start
+ * sooner.
  *
  * @module
  */
@@ -9,15 +10,15 @@ import type { RawMessage } from "../types/common.ts";
 import { isLacking, type StreamTable } from "../types/operations.ts";
 import { graphParts, PART_SIZE, type Parts } from "../types/parts.ts";
 
-/** Number of tasks or keys in a part: the first number that cuts the message counts. */
+/** Candidate numbers of tasks or keys per part. The largest one that splits the message is used. */
 const SIZES = [10_000, 1000, 100, 10, 1];
-/** Tasks in the first parts of a large map. A scheduler is slow until V8 has optimized its code. */
+/** Number of tasks in the first parts of a large map, while V8 has not yet optimized the scheduler's code. */
 const FIRST_PART_SIZE = 125;
-/** Number of usual parts that are cut to that size. The first may have only the function. */
+/** Number of leading parts that are split further, to that size. The first may hold only the function. */
 const FIRST_PARTS = 3;
 
 /**
- * Returns smaller messages with the same meaning, by the row of the message; none if there are none.
+ * Returns smaller messages with the same meaning; an empty array if the message can't be made smaller.
  *
  * @param table Table of the messages in this direction of the stream.
  */
@@ -36,14 +37,14 @@ export function splitMessage<Message extends { readonly op: string }>(
 }
 
 /**
- * Returns the parts of a large graph whose tasks take no results; undefined for any other message. Its first
- * tasks then run while the others are on their way (`docs/decisions/0132-large-maps-go-in-parts.md`).
+ * Splits a large graph of independent tasks, so that the first tasks run while the others are still being
+ * sent. Returns undefined for any other message.
  */
 // hot: per message
 export function splitMap(message: ClientStreamMessage): readonly ClientStreamMessage[] | undefined {
   if (message.op !== "update-graph") return undefined;
   if (taskCount(message) <= PART_SIZE || takesResults(message)) return undefined;
-  // By a few tasks of several functions, the scheduler could not tell which of them are to be queued.
+  // Parts with several functions stay whole: from a few tasks, the scheduler can't tell which to queue.
   return cutTo(message, PART_SIZE).flatMap((part, i) =>
     i < FIRST_PARTS && part.groups.length === 1 ? cutTo(part, FIRST_PART_SIZE) : part
   );

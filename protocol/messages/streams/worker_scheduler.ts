@@ -1,7 +1,6 @@
 /**
- * Messages of a worker on its stream to the scheduler; those in the other direction are in
- * `scheduler_worker.ts`. Fields and their meaning are Dask's. Additions of this package are marked "Not in
- * Dask", and described in `docs/wire.md`.
+ * Stream messages from a worker to the scheduler; the other direction is in `scheduler_worker.ts`. The fields
+ * follow Dask. This package's additions are marked "Not in Dask", and described in `docs/wire.md`.
  *
  * @module
  */
@@ -30,24 +29,24 @@ import { checkTopics } from "../requests/coordination.ts";
 import { withShortError } from "../types/short_error.ts";
 import type { StartStop } from "../types/start_stop.ts";
 
-/** Characters of a {@linkcode FetchFailed.reason}; the rest is cut off. */
+/** Maximum characters of a {@linkcode FetchFailed.reason}; the rest is truncated. */
 const REASON_MAX = 1000;
 
-/** A message about keys, with its cause. */
+/** A message about several keys, with its stimulus ID. */
 export interface AboutKeys {
-  /** Keys. */
+  /** Keys of the tasks. */
   readonly keys: readonly Key[];
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
 }
 
 /** Worker → scheduler: a task's result is in memory here. */
 export interface TaskFinished {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "task-finished";
   /** Always `"OK"`. */
   readonly status: "OK";
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
   /** Echo of {@linkcode ComputeTask.run_id}. */
   readonly run_id: number;
@@ -57,13 +56,13 @@ export interface TaskFinished {
   readonly type: Uint8Array;
   /** Name of the result's type. */
   readonly typename: string;
-  /** Any data. */
+  /** Metadata that the worker attached to the task. */
   readonly metadata: Readonly<Record<string, unknown>>;
-  /** Thread that ran it. */
+  /** ID of the thread that ran the task. */
   readonly thread: number | null;
-  /** Timed steps. */
+  /** Start and stop times of each step of the task. */
   readonly startstops: readonly StartStop[];
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
   /**
    * Not in Dask: the result as an inline value, if {@linkcode ComputeTask.inline_result} asked for it
@@ -74,11 +73,11 @@ export interface TaskFinished {
 
 /** Worker → scheduler: a task failed. */
 export interface TaskErred {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "task-erred";
   /** Always `"error"`. */
   readonly status: "error";
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
   /** Echo of {@linkcode ComputeTask.run_id}. */
   readonly run_id: number;
@@ -86,43 +85,43 @@ export interface TaskErred {
   readonly exception: Serialized;
   /** Python's traceback, or null. */
   readonly traceback: Serialized | null;
-  /** Short text. */
+  /** Short description of the error. */
   readonly exception_text: string;
-  /** Stack as text. */
+  /** Stack trace as a string. */
   readonly traceback_text: string;
-  /** Thread that ran it. */
+  /** ID of the thread that ran the task. */
   readonly thread: number | null;
-  /** Timed steps. */
+  /** Start and stop times of each step of the task. */
   readonly startstops: readonly StartStop[];
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
 }
 
 /** Worker → scheduler: the sender now holds copies of these results. */
 export interface AddKeys extends AboutKeys {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "add-keys";
 }
 
 /** Worker → scheduler: the sender no longer holds this result. */
 export interface ReleaseWorkerData {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "release-worker-data";
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
 }
 
 /** Worker → scheduler: the sender does not run this task after all; it has to be placed again. */
 export interface Reschedule {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "reschedule";
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
   /** Not in Dask: echo of {@linkcode ComputeTask.run_id}, in the answer to {@linkcode RecallTasks}. */
   readonly run_id?: number;
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
 }
 
@@ -131,53 +130,53 @@ export interface Reschedule {
  * the pool.
  */
 export interface LongRunning {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "long-running";
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
   /** Echo of {@linkcode ComputeTask.run_id}. */
   readonly run_id: number;
-  /** Seconds that it ran in the pool; null if unknown. */
+  /** Seconds that the task ran in the pool; null if unknown. */
   readonly compute_duration: number | null;
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
 }
 
 /** Worker → scheduler: none of the holders that the sender knows has these keys. */
 export interface RequestRefreshWhoHas extends AboutKeys {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "request-refresh-who-has";
 }
 
 /**
- * Not in Dask, worker → scheduler: the sender can't get these results from a peer that should hold them, and
- * trying again does not help.
+ * Not in Dask, worker → scheduler: fetching these results from a peer that should hold them has failed
+ * permanently.
  */
 export interface FetchFailed extends AboutKeys {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "fetch-failed";
-  /** The peer. */
+  /** Address of that peer. */
   readonly worker: Address;
   /** The reason, as a sentence that names both workers. */
   readonly reason: string;
 }
 
 /**
- * Not in Dask, worker → scheduler: the sender was given these values by links that have ended. It is told to
- * free those that nobody has announced.
+ * Not in Dask, worker → scheduler: these values were scattered to the worker over connections that have since
+ * closed. The scheduler orders it to free those that no client has announced.
  */
 export interface CheckData extends AboutKeys {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "check-data";
 }
 
-/** Worker → scheduler: the worker's new status. Scheduler → worker: the status that it has to take. */
+/** Worker → scheduler: reports the worker's new status. Scheduler → worker: sets it. */
 export interface WorkerStatusChange {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "worker-status-change";
-  /** Status. */
+  /** The new status. */
   readonly status: WorkerStatus;
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
 }
 
@@ -186,23 +185,23 @@ export interface WorkerStatusChange {
  * cancelled tasks hold threads, or no longer do.
  */
 export interface WorkerThreads {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "worker-threads";
-  /** Threads that take tasks; 0 if there is none at the moment. */
+  /** Number of threads available for tasks; may be 0. */
   readonly nthreads: number;
-  /** What caused it. */
+  /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
 }
 
-/** Worker → scheduler: sent every minute, to keep the link open. */
+/** Worker → scheduler: sent every minute, to keep the connection open. */
 export interface KeepAlive {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "keep-alive";
 }
 
 /** Worker → scheduler: an event for the log. */
 export interface LogEvent {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "log-event";
   /** Topics. */
   readonly topic: readonly string[];
@@ -253,7 +252,7 @@ function parseWorkerThreads(message: RawMessage): WorkerThreads {
   return message as unknown as WorkerThreads;
 }
 
-/** Parses a new status. */
+/** Parses a `worker-status-change` message. */
 export function parseStatusChange(message: RawMessage): WorkerStatusChange {
   checkStatus(message);
   return message as unknown as WorkerStatusChange;
@@ -290,11 +289,11 @@ function checkStartStops(message: RawMessage): void {
 
 /** Worker → scheduler: answer to {@linkcode StealRequest}. */
 export interface StealResponse {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "steal-response";
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
-  /** State in which the task was. The worker gave it back if it had not begun. */
+  /** The task's state when the request arrived. The worker gave it back if it had not started. */
   readonly state: string | null;
   /** Echo of {@linkcode StealRequest.stimulus_id}. */
   readonly stimulus_id: string;
@@ -347,5 +346,5 @@ export type WorkerStreamMessage = MessageOf<typeof WORKER_STREAM>;
 export const parseWorkerStreamMessage: (message: RawMessage) => WorkerStreamMessage | undefined =
   streamParser(WORKER_STREAM, () => undefined);
 
-/** Cuts a large message from a worker. */
+/** Splits a large message from a worker into parts. */
 export const workerStreamParts: (message: RawMessage) => Parts | undefined = streamParts(WORKER_STREAM);

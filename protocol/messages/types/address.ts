@@ -1,5 +1,6 @@
 /**
- * Parts of addresses, for state machines. `comm/core/address.ts` checks addresses for listening and dialling.
+ * String helpers for addresses that the state machines can use. `comm/core/address.ts` validates addresses
+ * for listening and dialling.
  *
  * @module
  */
@@ -23,19 +24,19 @@ export function withoutScheme(address: string): string {
   return separator < 0 ? address : address.slice(separator + 3);
 }
 
-/** Location with an IPv4 address as host, and with a port or without. */
+/** Matches an IPv4 address, with or without a port. */
 const IPV4 = /^\d{1,3}(?:\.\d{1,3}){3}(?::\d+)?$/;
-/** Location whose host is an IPv4 address in the short or hexadecimal forms that systems resolve, too. */
+/** Matches `host:port` with an IPv4 address in the abbreviated or hexadecimal forms that resolvers accept. */
 const SHORT_IPV4 = /^(?:0x[\da-f]+|(?:0x[\da-f]+|\d+)(?:\.(?:0x[\da-f]+|\d+)){1,3}):\d+$/i;
-/** Location with an IPv6 address as host: in brackets, or alone. */
+/** Matches an IPv6 address, in brackets (with or without a port) or bare. */
 const IPV6 = /^\[[^\]]*\](?::\d+)?$|^(?=.*::|(?:[^:]*:){7})[\da-f:.]+(?:%\S+)?$/i;
-/** Location whose host is a name that may be resolved to a worker's address. */
+/** Matches `host:port` with a host name that could resolve to a worker's address. */
 const HOST_NAME = /^(?:localhost|(?:[\w-]+\.)+[a-z][\w-]*):\d+$/i;
 
 /**
- * Whether a name could be taken for the address of a worker, or for a part of it, by those who say where
- * tasks may run: `"tls://10.0.0.7:9000"`, `"10.0.0.7:9000"`, `"[::1]:9000"`, `"10.0.0.7"`,
- * `"node7.example:9000"`. A host name without a dot does not count, so `"gpu:0"` is none.
+ * Whether a worker name could be mistaken for an address, or part of one, in a task's worker restrictions:
+ * `"tls://10.0.0.7:9000"`, `"10.0.0.7:9000"`, `"[::1]:9000"`, `"10.0.0.7"`, `"node7.example:9000"`. A host
+ * name without a dot does not count, so `"gpu:0"` is allowed.
  */
 export function looksLikeAddress(name: string): boolean {
   const text = name.trim();
@@ -43,7 +44,7 @@ export function looksLikeAddress(name: string): boolean {
     [IPV4, SHORT_IPV4, IPV6, HOST_NAME].some((location) => location.test(text));
 }
 
-/** Whether a name is `address`, or a part of it: without its scheme, or only its host. */
+/** Whether a name equals `address`, the address without its scheme, or its host. */
 export function isAddressOf(name: string, address: string): boolean {
   const own = withoutScheme(address.toLowerCase());
   return [own, hostOf(own)].includes(withoutScheme(name.toLowerCase()));

@@ -1,15 +1,15 @@
 /**
- * Facts about roles as programs get them: with names in camelCase. On the wire they have Dask's.
+ * Converts scheduler and worker info from Dask's snake_case on the wire to the camelCase of the public API.
  *
  * @module
  */
 
-/** `"valid_to"` as `"validTo"`. */
+/** Converts a name to camelCase: `"valid_to"` becomes `"validTo"`. */
 export type CamelName<Name extends string> = Name extends `${infer Head}_${infer Tail}`
   ? `${Head}${Capitalize<CamelName<Tail>>}`
   : Name;
 
-/** `T` with all fields in camelCase; the keys of maps stay. */
+/** `T` with all field names in camelCase. The keys of maps are unchanged. */
 export type CamelCased<T> = T extends string | number | boolean | null | undefined ? T
   : T extends readonly (infer Item)[] ? readonly CamelCased<Item>[]
   : string extends keyof T ? { readonly [Key in keyof T]: CamelCased<T[Key]> }
@@ -82,7 +82,7 @@ const DEPRECATED_FIELDS: readonly (keyof DeprecatedFields)[] = [
   "kept_out",
 ];
 
-/** Fields that are maps, by addresses, names of resources, states and the like. */
+/** Fields whose values are maps keyed by data (addresses, resource names, states), so their keys are kept. */
 const MAPS = new Set([
   "workers",
   "resources",

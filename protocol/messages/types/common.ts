@@ -1,6 +1,5 @@
 /**
- * Types of names in messages, branded so that they can't be mixed up, and functions that check values from
- * peers.
+ * Branded types for identifiers in messages, and functions that validate the fields of messages from peers.
  *
  * All of `protocol/messages/` keeps the spelling of the wire (`who_has`, `"task-finished"`). Renaming fields
  * would need a copy of each message, and a decoded message is also the stimulus of a state machine.
@@ -22,7 +21,8 @@ import { KEY_MAX, keyedFromWire, keyFromWire, keysFromWire } from "./keys.ts";
  */
 export type Brand<Base, Name extends string> = Base & { readonly __brand: Name };
 
-// The brands keep these apart, and from texts that no parse function has checked. At run time there are none.
+// The brands keep these types apart from each other and from unvalidated strings. They don't exist at run
+// time.
 
 /** Name of a task, unique in the cluster. */
 export type Key = string & { readonly __brand: "Key" };
@@ -50,8 +50,8 @@ export type Priority = readonly number[];
 export type RawMessage = Readonly<Record<string, unknown>>;
 
 /**
- * A message lacks a field, or a field has a wrong type. A program gets it if a peer's answer is like that,
- * which points to another release at the other end.
+ * A message lacks a field, or a field has the wrong type. User code gets this error if a peer's response is
+ * malformed, which usually means that the peer runs a different release.
  *
  * ```ts
  * import { Client, MessageError } from "jsr:@dask/distributed";
@@ -66,13 +66,13 @@ export type RawMessage = Readonly<Record<string, unknown>>;
  * ```
  */
 export class MessageError extends DistributedError {
-  /** Made by the code that reads messages. */
+  /** Creates the error; message parsers throw it. */
   constructor(message: string, options?: ErrorOptions) {
     super("BAD_MESSAGE", message, options);
   }
 }
 
-/** Throws the {@linkcode MessageError} for a field that is not what it must be. */
+/** Throws a {@linkcode MessageError} saying that `field` must be `wanted`. */
 export function refuse(message: RawMessage, field: string, wanted: string): never {
   const value = message[field];
   const got = value === null
@@ -118,7 +118,7 @@ export function checkAboutKey(message: RawMessage): RawMessage { // hot: per tas
   return key === message["key"] ? message : { ...message, key };
 }
 
-/** Maximum length of an id, a name or an address, in characters: roles keep them as long as a peer stays. */
+/** Maximum characters of an ID, name or address, which servers retain for as long as the peer stays. */
 export const NAME_MAX = 1000;
 
 /** Checks that `message[field]` is an id or a name. Throws {@linkcode MessageError}. */
@@ -150,8 +150,8 @@ export function optionalNumber(message: RawMessage, field: string): number | nul
 }
 
 /**
- * Returns the seconds in `message[field]`, which can be a number, or a text such as `"30 s"`; null if it is
- * absent or nil. Throws {@linkcode MessageError} if it is something else.
+ * Returns the duration in `message[field]` in seconds. It can be a number, or a string such as `"30 s"`.
+ * Returns null if it is absent or nil, and throws {@linkcode MessageError} if it is anything else.
  */
 export function optionalSeconds(message: RawMessage, field: string): number | null {
   const value = message[field] ?? null;
@@ -160,7 +160,7 @@ export function optionalSeconds(message: RawMessage, field: string): number | nu
     const seconds = typeof value === "number" || typeof value === "string" ? parseTimedelta(value) : NaN;
     if (!Number.isNaN(seconds)) return seconds;
   } catch {
-    // not a duration either
+    // Not a duration: rejected below.
   }
   return refuse(message, field, 'a duration, such as "30 s"');
 }
@@ -168,7 +168,7 @@ export function optionalSeconds(message: RawMessage, field: string): number | nu
 /** Maximum bytes of a result, so that sums of many results stay exact. */
 const SIZE_MAX = 2 ** 43;
 
-/** Whether `value` can be the size of a result in bytes; -1 stands for one that is not known. */
+/** Whether `value` is a valid size of a result in bytes; -1 means unknown. */
 export function isSize(value: unknown): value is number {
   return Number.isInteger(value) && (value as number) >= -1 && (value as number) <= SIZE_MAX;
 }
@@ -179,7 +179,7 @@ export function checkSize(message: RawMessage, field: string): number {
   return isSize(value) ? value : refuse(message, field, "a size in bytes");
 }
 
-/** Checks that `message[field]` is a number of things. Throws {@linkcode MessageError}. */
+/** Checks that `message[field]` is a non-negative integer. Throws {@linkcode MessageError}. */
 export function checkCount(message: RawMessage, field: string): number {
   const value = message[field];
   if (Number.isSafeInteger(value) && value as number >= 0) return value as number;
@@ -217,10 +217,7 @@ export function checkKeys(message: RawMessage, field: string): readonly Key[] {
   );
 }
 
-/**
- * Returns the keys in `message[field]` as {@linkcode checkKeys} does; null, which stands for all, if it is
- * absent or nil.
- */
+/** Like {@linkcode checkKeys}, but returns null, meaning all keys, if the field is absent or nil. */
 export function optionalKeys(message: RawMessage, field: string): readonly Key[] | null {
   return (message[field] ?? null) === null ? null : checkKeys(message, field);
 }
@@ -254,8 +251,9 @@ export function checkWhoHas(
 }
 
 /**
- * Returns the addresses or names of workers in a field: one, several, or null; each once, as receivers do
- * something for each. Names in Python can be numbers. Throws {@linkcode MessageError}.
+ * Returns the worker addresses or names in a field, which may hold one, several, or null. Duplicates are
+ * removed, because receivers act once per entry. In Python, names can be numbers. Throws
+ * {@linkcode MessageError}.
  */
 export function checkNames(message: RawMessage, field: string): readonly string[] | null {
   const value = message[field] ?? null;
@@ -267,7 +265,7 @@ export function checkNames(message: RawMessage, field: string): readonly string[
     : refuse(message, field, "a list of addresses or names, or null");
 }
 
-/** A record without fields: one for all tasks, as there are millions. */
+/** A shared empty record, to avoid allocating one for each of millions of tasks. */
 export const EMPTY: Readonly<Record<string, never>> = Object.freeze({});
 
 /** Whether `value` is a map with string keys, as the decoder returns them. */
@@ -287,7 +285,7 @@ export function isName(value: unknown): value is string {
   return typeof value === "string" && value.length <= NAME_MAX;
 }
 
-/** Whether `value` is an integer that is exact. */
+/** Whether `value` is a safe integer. */
 export function isInteger(value: unknown): value is number {
   return Number.isSafeInteger(value);
 }

@@ -1,5 +1,6 @@
 /**
- * Facts about roles, for peers, tools and people.
+ * Types that describe a cluster to peers, tools and users: identities of schedulers and workers, metrics,
+ * explanations of waiting tasks, certificates and connections.
  *
  * @module
  */
@@ -11,7 +12,7 @@ import type { Grant } from "./grant.ts";
 export interface Versions {
   /** Operating system and runtime. */
   readonly host: Readonly<Record<string, string | null>>;
-  /** Packages. */
+  /** Versions by package name. */
   readonly packages: Readonly<Record<string, string | null>>;
 }
 
@@ -24,8 +25,7 @@ export interface WorkerMetrics {
     readonly types: Readonly<Record<string, unknown>>;
   };
   /**
-   * What was measured since the last heartbeat, by name or by labels
-   * (`protocol/messages/types/performance.ts`).
+   * Measurements since the last heartbeat, by name or by labels (`protocol/messages/types/performance.ts`).
    */
   readonly digests_total_since_heartbeat:
     | Readonly<Record<string, number>>
@@ -34,11 +34,11 @@ export interface WorkerMetrics {
   readonly memory: number;
   /** Bytes of results held. */
   readonly managed_bytes: number;
-  /** Spilled results. */
+  /** Bytes of spilled results: their size in memory, and on disk. */
   readonly spilled_bytes: { readonly memory: number; readonly disk: number };
   /** Number of tasks by state. */
   readonly task_counts: Readonly<Record<string, number>>;
-  /** Seconds since the epoch. */
+  /** Time of the measurement, in seconds since the epoch. */
   readonly time: number;
   /** Processor use in percent, 100 per core. */
   readonly cpu: number;
@@ -47,11 +47,9 @@ export interface WorkerMetrics {
    * cancelled. The scheduler does not count their threads. Absent if there are none.
    */
   readonly held_threads?: Readonly<Record<string, number>>;
-  /**
-   * Not in Dask: runs of tasks that failed since the worker registered, those that were tried again included.
-   */
+  /** Not in Dask: number of task runs that failed since the worker registered, including retried ones. */
   readonly failed_runs?: number;
-  /** Not in Dask: whole days until the worker's certificate ends; absent without TLS. */
+  /** Not in Dask: whole days until the worker's certificate expires; absent without TLS. */
   readonly certificate_days_left?: number;
 }
 
@@ -59,31 +57,31 @@ export interface WorkerMetrics {
 export interface WorkerIdentity {
   /** Always `"Worker"`. */
   readonly type: "Worker";
-  /** Its name. */
+  /** Name of the worker. */
   readonly id: string;
-  /** Host part of its address. */
+  /** Host part of the worker's address. */
   readonly host: string;
-  /** Its name. */
+  /** Name of the worker. */
   readonly name: string;
-  /** Number of tasks that it runs at once. */
+  /** Number of tasks that the worker runs at once. */
   readonly nthreads: number;
   /** Memory limit in bytes; null for no limit. */
   readonly memory_limit: number | null;
-  /** Seconds since the epoch. */
+  /** When the scheduler last heard from the worker, in seconds since the epoch. */
   readonly last_seen: number;
-  /** Status. */
+  /** Status of the worker. */
   readonly status: WorkerStatus;
   /** Abstract resources. */
   readonly resources: Readonly<Record<string, number>>;
-  /** Folder that it spills to. */
+  /** Directory that the worker spills to. */
   readonly local_directory: string;
   /** Ports of HTTP services. */
   readonly services: Readonly<Record<string, number>>;
-  /** Its nanny, if any. */
+  /** Address of the worker's nanny, if any. */
   readonly nanny: Address | null;
-  /** Not in Dask: true if it has an actor, or makes one; else absent. */
+  /** Not in Dask: true if the worker hosts or is creating an actor; otherwise absent. */
   readonly has_actors?: boolean;
-  /** Last metrics. */
+  /** Metrics from the latest heartbeat. */
   readonly metrics: WorkerMetrics;
 }
 
@@ -97,7 +95,7 @@ export interface SchedulerIdentity {
   readonly address: Address;
   /** Ports of HTTP services. */
   readonly services: Readonly<Record<string, number>>;
-  /** Seconds since the epoch. */
+  /** When the scheduler started, in seconds since the epoch. */
   readonly started: number;
   /** Number of workers. */
   readonly n_workers: number;
@@ -109,37 +107,37 @@ export interface SchedulerIdentity {
   readonly workers: Readonly<Record<string, WorkerIdentity>>;
   /** Not in Dask: URL of the dashboard; absent if there is none. */
   readonly dashboard_link?: string;
-  /** Not in Dask: what waits because no worker can run it; absent if nothing does. */
+  /** Not in Dask: work that waits because no worker can run it; absent if there is none. */
   readonly waiting?: readonly WaitingFacts[];
   /** Not in Dask: certificates and refusals; absent without TLS. */
   readonly security?: SecurityFacts;
 }
 
-/** Where a task is, and why. */
+/** The state of a task, and the reason for it. */
 export interface TaskReason {
-  /** Its key. */
+  /** Key of the task. */
   readonly key: Key;
-  /** Its state, such as `"queued"`; null if the scheduler does not know it. */
+  /** State of the task, such as `"queued"`; null if the scheduler does not know the task. */
   readonly state: string | null;
-  /** Why, as a clause: `"there is no Python worker"`. */
+  /** The reason, as a clause: `"there is no Python worker"`. */
   readonly reason: string;
 }
 
 /** Why a task does not run. */
 export interface TaskExplanation extends TaskReason {
-  /** What it waits for in the end, at most ten tasks: those that wait for no other task. */
+  /** Up to ten root causes: tasks that this one transitively waits for, and that wait for no other task. */
   readonly blockers: readonly TaskReason[];
-  /** If it is ready: what is in the way of each worker, by address; of at most 100. */
+  /** If the task is ready: why each worker can't run it, by address, for at most 100 workers. */
   readonly workers: Readonly<Record<Address, string>>;
 }
 
-/** What waits for the same kind of worker. */
+/** The tasks and graphs that wait for the same kind of worker. */
 export interface WaitingFacts {
-  /** Why, as a clause: `"there is no Python worker"`. */
+  /** Why they wait, as a clause: `"there is no Python worker"`. */
   readonly reason: string;
   /** Number of tasks, counted up to 10,000. */
   readonly tasks: number;
-  /** Number of graphs of Python clients whose tasks are not made yet. */
+  /** Number of graphs from Python clients that are not yet materialized into tasks. */
   readonly graphs: number;
 }
 
@@ -147,11 +145,11 @@ export interface WaitingFacts {
 export interface WorkerSelf {
   /** Always `"Worker"`. */
   readonly type: "Worker";
-  /** Its name. */
+  /** Name of the worker. */
   readonly id: string;
-  /** Address of its scheduler. */
+  /** Address of the worker's scheduler. */
   readonly scheduler: Address;
-  /** Number of tasks that it runs at once. */
+  /** Number of tasks that the worker runs at once. */
   readonly nthreads: number;
   /** Memory limit in bytes; null for no limit. */
   readonly memory_limit: number | null;
@@ -166,11 +164,11 @@ export interface WorkerSelf {
  * `identity`.
  */
 export interface SecurityFacts {
-  /** Own certificate. */
+  /** The server's own certificate. */
   readonly certificate: CertificateFacts;
   /** Trusted CAs. */
   readonly ca: readonly CertificateFacts[];
-  /** Certificates at the other ends of open links, each once. */
+  /** The distinct certificates of the peers on open connections. */
   readonly peers: readonly CertificateFacts[];
   /** Revocation lists by issuer: days until the next one is due. */
   readonly crl_days_left: Readonly<Record<string, number>>;
@@ -180,7 +178,7 @@ export interface SecurityFacts {
   readonly reloads: number;
 }
 
-/** Facts about a certificate. */
+/** A summary of a certificate. */
 export interface CertificateFacts {
   /**
    * Name in logs: `subject`; if that has no common name, a URI or DNS name, or the fingerprint.
@@ -190,9 +188,9 @@ export interface CertificateFacts {
   readonly subject: string;
   /** SHA-256, upper-case hexadecimal with colons. */
   readonly fingerprint256: string;
-  /** When it ends. */
+  /** When the certificate expires. */
   readonly valid_to: string;
-  /** Whole days until then; negative afterwards. */
+  /** Whole days until the certificate expires; negative afterwards. */
   readonly days_left: number;
 }
 
@@ -206,27 +204,27 @@ export interface RefusalCounts {
   readonly unauthorized: number;
   /** Operations that the peer may not use. */
   readonly operation: number;
-  /** Open links that were closed because their peer is no longer trusted. */
+  /** Open connections that were closed because their peer is no longer trusted. */
   readonly ended: number;
-  /** Links that were closed before their handshake because of limits. */
+  /** Connections that were closed before their handshake because of limits. */
   readonly kept_out: number;
 }
 
-/** One open link of a role. */
+/** One open connection of a scheduler, worker or client. */
 export interface LinkFacts {
-  /** Address of the peer: the one that was dialled, or for an accepted link the peer's ephemeral address. */
+  /** Address of the peer: the dialled address, or the peer's ephemeral address for an accepted connection. */
   readonly peer: Address;
-  /** Whether this role opened the link. */
+  /** Whether this side opened the connection. */
   readonly dialled: boolean;
-  /** TLS facts, absent on other schemes. */
+  /** TLS details; absent for other schemes. */
   readonly tls?: {
     /** `"TLSv1.2"` or `"TLSv1.3"`. */
     readonly protocol: string;
     /** OpenSSL's name of the negotiated suite. */
     readonly cipher: string;
     /**
-     * The other end's certificate: name, subject, issuer, SHA-256, a text that renewals keep, serial number,
-     * end, and what it may be and do.
+     * The peer's certificate: name, subject, issuer, SHA-256 fingerprint, an identity that is stable across
+     * renewals, serial number, expiry, and the role and access that it grants.
      */
     readonly peer: {
       readonly name: string;

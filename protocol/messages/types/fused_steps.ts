@@ -1,6 +1,7 @@
 /**
- * The steps of a fused task (`docs/wire.md`). It has two arguments: the list of those of its first step, and
- * all further steps as one text. Bytes would keep these arguments from being plain data, or going by columns.
+ * Encodes the steps of a fused task (`docs/wire.md`). Such a task has two arguments: the argument list of its
+ * first step, and all further steps as one base64 string. Raw bytes would prevent the arguments from being
+ * encoded as plain data or in the columnar format.
  *
  * @module
  */
@@ -8,22 +9,22 @@
 import { fromBase64, toBase64 } from "../../../internal/bytes.ts";
 import { decodeMsgpack, encodeMsgpack } from "../../msgpack/msgpack.ts";
 
-/** A step that takes the result of the one before it. */
+/** A step of a fused task, which takes the result of the previous step. */
 export type FusedStep = readonly [
   /** Index among the `bodies` of the task's function. */
   fn: number,
-  /** Its arguments, as an inline value of any size. */
+  /** The step's arguments, as an inline value of any size. */
   args: Uint8Array,
-  /** Paths to the places of that result in them. */
+  /** Paths to the positions in the arguments where the previous result goes. */
   places: readonly (readonly (string | number)[])[],
 ];
 
-/** @param token Tells impure chains apart: it only counts for the key. */
+/** Encodes steps. `token` only affects the task's key, to keep impure chains distinct. */
 export function encodeSteps(steps: readonly FusedStep[], token: string): string {
   return toBase64(encodeMsgpack([steps, token]));
 }
 
-/** @throws {TypeError} If the argument is something else. */
+/** Decodes the output of {@linkcode encodeSteps}. Throws a `TypeError` for any other argument. */
 export function decodeSteps(argument: unknown): readonly FusedStep[] {
   const fields = typeof argument === "string" ? decodeMsgpack(fromBase64(argument)) : undefined;
   const steps: unknown = Array.isArray(fields) ? fields[0] : undefined;

@@ -1,5 +1,5 @@
 /**
- * Roles and rights of peers.
+ * The role and access level that a peer is authorized for.
  *
  * @module
  */
@@ -30,7 +30,7 @@ export function covers(now: Grant, before: Grant): boolean {
   return now.role === before.role && (now.role !== "client" || includes(now.access, before.access));
 }
 
-/** Returns a grant as text, such as `a client that may observe`. */
+/** Describes a grant for messages, such as `a client that may observe`. */
 export function grantText({ role, access }: Grant): string {
   return role === "client" ? `a client that may ${access}` : `a ${role}`;
 }

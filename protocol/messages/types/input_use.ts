@@ -1,6 +1,6 @@
 /**
- * What the body of a function (`docs/wire.md`) says about the use of its inputs. That decides whether its
- * tasks need copies.
+ * How a function uses its inputs, as declared in its body (`docs/wire.md`). This decides whether its tasks
+ * need their own copies of the inputs.
  *
  * @module
  */
@@ -9,7 +9,7 @@
 const LEVELS = ["none", "values", "memory"] as const;
 
 /**
- * What a function can share without noticing it, as `internal/syntax/plain_reads.ts` finds in its source.
+ * What tasks can safely share, according to the static analysis in `internal/syntax/plain_reads.ts`.
  *
  * - `"none"`: each task needs its own copy of each input.
  * - `"values"`: tasks of one thread may get the same decoded input.
@@ -19,18 +19,18 @@ export type Sharing = typeof LEVELS[number];
 
 /** How a function uses its inputs. */
 export interface InputUse {
-  /** What its source proves. */
+  /** The level of sharing that analysis of the function's source proves safe. */
   readonly sharing: Sharing;
-  /** Whether the program has marked it with `readOnly`. Nobody has checked that. */
+  /** Whether the user marked the function with `readOnly`. This claim is not verified. */
   readonly isReadOnly: boolean;
 }
 
-/** A function about which nothing is known. */
+/** The conservative default, for a function about which nothing is known. */
 export const UNKNOWN_USE: InputUse = { sharing: "none", isReadOnly: false };
 
 /**
- * Returns the use that the fields of a function body declare. The fields in which earlier clients sent
- * their verdicts, such as `changes_nothing`, are ignored: some of those verdicts are wrong.
+ * Returns the use that a function body declares. Fields that older clients sent, such as `changes_nothing`,
+ * are ignored, because their analysis was sometimes wrong.
  */
 export function inputUseOf(body: Readonly<Record<string, unknown>>): InputUse {
   return {
@@ -47,7 +47,7 @@ export function useOfChain(steps: readonly InputUse[]): InputUse {
   };
 }
 
-/** Whether tasks with this use may get a value that another task has had. */
+/** Whether tasks with this use may get the same input object as another task. */
 export function sharesValues({ sharing, isReadOnly }: InputUse): boolean {
   return isReadOnly || sharing !== "none";
 }

@@ -1,17 +1,17 @@
 /**
- * The function part of a key (`dask/utils.py`, `key_split`).
+ * Computes the prefix and the group of a task key (`dask/utils.py`, `key_split`).
  *
  * @module
  */
 
 const ALPHABETIC = /^\p{L}+$/u;
 const STARTS_ALPHABETIC = /^\p{L}/u;
-const STARTS_HEXADECIMAL = /^[a-f]/; // Dask checks only this
+const STARTS_HEXADECIMAL = /^[a-f]/; // like Dask, checks only the first character
 const TOKEN = /^[a-f0-9]{32}$/;
 
 /**
- * `"inc"` of `"inc-1f3a-17"`, `"add-all"` of `"add-all-2"`, `"x"` of `"('x-2', 1)"`, `"data"` of a bare
- * token.
+ * Returns the prefix of a key: `"inc"` for `"inc-1f3a-17"`, `"add-all"` for `"add-all-2"`, `"x"` for
+ * `"('x-2', 1)"`, and `"data"` for a bare token.
  */
 export function keySplit(key: string): string {
   const words = key.split("-");

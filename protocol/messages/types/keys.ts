@@ -1,6 +1,6 @@
 /**
- * Keys of tasks in messages: raw on the wire, canonical inside (`protocol/msgpack/keys.ts`). All keys in
- * messages are parsed here. The encoder of messages turns them back.
+ * Parses the task keys in messages, converting them from their wire form to canonical strings
+ * (`protocol/msgpack/keys.ts`). The message encoder converts them back.
  *
  * @module
  */
@@ -16,9 +16,7 @@ export function keyFromWire(value: unknown): Key | undefined { // hot: per key
   return keyWithin(value, KEY_MAX) as Key | undefined;
 }
 
-/**
- * Returns the canonical forms of keys; `undefined` if one is not valid. A list of strings is returned itself.
- */
+/** Returns the canonical forms of keys; `undefined` if one is invalid. An array of strings is not copied. */
 export function keysFromWire(values: readonly unknown[]): readonly Key[] | undefined { // hot: per key
   let copy: Key[] | undefined;
   for (let i = 0; i < values.length; i++) {
@@ -31,8 +29,8 @@ export function keysFromWire(values: readonly unknown[]): readonly Key[] | undef
 }
 
 /**
- * Returns the fields of a map whose keys are keys of tasks, under their canonical forms; `undefined` if one
- * is not valid. A map of strings is returned itself.
+ * Converts a map keyed by task keys to a record keyed by their canonical forms; `undefined` if a key is
+ * invalid. A record with only string keys is not copied.
  */
 export function keyedFromWire(value: object): Readonly<Record<Key, unknown>> | undefined { // hot: per task
   if (!(value instanceof Map)) {
@@ -44,7 +42,7 @@ export function keyedFromWire(value: object): Readonly<Record<Key, unknown>> | u
     if (isCanonical) return value as Readonly<Record<Key, unknown>>;
   }
   const entries = value instanceof Map ? value : Object.entries(value);
-  const record: Record<Key, unknown> = Object.create(null); // a key can have any name
+  const record: Record<Key, unknown> = Object.create(null); // a key may be `__proto__`
   for (const [raw, field] of entries) {
     const key = keyFromWire(raw);
     if (key === undefined) return undefined;
@@ -53,14 +51,14 @@ export function keyedFromWire(value: object): Readonly<Record<Key, unknown>> | u
   return record;
 }
 
-/** Returns a reply that is a list of keys; `undefined` if it is none. */
+/** Parses a reply that is a list of keys; `undefined` if it is anything else. */
 export function keyList(value: unknown): Key[] | undefined {
   return Array.isArray(value) ? keysFromWire(value) as Key[] | undefined : undefined;
 }
 
 /**
- * Returns a reply that is a list of facts about tasks, whose keys are in the field `name`; `undefined` if it
- * is none. Facts about tasks whose keys are strings are returned themselves.
+ * Parses a reply that is a list of per-task records, converting the key in the field `name` of each. Returns
+ * `undefined` if the reply is invalid. Records with string keys are not copied.
  */
 export function factsByTask<Facts extends object>(
   value: unknown,

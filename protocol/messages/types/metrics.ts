@@ -1,6 +1,6 @@
 /**
- * What a scheduler keeps of a worker's metrics and of its description. It is shown to every client that asks,
- * so it is flat and small, whatever a worker sends.
+ * Sanitizes the metrics and descriptions that workers send. The scheduler keeps them and shows them to any
+ * client, so they are made flat and small, whatever a worker sends.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 import { checkRecord, isNumber, isRecord, type RawMessage, refuse } from "./common.ts";
 import type { WorkerMetrics } from "./facts.ts";
 
-/** Characters of names and texts in a map that is kept; a number counts as eight. */
+/** Maximum characters of the names and values kept from one map; a number counts as eight. */
 const ROOM = 4096;
 const NUMBER_ROOM = 8;
 
@@ -26,10 +26,8 @@ const MAPS = [
 const KNOWN: ReadonlySet<string> = new Set([...NUMBERS, ...MAPS, "spilled_bytes"]);
 
 /**
- * Returns the metrics in a message: known ones that have their type, and of others the numbers, texts and
- * booleans for which there is room.
- *
- * Throws {@linkcode MessageError} if they are no metrics.
+ * Returns the metrics in a message: the known ones that have the right type, plus other numbers, strings and
+ * booleans up to the size limit. Throws {@linkcode MessageError} if the field is malformed.
  */
 export function metricsOf(message: RawMessage): WorkerMetrics {
   const metrics = checkRecord(message, "metrics");
@@ -51,18 +49,18 @@ function isFinite(_name: string, value: unknown): boolean {
   return isNumber(value) && Number.isFinite(value);
 }
 
-/** Returns the numbers in a map for which there is room; nothing for what is no map. */
+/** Returns the finite numbers in a map, up to the size limit; an empty record for a non-map. */
 export function numbersOf(value: unknown): Readonly<Record<string, number>> {
   return flat(isRecord(value) ? value : {}, isFinite) as Readonly<Record<string, number>>;
 }
 
-/** Returns the texts in a map, and its entries without a value, for which there is room. */
+/** Returns the strings and nulls in a map, up to the size limit. */
 export function textsOf(value: unknown): Readonly<Record<string, string | null>> {
   const isText = (_name: string, item: unknown) => typeof item === "string" || item === null;
   return flat(isRecord(value) ? value : {}, isText) as Readonly<Record<string, string | null>>;
 }
 
-/** Returns the fields that are wanted, as far as there is room. */
+/** Returns the fields that pass `isWanted`, up to the size limit. */
 function flat(record: RawMessage, isWanted: (name: string, value: unknown) => boolean): RawMessage {
   const kept: Record<string, unknown> = {};
   let room = ROOM;

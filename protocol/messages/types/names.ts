@@ -1,6 +1,6 @@
 /**
- * Names and texts that programs choose and that travel in messages. They are checked where they are given, so
- * that no peer has to refuse them.
+ * Validators for user-supplied keys, names, resources and annotations that are sent in messages. They run
+ * where the user supplies a value, so that no peer has to reject it.
  *
  * @module
  */
@@ -12,18 +12,18 @@ import { KEY_MAX } from "./keys.ts";
 
 /** Maximum length of the name of a client or worker, which is part of ids and of log lines. */
 const NAME_MAX = 200;
-/** Maximum length of the address, name or host of a worker; a worker without a name has its address. */
+/** Maximum length of a worker's address, name or host. An unnamed worker uses its address as its name. */
 const PLACE_MAX = 1000;
 /** Maximum number of workers that one option can name. */
 const PLACES_MAX = 10_000;
 
-/** Key of a task. Those that begin with a control character stand for keys of Python that are no strings. */
+/** Validates a new task key. A leading control character is reserved for Python's non-string keys. */
 export const KEY: Kind = keyKind(KEY_MAX);
 
-/** Key of a task that somebody asks about; the keys of Python that are no strings count, too. */
+/** Validates a key in a query, which may also be the canonical form of a non-string Python key. */
 export const ANY_KEY: Kind = text(1, KEY_MAX);
 
-/** Returns a kind of keys of at most `most` characters. */
+/** Returns a validator for keys of at most `most` characters. */
 export function keyKind(most: number): Kind {
   const { wanted, accepts } = text(1, most);
   return {
@@ -32,28 +32,28 @@ export function keyKind(most: number): Kind {
   };
 }
 
-/** Name of a client or worker. */
+/** Validates the name of a client or worker. */
 export const NAME: Kind = text(1, NAME_MAX);
 
-/** Why something is done, for people. */
+/** Validates a human-readable reason. */
 export const REASON: Kind = text(0, KEY_MAX);
 
-/** Address, name or host of a worker. */
+/** Validates the address, name or host of a worker. */
 export const PLACE: Kind = text(1, PLACE_MAX);
 
-/** Address of a scheduler. */
+/** Validates the address of a scheduler. */
 export const SCHEDULER: Kind = {
   ...PLACE,
   wanted: `the scheduler's address, such as "tls://10.0.0.5:8786"`,
 };
 
-/** Workers to choose from; at least one. */
+/** Validates a non-empty list of workers to choose from. */
 export const PLACES: Kind = listOf("addresses, names or hosts", PLACE, 1, PLACES_MAX);
 
-/** Workers that something is done to; there may be none. */
+/** Validates a list of workers to act on, which may be empty. */
 export const ANY_PLACES: Kind = listOf("addresses or names", PLACE, 0, PLACES_MAX);
 
-/** Most kinds of abstract resources of a worker or a task. */
+/** Maximum number of distinct abstract resources of a worker or a task. */
 const RESOURCES_MAX = 100;
 
 const AMOUNT: Kind = {
@@ -61,7 +61,7 @@ const AMOUNT: Kind = {
   accepts: (value) => Number.isFinite(value) && value as number >= 0,
 };
 
-/** Amounts of abstract resources by name, such as `{ GPU: 2 }`. */
+/** Validates amounts of abstract resources by name, such as `{ GPU: 2 }`. */
 export const RESOURCES: Kind = {
   wanted: `an object of at most ${RESOURCES_MAX} names with numbers from 0 up, such as { GPU: 2 }`,
   accepts: isResources,
@@ -84,10 +84,10 @@ export function isResources(value: unknown): value is Readonly<Record<string, nu
     amounts.every(([name, amount]) => NAME.accepts(name) && AMOUNT.accepts(amount));
 }
 
-/** Share of a resource that may be missing by errors of rounding. Ten tasks that need 0.1 fit into 1. */
+/** Relative tolerance for rounding errors in resources, so that ten tasks that need 0.1 fit into 1. */
 export const RESOURCE_ROUNDING = 1e-9;
 
-/** Names of annotations that mean something to schedulers and workers. */
+/** Reserved annotation names, which schedulers and workers interpret. */
 const MEANT: readonly string[] = [
   "priority",
   "workers",
@@ -99,10 +99,10 @@ const MEANT: readonly string[] = [
   "timeout",
   "permissions",
 ];
-/** Maximum length of a program's own annotations as JSON: they are sent with each task. */
+/** Maximum length of user-defined annotations as JSON, because they are sent with each task. */
 const ANNOTATIONS_MAX = 10_000;
 
-/** Notes of a program about its tasks. */
+/** Validates user-defined annotations. */
 export const OWN_ANNOTATIONS: Kind = {
   wanted: `an object that JSON can hold, of at most ${ANNOTATIONS_MAX} characters, without the names ${
     MEANT.join(", ")
@@ -120,7 +120,7 @@ export const OWN_ANNOTATIONS: Kind = {
   },
 };
 
-/** Deeper data is refused. */
+/** Maximum nesting of user-defined annotations. */
 const DEPTH_MAX = 20;
 
 function isJson(value: unknown, depth: number): boolean {
@@ -140,5 +140,5 @@ function isPlainRecord(value: unknown): value is Readonly<Record<string, unknown
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
-/** Number of workers. */
+/** Validates a number of workers. */
 export const WORKER_COUNT: Kind = whole(0, 2 ** 32);

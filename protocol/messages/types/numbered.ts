@@ -1,6 +1,6 @@
 /**
- * Numbers of a client's messages. The scheduler says which it has handled, so that the client can tell what a
- * report is about, and what to say again after its link broke (`docs/wire.md`).
+ * Sequence numbers of a client's messages. The scheduler acknowledges them, so that the client knows which of
+ * its messages a report reflects, and which to resend after a reconnect (`docs/wire.md`).
  *
  * @module
  */
@@ -9,13 +9,13 @@ import { isInteger, optional, type RawMessage } from "./common.ts";
 
 /** A message that must be handled exactly once. Not in Dask. */
 export interface Numbered {
-  /** Grows with each such message of a client. The scheduler confirms it by `heard`. */
+  /** The sequence number, which increases per client. The scheduler acknowledges it with `heard`. */
   readonly number?: number;
-  /** A part of a message that was cut; others with the same number follow. */
+  /** Whether this is a part of a split message, and more parts with the same number follow. */
   readonly more?: boolean;
 }
 
-/** Returns the number of a message as a field; Python's clients send none. */
+/** Parses the `number` and `more` fields of a message. Python clients send neither. */
 export function numberOf(message: RawMessage): Numbered {
   const number = optional(message, "number", isInteger);
   return number === undefined ? {} : { number, ...message["more"] === true && { more: true } };

@@ -1,8 +1,8 @@
 /**
- * Types of the tables of operations. There is one table for each role that answers requests
- * (`scheduler_operations.ts`, `worker_operations.ts`), and one for each direction of a stream
- * (`client_scheduler.ts`, `scheduler_client.ts`, `worker_scheduler.ts`, `scheduler_worker.ts`). Both ends
- * take their types and checks from these tables; no other place lists operations.
+ * Types and helpers for the operation tables. There is one table for each role that handles requests
+ * (`scheduler_operations.ts`, `worker_operations.ts`, `nanny_operations.ts`), and one for each direction of a
+ * stream (`client_scheduler.ts`, `scheduler_client.ts`, `worker_scheduler.ts`, `scheduler_worker.ts`). Both
+ * ends take their types and validation from these tables; no other place lists operations.
  *
  * @module
  */
@@ -29,7 +29,7 @@ export const ADMINISTER: Access = { client: "administer" };
 export const WORKERS: Access = { roles: ["worker"] };
 /** Only the scheduler. */
 export const THE_SCHEDULER: Access = { roles: ["scheduler"] };
-/** All peers that are let in. */
+/** All authorized peers. */
 export const EVERYBODY: Access = { client: "observe", roles: ["scheduler", "worker"] };
 
 /** Whether a peer with this grant has `access`. */
@@ -47,14 +47,15 @@ export function whyDenied({ client, roles = [] }: Access, name: string, grant: G
 }
 
 /**
- * The size of an operation's answers. It decides how a server limits the answers that wait for a slow peer:
- * - `small`: written at once.
- * - `question`: may be large, and the handler only reads state. A large answer is dropped; the handler is
- *   called again when it is the request's turn.
- * - `large`: the handler is called when it is the request's turn.
- * - `counted`: the handler writes the answer itself, and counts the bytes.
- * - `parts`: the handler yields messages, each of which is small and written at once.
- * - `stream`: no answer; the comm becomes a stream.
+ * The kind of response that an operation has. It decides how a server bounds the memory of responses that are
+ * queued for a slow peer:
+ * - `small`: written immediately.
+ * - `question`: may be large, and the handler only reads state. A large response is dropped, and the handler
+ *   is called again once the request reaches the front of the queue.
+ * - `large`: the handler is not called until the request reaches the front of the queue.
+ * - `counted`: the handler writes the response itself, and accounts for the bytes.
+ * - `parts`: the handler yields small messages, each written immediately.
+ * - `stream`: no response; the comm becomes a stream.
  */
 export type AnswerSize = "small" | "question" | "large" | "counted" | "parts" | "stream";
 
@@ -63,11 +64,11 @@ export type AnswerSize = "small" | "question" | "large" | "counted" | "parts" | 
  * answers it.
  */
 export interface Operation<Request = unknown, Reply = unknown> {
-  /** Name, in the spelling of the wire. */
+  /** Name of the operation on the wire. */
   readonly op: string;
-  /** Peers that may send it. */
+  /** Peers that may send the request. */
   readonly access: Access;
-  /** Size of the answers. */
+  /** Kind of response. */
   readonly answer: AnswerSize;
   /** Parses a request, at the server. Throws {@linkcode MessageError} if it is invalid. */
   request(message: RawMessage): Request;
@@ -83,23 +84,23 @@ export interface Operation<Request = unknown, Reply = unknown> {
    */
   refusal?(text: string, time: number): unknown;
   /**
-   * Whether the answer may be a long time in coming, and is for the asker alone: the server gives up when the
-   * link ends. Such a request does not count towards the limit of its pool. Default false.
+   * Whether the response may take long and matters only to the caller, so that the server cancels the handler
+   * when the connection closes. Such a request does not count towards its pool's limit. Default false.
    */
   readonly mayWait?: boolean;
   /**
-   * Whether the server answers after the request's `timeout` at the latest: seconds, or null for no limit. A
-   * pool subtracts the time that the request waited for a link. Default: false.
+   * Whether the server responds within the request's `timeout` (seconds, or null for no limit). The
+   * connection pool subtracts the time that the request waited for a connection. Default: false.
    */
   readonly isTimed?: boolean;
   /**
-   * Whether the peer is given up if it takes the request and does not answer at a reasonable pace. Default:
-   * false.
+   * Whether the caller gives up on a peer that accepts the request but responds below a minimum rate.
+   * Default: false.
    */
   readonly isPaced?: boolean;
-  /** Whether it is sent again after a broken link, if the configuration says so. Default: false. */
+  /** Whether the request is resent after a broken connection, if retries are configured. Default: false. */
   readonly isRetried?: boolean;
-  /** Whether the link ends after the answer. Default: false. */
+  /** Whether the connection is closed after the response. Default: false. */
   readonly endsLink?: boolean;
 }
 
@@ -109,7 +110,7 @@ export const STREAM_END = "close-stream";
 /** Message with which a caller confirms a reply. */
 export const CONFIRMATION = "OK";
 
-/** Message before an answer that takes long, between peers of this package. */
+/** Sent ahead of a slow response to show that the server is alive. Only between peers of this package. */
 export const KEEP_ALIVE: Readonly<{ op: "keep-alive" }> = { op: "keep-alive" };
 
 /** Whether a message is {@linkcode KEEP_ALIVE}; no answer has such a field. */
@@ -117,45 +118,44 @@ export function isKeepAlive(message: unknown): boolean {
   return typeof message === "object" && message !== null && "op" in message && message.op === KEEP_ALIVE.op;
 }
 
-/** An operation of Dask that this package does not have yet. */
+/** An operation of Dask that this package does not implement. */
 export interface LackingOperation {
-  /** Name, in the spelling of the wire. */
+  /** Name of the operation on the wire. */
   readonly op: string;
-  /** Peers that may send it, once it exists. */
+  /** Peers that may send it; others get a permission error instead. */
   readonly access: Access;
-  /** Marks such operations. */
+  /** Marks the operation as unimplemented. */
   readonly isLacking: true;
-  /** What to do instead, as a sentence for the one who asks. Default: nothing. */
+  /** A sentence that tells the caller what to do instead. Default: none. */
   readonly instead?: string | undefined;
-  /** Same as in {@linkcode Operation}. */
+  /** See {@linkcode Operation.refusal}. */
   refusal?(text: string, time: number): unknown;
 }
 
 /** Table of the requests that a role answers, by name. */
 export type OperationTable = Readonly<Record<string, Operation | LackingOperation>>;
 
-/** A message on a stream; it gets no answer. */
+/** A row of a stream's table: a one-way message, which gets no response. */
 export interface StreamOperation<Message = unknown> {
-  /** Name, in the spelling of the wire. */
+  /** Name of the operation on the wire. */
   readonly op: string;
-  /** Peers that may send it. */
+  /** Peers that may send the message. */
   readonly access: Access;
-  /** Parses it, at the receiver. Throws {@linkcode MessageError} if it is invalid. */
+  /** Parses the message, at the receiver. Throws {@linkcode MessageError} if it is invalid. */
   parse(message: RawMessage): Message;
   /**
-   * Cuts it if there are more than `size` tasks or keys in it; else returns undefined. The receiver does so
-   * before it parses the message, to do other things in between; the sender, if the receiver takes only small
-   * messages. Absent: it is never large.
+   * Splits a message that has more than `size` tasks or keys; otherwise returns undefined. The receiver
+   * splits before parsing, so that it can yield between parts. The sender splits if the message exceeds the
+   * receiver's limits. Absent: the message is never large.
    */
   parts?(message: RawMessage, size?: number): Parts | undefined;
   /**
-   * Returns it with fewer details, at the sender, if it is too large; undefined if there are none to leave
-   * out.
+   * Returns a shortened version of a message that is too large to send; undefined if nothing can be omitted.
    */
   brief?(message: Message): Message | undefined;
   /**
-   * Whether it can wait some milliseconds for others to the same peer, because nobody waits for what it does.
-   * Default: false.
+   * Whether the message may be delayed by a few milliseconds to batch it with others, because nothing waits
+   * for its effect. Default: false.
    */
   readonly isPatient?: boolean;
 }
@@ -169,10 +169,10 @@ type Row =
   | Omit<StreamOperation, "op">
   | Omit<LackingOperation, "op">;
 
-/** Rows with their names. */
+/** A table whose rows each have their name in `op`. */
 export type Named<Rows> = { readonly [Op in keyof Rows]: Rows[Op] & { readonly op: Op } };
 
-/** Names of a table's operations that the role serves. */
+/** Names of the operations in a table that are implemented. */
 export type ServedBy<Table> = {
   [Op in keyof Table]: Table[Op] extends { readonly isLacking: true } ? never : Op;
 }[keyof Table];
@@ -191,16 +191,16 @@ export type MessageOf<Table> = {
 /** A request without the fields that the protocol adds. */
 export type FieldsOf<Request> = RawMessage extends Request ? RawMessage : Omit<Request, "op" | "reply">;
 
-/** Gives each row its name. */
+/** Builds a table, copying the name of each row into its `op`. */
 export function named<const Rows extends Readonly<Record<string, Row>>>(rows: Rows): Named<Rows> {
   const entries = Object.entries(rows).map(([op, row]) => [op, { op, ...row }]);
   return Object.fromEntries(entries) as Named<Rows>;
 }
 
 /**
- * Returns rows of operations that a role lacks. Only administrators may send them.
+ * Returns rows for unimplemented operations. Only administrators may send them.
  *
- * @param instead What to do instead of some of them.
+ * @param instead Advice on what to do instead, by operation.
  */
 export function lacking<const Op extends string>(
   ops: readonly Op[],
@@ -210,7 +210,7 @@ export function lacking<const Op extends string>(
   return Object.fromEntries(rows) as Record<Op, Omit<LackingOperation, "op">>;
 }
 
-/** Whether a role lacks an operation. */
+/** Whether an operation is unimplemented. */
 export function isLacking(
   row: Operation | StreamOperation | LackingOperation,
 ): row is LackingOperation {
@@ -220,7 +220,7 @@ export function isLacking(
 /**
  * Returns a parser of all messages in one direction of a stream.
  *
- * @param onUnknown Called for an operation that is unknown or lacking; it may throw.
+ * @param onUnknown Called for an unknown or unimplemented operation; it may throw.
  */
 export function streamParser<Table extends StreamTable, Unknown>(
   table: Table,
@@ -229,12 +229,12 @@ export function streamParser<Table extends StreamTable, Unknown>(
   const rows = new Map<unknown, Partial<StreamOperation>>(Object.entries(table));
   return (message) => { // hot: per message
     const { op } = message as { readonly op?: unknown };
-    const parse = rows.get(op)?.parse; // operations that are lacking have none
+    const parse = rows.get(op)?.parse; // unimplemented operations have no parser
     return parse === undefined ? onUnknown(String(op)) : parse(message) as MessageOf<Table>;
   };
 }
 
-/** Returns a function that cuts large messages in one direction of a stream. */
+/** Returns a function that splits large messages in one direction of a stream. */
 export function streamParts(table: StreamTable): (message: RawMessage) => Parts | undefined {
   const rows = new Map<unknown, Partial<StreamOperation>>(Object.entries(table));
   return (message) => rows.get(message["op"])?.parts?.(message); // hot: per message
@@ -242,7 +242,7 @@ export function streamParts(table: StreamTable): (message: RawMessage) => Parts 
 
 /** A request without fields. */
 export interface Plain<Op extends string> {
-  /** Operation. */
+  /** Operation name. */
   readonly op: Op;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Tasks for workers of this package that Python has in its hands: written by its clients, or kept by its
- * scheduler. There they are bytes, which only workers of this package read. `deno_task.py` finds such
- * tasks in graphs, and keeps Dask's optimiser off them.
+ * Packs Deno tasks that pass through Python, because a Python client submits them or Dask's scheduler stores
+ * them. Python treats them as opaque bytes, which only Deno workers read. `deno_task.py` finds such tasks in
+ * graphs, and keeps Dask's optimizer from changing them.
  *
  * @module
  */
@@ -14,7 +14,7 @@ import { isRecord, isText, type Key, MessageError } from "./common.ts";
 import { keyFromWire } from "./keys.ts";
 import type { Reference, TaskArguments } from "./run_spec.ts";
 
-/** The annotation that says which workers run a task, and its value for workers of this package. */
+/** The annotation that restricts a task to Deno workers. */
 export const RUNTIME_ANNOTATION: Readonly<{ runtime: "deno" }> = { runtime: "deno" };
 
 /**
@@ -27,18 +27,18 @@ export const LOOSE_ANNOTATION = "allow_other_deno_workers";
 export interface PackedTask {
   /** The function (`docs/wire.md`). */
   readonly body: Uint8Array;
-  /** Its arguments. */
+  /** The serialized arguments. */
   readonly args: TaskArguments;
-  /** Places of other tasks' results in them. */
+  /** Positions in the arguments where other tasks' results go. */
   readonly references: readonly Reference[];
 }
 
-/** Returns the body of a function that a program of Python wrote. */
+/** Builds a function body from JavaScript source that a Python client submitted. */
 export function bodyOfSource(source: string): Uint8Array {
   return encodeMsgpack({ kind: "source", name: "eval", source, for_python: true });
 }
 
-/** Returns references as `deno_task` writes them, with the canonical forms of their keys. */
+/** Converts references that `deno_task` wrote, giving their keys the canonical form. */
 export function referencesOf(references: readonly (readonly unknown[])[]): Reference[] {
   return references.map(([raw, ...path]) => {
     const key: Key | undefined = keyFromWire(raw);
@@ -47,7 +47,7 @@ export function referencesOf(references: readonly (readonly unknown[])[]): Refer
   });
 }
 
-/** Writes a task. */
+/** Encodes a task as bytes. */
 export function packTask({ body, args, references }: PackedTask): Uint8Array<ArrayBuffer> {
   const packed = args instanceof Serialized ? [args.header, args.frames] : args;
   const places = references.map(([key, ...path]) => [rawKey(key), ...path]);
@@ -55,9 +55,9 @@ export function packTask({ body, args, references }: PackedTask): Uint8Array<Arr
 }
 
 /**
- * Reads a task that {@linkcode packTask} or `deno_task` wrote.
+ * Decodes a task that {@linkcode packTask} or `deno_task` wrote.
  *
- * @throws {MessageError} If it is no such task; the message of `deno_task` if that could not write it.
+ * @throws {MessageError} If the bytes are not such a task, or hold an error that `deno_task` raised.
  */
 export function unpackTask(bytes: Uint8Array): PackedTask {
   const packed = decodeMsgpack(bytes);
@@ -72,9 +72,9 @@ export function unpackTask(bytes: Uint8Array): PackedTask {
 }
 
 /**
- * Returns arguments as `deno_task` writes them, as payload.
+ * Converts arguments that `deno_task` wrote to {@linkcode TaskArguments}.
  *
- * @throws {MessageError} If they are none.
+ * @throws {MessageError} If they are malformed.
  */
 export function argumentsOf(args: unknown): TaskArguments {
   if (args instanceof Uint8Array) return args;

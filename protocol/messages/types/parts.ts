@@ -1,7 +1,7 @@
 /**
- * Cuts large messages of streams into smaller ones that mean the same: at the receiver, so that it can do
- * other things in between, and at the sender, if the receiver takes only small ones. Messages are cut before
- * they are parsed: what has not the expected form stays whole, and its parser refuses it.
+ * Splits large stream messages into smaller ones with the same meaning. The receiver does this to yield
+ * between parts, and the sender to stay within the receiver's limits. Messages are split before they are
+ * parsed: a malformed one stays whole, and its parser rejects it.
  *
  * @module
  */
@@ -11,34 +11,34 @@ import { Edges } from "../../../internal/order/edges.ts";
 import { frugalOrder } from "../../../internal/order/frugal_order.ts";
 import { isRecord, type RawMessage } from "./common.ts";
 
-/** Number of tasks or keys in a part, if no other size is asked for. */
+/** Default number of tasks or keys in a part. */
 export const PART_SIZE = 1000;
-/** Number of rows of a graph that are looked at in one go. */
+/** Number of graph rows processed between two yields. */
 const ROWS_AT_ONCE = 10_000;
-/** A large graph that holds no more results, as a tree does, is not worth the search for a better order. */
+/** A graph that holds at most this many results at a time, as a tree does, is not worth reordering. */
 const FEW_RESULTS = 64;
 
-/** The parts of a message, in order; `undefined` where others can have their turn. */
+/** The parts of a message, in order. `undefined` marks a point at which to yield to other work. */
 export type Parts = Iterable<RawMessage | undefined>;
 
 /**
- * Cuts a message if there are more than `size` tasks or keys in it. Senders give a size, and their parts may
- * be cut again. Receivers give none.
+ * Splits a message that has more than `size` tasks or keys. Senders pass a size, and their parts may be split
+ * again; receivers pass none.
  */
 export type Cut = (message: RawMessage, size?: number) => Parts | undefined;
 
-/** Cuts a message about many keys. */
+/** Splits a message by its `keys`. */
 export const keyParts: Cut = listParts("keys");
 
-/** Cuts a message with many results. */
+/** Splits a message by its `results`. */
 export const resultParts: Cut = listParts("results");
 
-/** Cuts a message about many functions. */
+/** Splits a message by its `functions`. */
 export const functionParts: Cut = listParts("functions");
 
 /**
- * Cuts a message that cancels many keys. Only the last part keeps its number, as that is confirmed when all
- * is done.
+ * Splits a `cancel-keys` message. Only the last part keeps the sequence number, so that it is acknowledged
+ * when all keys are cancelled.
  */
 export function cancelParts(message: RawMessage, size: number = PART_SIZE): Parts | undefined {
   const { number: _, ...unnumbered } = message;
@@ -55,10 +55,10 @@ function* numberedLast(parts: Parts, { number }: RawMessage): Parts {
   yield number === undefined ? previous : { ...previous, number };
 }
 
-/** Cuts a message with holders and sizes of many values. */
+/** Splits a message by the keys of its `who_has` and `nbytes`. */
 export const valueParts: Cut = recordParts("who_has", "nbytes");
 
-/** Cuts a message with holders of many values. */
+/** Splits a message by the keys of its `who_has`. */
 export const holderParts: Cut = recordParts("who_has");
 
 function listParts(field: string): Cut {
@@ -70,8 +70,8 @@ function listParts(field: string): Cut {
 }
 
 /**
- * Marks all parts of a numbered message but the last with `more`: the receiver has not handled the message
- * before the last one, and must say so if the link breaks in between.
+ * Marks all but the last part of a numbered message with `more`, so that the receiver does not acknowledge
+ * the message if the connection breaks before the last part.
  */
 function* withMore(parts: Parts, { number }: RawMessage): Parts {
   if (number === undefined) return yield* parts;
@@ -91,7 +91,7 @@ function* cutList(message: RawMessage, field: string, items: readonly unknown[],
   for (let i = 0; i < items.length; i += size) yield { ...message, [field]: items.slice(i, i + size) };
 }
 
-/** Returns a cut of maps with the same keys. */
+/** Returns a function that splits a message whose `fields` are maps with the same keys. */
 function recordParts(...fields: readonly [string, ...string[]]): Cut {
   return (message, size = PART_SIZE) => {
     const records = fields.map((field) => message[field]);
@@ -115,18 +115,18 @@ function* cutRecords(
 }
 
 function pick(record: RawMessage, keys: readonly string[]): RawMessage {
-  const picked: Record<string, unknown> = Object.create(null); // a key can have any name
+  const picked: Record<string, unknown> = Object.create(null); // a key may be `__proto__`
   for (const key of keys) if (Object.hasOwn(record, key)) picked[key] = record[key];
   return picked;
 }
 
-/** A row of a graph that was not checked: key, arguments, references. */
+/** An unvalidated row of a graph: key, arguments, references. */
 type RawRow = readonly unknown[];
 
 /**
- * Cuts a graph. Its tasks come in the order in which a scheduler would run them: as they were submitted, but
- * a task that takes results directly behind the last of them; or in an order that holds far fewer results. So
- * a task must stand behind those that it refers to.
+ * Splits a graph, with its tasks in the order in which the scheduler would run them. That is submission
+ * order, with each dependent task directly after its last dependency, unless another order holds far fewer
+ * results in memory. Each task must therefore come after the tasks that it refers to.
  *
  * @param size See {@linkcode Cut}. Without it, the tasks within a part are grouped by function.
  */
@@ -143,8 +143,8 @@ export function graphParts(message: RawMessage, size?: number): Parts | undefine
 }
 
 /**
- * @param mayRegroup Whether a part has one group for each function. That is cheaper, but can put a task
- * before one that it refers to. So it is only for parts that are not cut again.
+ * @param mayRegroup Whether each part has only one group per function. That is cheaper, but can put a task
+ * before its dependency, so it is only for parts that are not split again.
  */
 function* cutGraph(
   message: RawMessage,
@@ -157,7 +157,7 @@ function* cutGraph(
   const rows: RawRow[] = [];
   const sources: RawMessage[] = []; // the group of each row
   let edges = 0;
-  // One loop: V8 deoptimized at each end of an inner one, and there can be a group for each row.
+  // A single loop: V8 deoptimizes at each exit of a nested loop, and there can be one group per row.
   for (let group = 0, at = 0; group < groups.length;) {
     const source = groups[group] as RawMessage;
     const tasks = source["tasks"] as readonly unknown[];
@@ -174,7 +174,7 @@ function* cutGraph(
     sources.push(source);
     if (rows.length % ROWS_AT_ONCE === 0) yield undefined;
   }
-  const order = edges > 0 ? yield* orderOf(rows, edges) : undefined; // else it is that of the message
+  const order = edges > 0 ? yield* orderOf(rows, edges) : undefined; // undefined: keep the message's order
   for (let start = 0; start < rows.length; start += size) {
     const part = new PartGroups(mayRegroup);
     for (let i = start; i < Math.min(start + size, rows.length); i++) {
@@ -185,17 +185,17 @@ function* cutGraph(
   }
 }
 
-/** A group of a graph that was not checked. */
+/** An unvalidated group of a graph. */
 interface RawGroup {
   readonly function: unknown;
   readonly tasks: RawRow[];
   readonly variant?: unknown;
 }
 
-/** The groups of one part, while rows are added. */
+/** Builds the groups of one part as rows are added. */
 class PartGroups {
   readonly groups: RawGroup[] = [];
-  /** The last group of each function, if rows may join an earlier one than the last of all. */
+  /** The latest group of each function; undefined if a row may only join the current group. */
   readonly #byFunction: Map<unknown, RawGroup> | undefined;
   #current: RawGroup | undefined = undefined;
 
@@ -203,7 +203,7 @@ class PartGroups {
     this.#byFunction = mayRegroup ? new Map() : undefined;
   }
 
-  /** Adds a row with the function and the options of the group that it came in. */
+  /** Adds a row, keeping the function and options of its original group. */
   add(row: RawRow, { function: hash, variant }: RawMessage): void { // hot: per task
     let group = this.#current?.function === hash ? this.#current : this.#byFunction?.get(hash);
     if (group === undefined || group.variant !== variant) {
@@ -216,13 +216,11 @@ class PartGroups {
   }
 }
 
-/** Returns the indices of rows in the order in which their tasks run. They have `edges` references. */
+/** Returns the row indexes in the order in which the tasks run. `edges` is the total number of references. */
 function* orderOf(rows: readonly RawRow[], edges: number): Generator<undefined, Uint32Array> {
-  /**
-   * For each row, the last one that it needs and that needs no other; its own index if it takes no results.
-   */
+  /** For each row, the index of the last root task that it depends on; its own index if it is a root. */
   const last = new Uint32Array(rows.length);
-  /** Of the first `known` rows, by key. */
+  /** Row indexes by key, filled lazily: only the first `known` rows are in it. */
   const indices = new KeyTable<string, number>();
   let known = 0;
   const inputs = new Edges(rows.length, edges);
@@ -233,7 +231,7 @@ function* orderOf(rows: readonly RawRow[], edges: number): Generator<undefined, 
     for (let j = 0; j < references.length; j++) {
       const reference = references[j];
       if (!Array.isArray(reference)) continue;
-      // Chains need no map, nor do tasks that take the results of all the rows before them.
+      // Try the preceding rows first, so that chains and full reductions never need the map.
       let index: number | undefined = i - references.length + j;
       if (index < 0 || rows[index]?.[0] !== reference[0]) {
         while (known < i) {
@@ -251,11 +249,11 @@ function* orderOf(rows: readonly RawRow[], edges: number): Generator<undefined, 
     last[i] = needed < 0 ? i : needed;
     if (i % ROWS_AT_ONCE === 0) yield undefined;
   }
-  // Here, as one part does not show which of its results the later ones take.
+  // Order the whole graph here, because a single part doesn't show which results later parts need.
   return yield* frugalOrder(inputs, sortedBy(last), FEW_RESULTS);
 }
 
-/** Returns the indices of `places` by their values, and in order where these are equal. */
+/** Counting sort: returns the indexes of `places`, stably ordered by their values. */
 function sortedBy(places: Uint32Array): Uint32Array {
   const starts = new Uint32Array(places.length + 1);
   for (let i = 0; i < places.length; i++) {

@@ -1,6 +1,6 @@
 /**
- * For what a cluster's time and bytes were spent. Workers measure, and tell with each heartbeat what Dask's
- * tell (`digests_total_since_heartbeat`); Dask shows it on its dashboard as fine performance metrics.
+ * Types for Dask's "fine performance metrics": what a cluster spent its time and bytes on. Workers send their
+ * measurements with each heartbeat, in Dask's format (`digests_total_since_heartbeat`).
  *
  * @module
  */
@@ -8,62 +8,62 @@
 import { isNumber, type RawMessage } from "./common.ts";
 
 /**
- * Sums by their labels: where, of which tasks, what was done, in which unit, such as `["execute", "inc",
- * "deserialize", "seconds"]` and `["gather-dep", "network", "seconds"]`.
+ * Sums by their labels (context, task prefix, activity, unit), such as `["execute", "inc", "deserialize",
+ * "seconds"]` and `["gather-dep", "network", "seconds"]`.
  */
 export type Digests = readonly (readonly [labels: readonly string[], sum: number])[];
 
-/** Nothing was measured. */
+/** An empty list of measurements. */
 export const NO_DIGESTS: Digests = [];
 
-/** Labels of a sum, and characters of a label. */
+/** Maximum number of labels per sum, and maximum characters per label. */
 const [LABELS_MAX, LABEL_MAX] = [5, 200];
-/** Sums of a heartbeat. */
+/** Maximum number of sums kept from one heartbeat. */
 const DIGESTS_MAX = 1000;
 
-/** How long something took: `counts[i]` were shorter than 2^i µs, and not shorter than half of it. */
+/** A histogram of durations: `counts[i]` is the number from 2^(i-1) µs up to, but excluding, 2^i µs. */
 export interface DurationCounts {
-  /** Numbers; those after the last one that is not 0 are left out. */
+  /** Count per bucket, without trailing zeros. */
   readonly counts: readonly number[];
-  /** Sum of all, in seconds. */
+  /** Sum of all durations, in seconds. */
   readonly sum: number;
 }
 
-/** What is known of a span (`distributed/spans.py`). */
+/** Statistics of a span (`distributed/spans.py`). */
 export interface SpanFacts {
-  /** Its name, after those of the spans around it. */
+  /** Names of the enclosing spans, followed by the span's own name. */
   readonly name: readonly string[];
-  /** Its id. */
+  /** ID of the span. */
   readonly id: string;
-  /** When its first task came, in seconds since the epoch. */
+  /** When the span's first task arrived, in seconds since the epoch. */
   readonly enqueued: number;
-  /** Number of its results so far. */
+  /** Number of results computed in the span so far. */
   readonly results: number;
   /** Bytes of the results. */
   readonly nbytes: number;
-  /** Seconds by what workers did. */
+  /** Seconds by worker activity. */
   readonly durations: Readonly<Record<string, number>>;
 }
 
-/** Answer to `performance`. */
+/** Response to `performance`. */
 export interface PerformanceFacts {
   /** Sums of all workers since the scheduler's start. */
   readonly digests: Digests;
   /** The latest spans. */
   readonly spans: readonly SpanFacts[];
-  /** How long tasks ran, and waited before, by the name of the tasks. */
+  /** Histograms of run time and of waiting time, by task prefix. */
   readonly durations: Readonly<
     Record<string, { readonly run: DurationCounts; readonly wait: DurationCounts }>
   >;
 }
 
-/** Returns the sums in a heartbeat, as far as they have labels and there is room. */
+/** Returns the labelled sums in a heartbeat, up to the limit. */
 export function digestsOf(message: RawMessage): Digests {
   const { metrics } = message as { readonly metrics?: RawMessage };
   const sent = metrics?.["digests_total_since_heartbeat"];
   if (!(sent instanceof Map)) return NO_DIGESTS;
   const digests: [readonly string[], number][] = [];
-  for (const [labels, value] of sent) { // some of Dask's have a name instead, such as "latency"
+  for (const [labels, value] of sent) { // some of Dask's have a plain name, such as "latency"
     if (digests.length === DIGESTS_MAX) break;
     if (isLabels(labels) && isNumber(value) && Number.isFinite(value)) digests.push([labels, value]);
   }

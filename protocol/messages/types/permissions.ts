@@ -1,5 +1,5 @@
 /**
- * Permissions of tasks, as Deno's flags have them.
+ * Parses, compares and formats the permissions of tasks, which mirror Deno's `--allow-*` flags.
  *
  * @module
  */
@@ -15,19 +15,19 @@ export const PERMISSION_NAMES: readonly PermissionName[] = [
   ...["env", "ffi", "import", "net", "read", "run", "sys", "write"] as const,
 ];
 
-/** What tasks may do: `true` is anything, a list is these values. What is not named is denied. */
+/** What tasks may do: `true` allows everything, a list allows those values, and the rest is denied. */
 export type Permissions = { readonly [Name in PermissionName]?: true | readonly string[] };
 
 /**
- * Permissions as programs give them: `"none"`, a text such as `"read=/data,net=example.com"`, or a record
+ * Permissions as users specify them: `"none"`, a string such as `"read=/data,net=example.com"`, or a record
  * such as `{ read: ["/data"], net: true }`.
  */
 export type TaskPermissions = string | { readonly [Name in PermissionName]?: boolean | readonly string[] };
 
-/** Characters of all values. */
+/** Maximum length of the permissions as JSON. */
 const VALUES_MAX = 10_000;
 
-/** What {@linkcode TaskPermissions} must be. */
+/** Validates {@linkcode TaskPermissions}. */
 export const PERMISSIONS: Kind = {
   wanted:
     `"none", a text such as "read=/data,net=example.com", or an object such as { read: ["/data"] }, with ` +
@@ -36,7 +36,7 @@ export const PERMISSIONS: Kind = {
   fault: faultOf,
 };
 
-/** Reads {@linkcode TaskPermissions}; equal ones are equal as JSON. Undefined if `given` is none. */
+/** Normalizes {@linkcode TaskPermissions}, so that equal ones have equal JSON. Undefined if invalid. */
 export function permissionsFrom(given: unknown): Permissions | undefined {
   const record = typeof given === "string" ? recordFrom(given) : given;
   if (!isRecord(record)) return undefined;
@@ -54,7 +54,7 @@ export function permissionsFrom(given: unknown): Permissions | undefined {
   return JSON.stringify(permissions).length <= VALUES_MAX ? permissions : undefined;
 }
 
-/** Reads a text. A word after a comma is another value, unless it is the name of a permission. */
+/** Parses the string form. A word after a comma is another value, unless it names a permission. */
 function recordFrom(text: string): Readonly<Record<string, unknown>> | undefined {
   const record: Record<string, true | string[]> = {};
   if (text === "none") return record;
@@ -77,7 +77,7 @@ function recordFrom(text: string): Readonly<Record<string, unknown>> | undefined
   return record;
 }
 
-/** Whether Deno takes a text as one value of a flag. */
+/** Whether a value is a string that Deno would accept as a single value of a flag. */
 function isValue(value: unknown): boolean {
   return typeof value === "string" && faultOfValue(value) === undefined;
 }
@@ -136,12 +136,12 @@ const COVERS: { readonly [Name in PermissionName]?: (outer: string, inner: strin
   write: isBelow,
 };
 
-/** Whether two allow the same. Their texts don't tell: a folder can be called "write". */
+/** Whether two sets of permissions are equivalent. Their strings are ambiguous: a folder may be "write". */
 export function areSame(some: Permissions, others: Permissions): boolean {
   return excessOf(some, others) === undefined && excessOf(others, some) === undefined;
 }
 
-/** Describes permissions, as the text that gives them. */
+/** Formats permissions in the string form of {@linkcode TaskPermissions}. */
 export function permissionsText(permissions: Permissions): string {
   const parts = PERMISSION_NAMES.flatMap((name) => {
     const value = permissions[name];

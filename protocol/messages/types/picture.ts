@@ -1,6 +1,6 @@
 /**
- * What the dashboard's page is told of a cluster. Lists of equal things are columns: that is shorter than a
- * record for each, and what charts take.
+ * Types of the cluster snapshots that the scheduler sends to the dashboard page. Lists of similar records are
+ * sent as columns, which is more compact and is what the charts need.
  *
  * @module
  */
@@ -13,51 +13,51 @@ type Columns<Row> = { readonly [Name in keyof Row]: readonly Row[Name][] };
 
 /** A worker, as the page shows it. */
 export interface ShownWorker {
-  /** Name. */
+  /** Name of the worker. */
   readonly name: string;
-  /** Address. */
+  /** Address of the worker. */
   readonly address: string;
   /** Status, such as `"running"`. */
   readonly status: string;
-  /** Number of tasks that it can run at once. */
+  /** Number of tasks that the worker can run at once. */
   readonly threads: number;
-  /** Number of tasks that it was given. */
+  /** Number of tasks assigned to the worker. */
   readonly processing: number;
-  /** Seconds of work that it has. */
+  /** Estimated seconds of work assigned to the worker. */
   readonly occupancy: number;
-  /** Number of results that it holds. */
+  /** Number of results that the worker holds. */
   readonly results: number;
   /** Bytes of results in memory. */
   readonly managed: number;
-  /** Bytes that its process has needed for a while, and that no result needs. */
+  /** Bytes of old unmanaged memory: process memory not used by results, which has persisted for a while. */
   readonly unmanaged: number;
-  /** Bytes that its process needs since a short time, and that no result needs. */
+  /** Bytes of recent unmanaged memory. */
   readonly recent: number;
   /** Bytes of results on disk. */
   readonly spilled: number;
-  /** Bytes that it may use, 0 for no limit. */
+  /** Memory limit in bytes; 0 for no limit. */
   readonly limit: number;
   /** Processor use in percent, 100 per core. */
   readonly cpu: number;
-  /** Bytes of results that it has fetched from others so far. */
+  /** Total bytes of results fetched from other workers. */
   readonly fetched: number;
-  /** Number of tasks that it gave back so far, because threads of others were idle. */
+  /** Total number of tasks that the worker gave back because other workers were idle. */
   readonly returned: number;
-  /** Seconds since its last message. */
+  /** Seconds since the worker's last message. */
   readonly silence: number;
 }
 
-/** Tasks of one name. */
+/** Statistics of the tasks with one key prefix. */
 export interface ShownPrefix {
-  /** Name. */
+  /** The prefix. */
   readonly name: string;
   /** Seconds that a task takes, -1 if unknown. */
   readonly seconds: number;
-  /** Number of tasks that wait for others, or are not begun for other reasons. */
+  /** Number of tasks that wait for dependencies, or have not started for another reason. */
   readonly waiting: number;
   /** Number of tasks that are ready and wait for a worker. */
   readonly queued: number;
-  /** Number of tasks that workers have. */
+  /** Number of tasks assigned to workers. */
   readonly processing: number;
   /** Number of results that are held. */
   readonly memory: number;
@@ -67,27 +67,27 @@ export interface ShownPrefix {
   readonly erred: number;
 }
 
-/** A block of the task stream: one run of a task, or short ones that follow each other. */
+/** A block of the task stream: one task run, or several short consecutive runs. */
 export interface ShownRun {
   /** Index in {@linkcode ShownRuns.lanes}. */
   readonly lane: number;
   /** Index in {@linkcode ShownRuns.names}. */
   readonly name: number;
-  /** Milliseconds from the moment's time, mostly negative. */
+  /** Start in milliseconds relative to the sample's `time`; usually negative. */
   readonly start: number;
-  /** Milliseconds from the first begin to the last end. */
+  /** Milliseconds from the start of the first run to the end of the last. */
   readonly length: number;
-  /** Milliseconds of these in which a task ran. */
+  /** Milliseconds within the block during which a task ran. */
   readonly busy: number;
   /** Number of runs. */
   readonly count: number;
 }
 
-/** What ran since the last moment. */
+/** The task-stream blocks since the previous sample. */
 export interface ShownRuns extends Columns<ShownRun> {
-  /** Threads of workers. */
+  /** Labels of the task stream's rows, one per worker thread. */
   readonly lanes: readonly string[];
-  /** Names of tasks; one that begins with `!` stands for runs that failed, one with `>` for transfers. */
+  /** Task prefixes. A leading `!` marks failed runs, and a leading `>` marks transfers. */
   readonly names: readonly string[];
   /** Number of runs on threads that are not shown. */
   readonly hidden: number;
@@ -101,75 +101,75 @@ export type ShownTotals =
     readonly workers: number;
   };
 
-/** What charts need of one moment. */
+/** One sample of the dashboard's time series. */
 export interface Moment {
-  /** Seconds since the epoch. */
+  /** Time of the sample, in seconds since the epoch. */
   readonly time: number;
-  /** Seconds since the last moment. */
+  /** Seconds since the previous sample. */
   readonly seconds: number;
-  /** Number of runs since then that had a result. */
+  /** Number of runs that succeeded since the previous sample. */
   readonly finished: number;
-  /** Number of runs since then that failed for good. */
+  /** Number of runs that failed without a retry since the previous sample. */
   readonly failed: number;
   /** Sums over all workers. */
   readonly totals: ShownTotals;
-  /** What ran since then. */
+  /** The runs since the previous sample. */
   readonly runs: ShownRuns;
 }
 
-/** How things are now. */
+/** A snapshot of the cluster's current state. */
 export interface Present {
   /** Number of clients. */
   readonly clients: number;
   /** Number of known tasks. */
   readonly tasks: number;
-  /** What waits because no worker can run it. */
+  /** Work that waits because no worker can run it. */
   readonly waiting: readonly WaitingFacts[];
-  /** Number of names of tasks; {@linkcode Present.prefixes} has those with the most tasks. */
+  /** Number of task prefixes. {@linkcode Present.prefixes} lists only those with the most tasks. */
   readonly prefixCount: number;
-  /** Tasks by name. */
+  /** Task statistics by prefix. */
   readonly prefixes: Columns<ShownPrefix>;
   /** Number of workers. */
   readonly workerCount: number;
-  /** Workers, in the order of their registration; a part if there are very many. */
+  /** The workers in order of registration, truncated if there are very many. */
   readonly workers: Columns<ShownWorker>;
 }
 
-/** Tasks and what needs what; groups of tasks if there are too many. */
+/** The dependency graph of the tasks, or of task groups if there are too many tasks. */
 export interface TaskGraph {
   /** Whether the nodes are tasks or groups. */
   readonly nodes: "tasks" | "groups";
-  /** Number of tasks in all. */
+  /** Total number of tasks. */
   readonly total: number;
-  /** Number of nodes in all; the lists have the first of them. */
+  /** Total number of nodes. The lists below may be truncated. */
   readonly nodeCount: number;
   /** Keys of tasks, or names of groups. */
   readonly keys: readonly string[];
-  /** Names of the tasks. */
+  /** Task prefix of each node. */
   readonly names: readonly string[];
-  /** States, such as `"memory"`; of a group that of the task that is furthest behind. */
+  /** State of each node, such as `"memory"`. A group has the state of its least advanced task. */
   readonly states: readonly string[];
   /** Number of tasks of each node. */
   readonly counts: readonly number[];
-  /** Number of them that are done. */
+  /** Number of finished tasks of each node. */
   readonly done: readonly number[];
-  /** Pairs of indexes: the first is needed by the second. */
+  /** Edges as pairs of node indexes: the dependency, then its dependent. */
   readonly edges: readonly (readonly [number, number])[];
 }
 
 /** Which tasks to list. */
 export interface TaskFilter {
-  /** Part of the key; empty for any. */
+  /** Substring of the key; empty for any. */
   readonly text: string;
   /** State; empty for any. */
   readonly state: string;
-  /** Address of the worker that runs it or has its result; empty for any. */
+  /** Address of a worker that runs the task or holds its result; empty for any. */
   readonly worker: string;
 }
 
-/** Some tasks. */
+/** The tasks that match a {@linkcode TaskFilter}. */
 export interface TaskList {
-  /** The first that were found. */
+  /** The first matching tasks. */
   readonly tasks: readonly {
     readonly key: Key;
     readonly text: string;
@@ -177,36 +177,36 @@ export interface TaskList {
     readonly worker: string;
     readonly nbytes: number;
   }[];
-  /** Whether there may be more. */
+  /** Whether the list may be truncated. */
   readonly isPart: boolean;
 }
 
-/** All about one task. */
+/** The data for the detail page of one task. */
 export interface TaskPage {
-  /** Its key, as people write it. */
+  /** The task's key in display form. */
   readonly text: string;
-  /** Keys of the explanation's blockers, as people write them. */
+  /** Keys of the explanation's blockers, in display form. */
   readonly blockerTexts: readonly string[];
-  /** Why it is where it is. Its workers have their names, too. */
+  /** Why the task is in its state. Workers are shown with their names too. */
   readonly explanation: TaskExplanation;
-  /** Facts by their names, as Dask has them. */
+  /** Attributes of the task, named as in Dask. */
   readonly facts: Readonly<Record<string, string | number | boolean | null>>;
   /** Clients that want the result. */
   readonly clients: readonly string[];
   /** Workers that hold the result. */
   readonly holders: readonly string[];
-  /** What it needs, and what needs it: the first of them, and how many there are. */
+  /** The tasks that this task needs. */
   readonly dependencies: RelatedTasks;
-  /** What needs it. */
+  /** The tasks that need this task. */
   readonly dependents: RelatedTasks;
-  /** What happened to it: seconds since the epoch, from, to, why. */
+  /** The task's transitions: time in seconds since the epoch, old state, new state, stimulus. */
   readonly story: readonly (readonly [number, string, string, string])[];
 }
 
-/** The first of the tasks that are next to one, and their number. */
+/** A truncated list of a task's dependencies or dependents. */
 export interface RelatedTasks {
-  /** Number. */
+  /** Total number of tasks. */
   readonly count: number;
-  /** Key, text of the key, and state. */
+  /** The first tasks: key, key in display form, and state. */
   readonly first: readonly (readonly [Key, string, string])[];
 }

@@ -1,39 +1,39 @@
 /**
- * Trees of calls, with the number of samples in which each was seen (`distributed/profile.py`).
+ * Profiles: call trees with the number of samples in which each call was seen (`distributed/profile.py`).
  *
  * @module
  */
 
 import { isName, isNumber, type RawMessage } from "./common.ts";
 
-/** A call, and the calls below it. */
+/** A node of a call tree: a call and its callees. */
 export interface Profile {
   /** Number of samples, of 10 ms each. */
   readonly count: number;
   /** Name that is unique among its siblings. */
   readonly identifier: string;
-  /** Where it is. */
+  /** Source location of the call. */
   readonly description: {
     readonly filename: string;
     readonly name: string;
     readonly line_number: number;
     readonly line: string;
   };
-  /** Calls below it, by their identifiers. */
+  /** The callees, by their identifiers. */
   readonly children: Readonly<Record<string, Profile>>;
 }
 
-/** What of a profile is asked for. */
+/** The filter of a profile request. */
 export interface Profiled {
-  /** Seconds since the epoch; null for no limit. */
+  /** Start of the time range, in seconds since the epoch; null for no limit. */
   readonly start: number | null;
-  /** Seconds since the epoch; null for no limit. */
+  /** End of the time range, in seconds since the epoch; null for no limit. */
   readonly stop: number | null;
-  /** Name of a function, with which the keys of its tasks begin; null for all. */
+  /** Key prefix of the tasks to include; null for all. */
   readonly key: string | null;
 }
 
-/** Reads the fields of a question for a profile. */
+/** Parses the filter of a profile request. */
 export function profiled(message: RawMessage): Profiled {
   const time = (field: string) => isNumber(message[field]) ? message[field] : null;
   return {
@@ -43,7 +43,7 @@ export function profiled(message: RawMessage): Profiled {
   };
 }
 
-/** Nothing was seen. */
+/** A profile without samples. */
 export const NO_PROFILE: Profile = {
   count: 0,
   children: {},
@@ -51,7 +51,7 @@ export const NO_PROFILE: Profile = {
   description: { filename: "", name: "", line_number: 0, line: "" },
 };
 
-/** Joins trees of calls (`distributed/profile.py`, `merge`). */
+/** Merges call trees (`distributed/profile.py`, `merge`). */
 export function mergeProfiles(profiles: readonly Profile[]): Profile {
   const [first] = profiles;
   if (first === undefined) return NO_PROFILE;

@@ -1,6 +1,6 @@
 /**
- * Graphs of Python clients. A client sends a pickled expression; a Python worker turns it into rows, which
- * the scheduler understands without reading a pickle.
+ * Messages for the graphs of Python clients. A client sends a pickled expression, and a Python worker
+ * converts it to one row per task, which the scheduler can read without unpickling.
  *
  * @module
  */
@@ -22,23 +22,23 @@ import {
 import { type Operation, THE_SCHEDULER } from "./operations.ts";
 import type { NativeSpec } from "./run_spec.ts";
 
-/** Maximum place of a task in its graph. */
+/** Upper bound on a task's position in the order of its graph. */
 const PLACE_MAX = 2 ** 31;
 
-/** Whether a value can be the place of a task in its graph. Others would spoil the order of all tasks. */
+/** Whether a value is a valid position in a graph's order. Other values would corrupt the task ordering. */
 export function isPlace(value: unknown): value is number {
   return isNumber(value) && Number.isInteger(value) && Math.abs(value) < PLACE_MAX;
 }
 
 /** An `update-graph` of a Python client. */
 export interface PickledGraph {
-  /** Not on the wire; there it is `update-graph`. */
+  /** Internal operation name; on the wire it is `update-graph`. */
   readonly op: "pickled-graph";
-  /** The graph. */
+  /** The pickled graph expression. */
   readonly expression: Serialized;
   /** Keys that the client wants; the graph can have others. */
   readonly keys: readonly Key[];
-  /** Order in which the tasks run; null if it has to be found. */
+  /** The order in which the tasks run; null if it must be computed. */
   readonly order: Readonly<Record<Key, number>> | null;
   /** Key of the task that submits the graph, if one does. */
   readonly submittingTask: Key | null;
@@ -48,44 +48,44 @@ export interface PickledGraph {
   readonly actors: boolean | readonly Key[];
   /** Pickle of the annotations of all tasks, or null. */
   readonly annotations: Uint8Array | null;
-  /** Pickle of what the client says of its collections, or null. */
+  /** Pickle of the client's metadata about its collections, or null. */
   readonly metadata: Uint8Array | null;
 }
 
 /** A task of a Python client. */
 export interface PythonRow {
-  /** Its key. */
+  /** Key of the task. */
   readonly key: Key;
-  /** Keys of the tasks whose results it takes. */
+  /** Keys of the task's dependencies. */
   readonly dependencies: readonly Key[];
-  /** Smaller runs first. */
+  /** Position in the graph's order; smaller runs first. */
   readonly order: number;
-  /** Pickle of the task, or a task for workers of this package. */
+  /** Pickle of the task, or the run spec of a Deno task. */
   readonly task: Uint8Array | NativeSpec;
-  /** Out-of-band buffers of its pickle, if it has any. Other tasks may have the same. */
+  /** Out-of-band buffers of the pickle, if any. Other tasks may share them. */
   readonly buffers?: readonly Uint8Array[];
-  /** Whether Dask marks it as one that loads or makes data (`data_producer`). */
+  /** Whether Dask marks the task as one that loads or generates data (`data_producer`). */
   readonly isDataProducer?: boolean;
-  /** Its annotations, shared by the tasks that have the same. */
+  /** The task's annotations. Tasks with equal annotations share the object. */
   readonly annotations: Readonly<Record<string, unknown>> | null;
 }
 
 /** The tasks of a {@linkcode PickledGraph}. */
 export interface PythonGraph
   extends Pick<PickledGraph, "keys" | "submittingTask" | "fifoTimeout" | "actors"> {
-  /** Not on the wire. */
+  /** Internal operation name; not on the wire. */
   readonly op: "python-graph";
   /** Tasks, in any order. */
   readonly rows: readonly PythonRow[];
-  /** Bodies of the functions of tasks that are not Python's. */
+  /** Function bodies of the graph's Deno tasks. */
   readonly functions: Readonly<Record<FunctionHash, Uint8Array>>;
-  /** What the client says of its collections; absent if no task is in a span. */
+  /** The client's metadata about its collections; absent if no task is in a span. */
   readonly collections?: readonly unknown[];
 }
 
 /** A {@linkcode PickledGraph} that could not be turned into tasks: all of its keys fail. */
 export interface FailedGraph {
-  /** Not on the wire. */
+  /** Internal operation name; not on the wire. */
   readonly op: "failed-graph";
   /** Keys that the client wants. */
   readonly keys: readonly Key[];
@@ -99,7 +99,7 @@ export interface FailedGraph {
 export function parsePickledGraph(message: RawMessage): PickledGraph {
   const { expr_ser, internal_priority, actors, annotations, span_metadata } = message;
   if (!(expr_ser instanceof Serialized)) return refuse(message, "expr_ser", "serialized");
-  const keys = checkKeys(message, "keys"); // first: a user knows this field, and a wrong key is in both
+  const keys = checkKeys(message, "keys"); // first: a bad key is in both fields, and users know this one
   const hasOrder = internal_priority !== null && internal_priority !== undefined;
   const order = hasOrder ? checkKeyed(message, "internal_priority") : null;
   return {
@@ -122,24 +122,24 @@ function bytesOf({ header }: Pickled): Uint8Array | null {
 
 /** Scheduler → Python worker: calls a function in the worker's process. */
 export interface Run {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "run";
   /** Pickle of the function. */
   readonly function: Uint8Array;
   /** A payload whose value is the pickle of the tuple of its arguments. */
   readonly args: Serialized;
-  /** Pickle of its keyword arguments, or null. */
+  /** Pickle of the keyword arguments, or null. */
   readonly kwargs: Uint8Array | null;
-  /** Whether the answer waits for a coroutine. */
+  /** Whether to await the result if it is a coroutine. */
   readonly wait: boolean;
 }
 
-/** Answer to {@linkcode Run}. */
+/** Response to {@linkcode Run}. */
 export type RunReply =
   | { readonly status: "OK"; readonly result: Serialized }
   | { readonly status: "error"; readonly exception_text: string };
 
-/** The operation `run` of Python's workers. Workers of this package lack it. */
+/** The `run` operation of Python workers, in the pickled form that Deno workers don't support. */
 export const RUN: Operation<Run, RunReply> = {
   op: "run",
   access: THE_SCHEDULER,

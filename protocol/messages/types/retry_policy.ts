@@ -1,23 +1,23 @@
 /**
- * When failed tasks run again. Not in Dask, whose tasks run again at once.
+ * Retry policies: back-off and error filters for failed tasks. Not in Dask, which retries immediately.
  *
  * @module
  */
 
 import { isName, isRecord } from "./common.ts";
 
-/** Names of errors in a policy, at most. */
+/** Maximum number of error names in a policy. */
 export const ERRORS_MAX = 100;
 
 /** An annotation of a graph, beside Dask's `retries`. Times are in seconds. */
 export interface RetryPolicy {
-  /** Wait before the first retry. */
+  /** Delay before the first retry. */
   readonly delay: number;
-  /** By how many times each wait is longer than the one before. */
+  /** Factor by which the delay grows with each retry. */
   readonly factor: number;
-  /** Longest wait. */
+  /** Maximum delay. */
   readonly max_delay: number;
-  /** Share of a wait, from 0 to 1, that differs from task to task. */
+  /** Fraction of the delay, from 0 to 1, that varies from task to task. */
   readonly jitter: number;
   /** Names of the errors after which tasks run again. Default: all. */
   readonly errors?: readonly string[];

@@ -1,5 +1,5 @@
 /**
- * Makes rows of requests whose fields a function reads, for tables with many of them.
+ * Shorthands that build rows of an operation table from a function that parses the request's fields.
  *
  * @module
  */
@@ -8,8 +8,8 @@ import type { RawMessage } from "./common.ts";
 import { type Access, SUBMIT } from "./operations.ts";
 
 /**
- * Clients that may submit tasks, and Python's workers, whose tasks ask for semaphores and locks through them.
- * For all else a task has a client of its own, with the certificate of one.
+ * Access for clients that may submit tasks, and for workers, because Python tasks acquire semaphores and
+ * locks through their worker. For everything else a task uses its own client, with a client certificate.
  */
 const TASKS: Access = { client: "submit", roles: ["worker"] };
 
@@ -39,7 +39,7 @@ export function question<const Op extends string, Fields extends object, Reply>(
   return { ...row(op, fields, reply), answer: "question" };
 }
 
-/** Returns the row of a request whose answer may be long in coming. */
+/** Returns the row of a request whose response may take long. */
 export function waiting<const Op extends string, Fields extends object, Reply>(
   op: Op,
   fields: (message: RawMessage) => Fields,
@@ -48,7 +48,7 @@ export function waiting<const Op extends string, Fields extends object, Reply>(
   return { ...row(op, fields, reply), mayWait: true };
 }
 
-/** Returns the row of a wait that the scheduler ends after the request's `timeout`. */
+/** Returns the row of a blocking request that the scheduler ends after the request's `timeout`. */
 export function timed<const Op extends string, Fields extends { readonly timeout: number | null }, Reply>(
   op: Op,
   fields: (message: RawMessage) => Fields,
@@ -57,7 +57,7 @@ export function timed<const Op extends string, Fields extends { readonly timeout
   return { ...waiting(op, fields, reply), isTimed: true };
 }
 
-/** Makes a request one for tasks, too. */
+/** Also allows workers to send a request, on behalf of their tasks. */
 export function forTasks<Row extends { readonly access: Access }>(given: Row): Row {
   return { ...given, access: TASKS };
 }

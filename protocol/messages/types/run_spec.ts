@@ -21,22 +21,22 @@ import {
 import { keyFromWire } from "./keys.ts";
 
 /**
- * Arguments of a task, serialized by the client: the array of arguments, with a placeholder for each Future.
- * That is its number among the distinct Futures of the call; `null` means one value per key. Plain data and
- * other small values are inline (`Uint8Array`, the usual case): part of the message. The rest is a
- * `Serialized`.
+ * The arguments of a task, serialized by the client as an array with a placeholder for each Future. A
+ * placeholder is the Future's index among the distinct Futures of the call; `null` means one value per key.
+ * Plain data and other small values are inline in the message (`Uint8Array`, the usual case); anything else
+ * is a `Serialized`.
  */
 export type TaskArguments = Uint8Array | Serialized;
 
 /**
- * A place in the arguments for the result of another task: the task's key, then the path to the place, which
- * begins with the index of the argument. In a `Map`, a step is the index of the entry.
+ * A position in the arguments where another task's result goes: that task's key, then the path to the
+ * position, which starts with the index of the argument. In a `Map`, a step is the index of the entry.
  */
 export type Reference = readonly [key: Key, ...path: readonly (string | number)[]];
 
 /**
- * The body of a function, with its hash. Messages have lists of these: for a map with a new hash as a key, V8
- * makes a hidden class at each step of the way.
+ * A function body with its hash. Messages use arrays of these pairs, because V8 would create a hidden class
+ * for each new hash used as a property name.
  */
 export type HashedBody = readonly [hash: FunctionHash, body: Uint8Array];
 
@@ -53,17 +53,17 @@ export function checkBodies(message: RawMessage): readonly HashedBody[] {
 }
 
 /**
- * Places in the arguments: their number, then the path to the first. The last step of each further one is
- * larger by one.
+ * A run of consecutive positions in the arguments: their count, then the path to the first. The last step of
+ * the path increases by one for each further position.
  */
 export type PlaceRun = readonly [count: number, ...path: readonly (string | number)[]];
 
-/** Results that come with a task: the MessagePack frame of a list of them, and their places. */
+/** Inputs inlined in a task: a MessagePack array of the values, and their positions in the arguments. */
 export type CarriedInputs = readonly [values: Uint8Array, places: readonly PlaceRun[]];
 
 /**
- * A task of this package's clients: function, arguments, and the places of other tasks' results. On its way
- * to a worker it can carry some of these, in place of their references.
+ * A Deno task: its function, its arguments, and references to other tasks' results. When it is sent to a
+ * worker, some of those results may be inlined instead of referenced.
  */
 export type NativeSpec = readonly [
   functionHash: FunctionHash,
@@ -75,13 +75,13 @@ export type NativeSpec = readonly [
 /** A task that only its own runtime can read: a Python pickle. It is forwarded unchanged. */
 export type OpaqueSpec = Pickled;
 
-/** One task. */
+/** The definition of a task of either runtime. */
 export type RunSpec = NativeSpec | OpaqueSpec;
 
 /** Runtime of tasks and workers: `deno` is this package, `python` is Dask. */
 export type Runtime = "deno" | "python";
 
-/** What people call a worker of each runtime. */
+/** Names of the workers of each runtime, for messages to users. */
 export const WORKER_FOR: Readonly<Record<Runtime, string>> = {
   deno: "worker for TypeScript",
   python: "Python worker",
@@ -126,8 +126,8 @@ export function parseRunSpec(value: unknown): RunSpec {
 }
 
 /**
- * Returns {@linkcode Reference}s with canonical keys; `undefined` if `value` is no list of them. If all keys
- * are strings, it is returned itself.
+ * Parses a list of {@linkcode Reference}s, making their keys canonical; `undefined` if it is invalid. If all
+ * keys are strings, the list is not copied.
  */
 export function referencesFromWire(value: unknown): readonly Reference[] | undefined { // hot: per task
   if (!Array.isArray(value)) return undefined;
@@ -154,7 +154,7 @@ function isPlaceRun(value: unknown): value is PlaceRun {
   return Array.isArray(value) && value.length >= 2 && isSize(value[0]) && value.every(isStep);
 }
 
-/** A text that begins with U+0001 would be passed on as a key, which is no step for a worker. */
+/** Whether a value is a valid path step. A string starting with U+0001 would be re-encoded as a task key. */
 function isStep(value: unknown): boolean {
   return typeof value === "string" ? !value.startsWith(MARK) : typeof value === "number";
 }

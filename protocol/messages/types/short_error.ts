@@ -1,5 +1,5 @@
 /**
- * Errors of tasks that are too large for a message.
+ * Shortens task errors that are too large for a message.
  *
  * @module
  */
@@ -7,12 +7,12 @@
 import { decodeError, encodeError } from "../../values/remote_error.ts";
 import { Serialized } from "../../msgpack/serialized.ts";
 
-/** An error up to this size is not shortened further. */
+/** An error of at most this many bytes is not shortened. */
 const SHORT_BYTES = 8192;
-/** Characters of the message of a shortened error. */
+/** Maximum characters kept of the error's message. */
 const SHORT_MESSAGE = 1000;
 
-/** Returns a report of a failed task with only class and beginning of the message of its error. */
+/** Returns a copy of a `task-erred` message with only the error's name and the start of its message. */
 export function withShortError<Message extends { readonly exception: unknown }>(
   message: Message,
 ): Message | undefined {

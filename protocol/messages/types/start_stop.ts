@@ -10,10 +10,10 @@ import type { Address } from "./common.ts";
 export interface StartStop {
   /** The step. */
   readonly action: "compute" | "transfer" | "deserialize" | "disk-read" | "disk-write";
-  /** Begin. */
+  /** Start time. */
   readonly start: number;
-  /** End. */
+  /** End time. */
   readonly stop: number;
-  /** Peer, for a transfer. */
+  /** For a transfer, the worker that sent the data. */
   readonly source?: Address;
 }

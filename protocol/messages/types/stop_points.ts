@@ -1,28 +1,28 @@
 /**
- * Places in the source of a function at which a running task can be stopped; part of function bodies
- * (`docs/wire.md`). The client finds them, and the worker inserts the checks.
+ * Stop points: positions in a function's source at which a running task checks whether it must stop. They are
+ * part of function bodies (`docs/wire.md`). The client finds them, and the worker inserts the checks.
  *
  * @module
  */
 
-/** What is inserted at a place. */
+/** The kinds of code inserted at a stop point. */
 export const StopPoint = {
-  /** A check, as a statement at the begin of a block. */
+  /** A check, as a statement at the start of a block. */
   inBlock: 0,
   /** `{` and a check, before a statement that is the whole body of a loop. */
   beforeStatement: 1,
-  /** `}` after it. */
+  /** The `}` that closes a `beforeStatement`. */
   afterStatement: 2,
   /** `(` and a check, before an expression: the whole body of a function, or the length of a new array. */
   beforeExpression: 3,
-  /** `)` after it. */
+  /** The `)` that closes a `beforeExpression`. */
   afterExpression: 4,
 } as const;
 
 /** One of {@linkcode StopPoint}. */
 export type StopPoint = typeof StopPoint[keyof typeof StopPoint];
 
-/** Offsets in the source, in ascending order, each with its {@linkcode StopPoint} behind it. */
+/** A flat list of pairs: a source offset, in ascending order, and its {@linkcode StopPoint}. */
 export type StopPoints = readonly number[];
 
 /** Whether a value can be the stop points of a source with `length` characters. */

@@ -1,5 +1,5 @@
 /**
- * The `update-data` message, which announces scattered values. A client sends it on its stream or as a request.
+ * The `update-data` message, with which a client announces scattered values, on its stream or as a request.
  *
  * @module
  */
@@ -22,22 +22,22 @@ import { type Numbered, numberOf } from "./numbered.ts";
 
 /** Client → scheduler: the sender stored values on workers, and wants them. */
 export interface UpdateData extends Numbered {
-  /** Operation. */
+  /** Operation name. */
   readonly op: "update-data";
-  /** Holders of each key. */
+  /** Addresses of the workers that hold each key. */
   readonly who_has: Readonly<Record<Key, readonly Address[]>>;
-  /** Bytes of each. */
+  /** Size in bytes of each value. */
   readonly nbytes: Readonly<Record<Key, number>>;
   /** The sender; Dask requires it. */
   readonly client: ClientId;
   /**
-   * Not in Dask: how many keys each worker had been told to free when it took the values. What it is told to
-   * free later is gone.
+   * Not in Dask: per worker, the number of keys that it had been ordered to free when it stored the values. A
+   * later order to free one of these keys deletes the value.
    */
   readonly frees?: Readonly<Record<Address, number>>;
 }
 
-/** Checks an `update-data`. Throws {@linkcode MessageError}. */
+/** Parses an `update-data` message. Throws {@linkcode MessageError}. */
 export function parseUpdateData(message: RawMessage): UpdateData {
   const whoHas = checkWhoHas(message, "who_has");
   const sizes = checkKeyed(message, "nbytes");
