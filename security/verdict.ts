@@ -141,9 +141,9 @@ const OWN_VERDICTS: readonly Rule[] = [
     ...HERE,
     reason: () => 'its certificate does not lead to the CA in "tlsCaFile"',
   }],
-  // These codes do not identify the fault: Deno reports UNABLE_TO_VERIFY for almost everything, INVALID_PURPOSE
-  // for an issuer that is no CA, and UNHANDLED_CRITICAL_EXTENSION for name constraints. Where the peer's
-  // certificates are known, `diagnosis.ts` gives the exact reason instead.
+  // These codes do not identify the fault: Deno reports UNABLE_TO_VERIFY for almost everything,
+  // INVALID_PURPOSE for an issuer that is no CA, and UNHANDLED_CRITICAL_EXTENSION for name constraints. Where
+  // the peer's certificates are known, `diagnosis.ts` gives the exact reason instead.
   [/UNABLE_TO_VERIFY|INVALID_PURPOSE|UNHANDLED_CRITICAL_EXTENSION|PATH_LENGTH_EXCEEDED/i, {
     ...HERE,
     reason: ({ way, shown }) => {

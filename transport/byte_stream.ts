@@ -37,8 +37,8 @@ export interface ByteStream {
    *
    * The chunk belongs to the stream and is valid until the next call of `read`: copy what is kept longer.
    *
-   * @param room Where the next bytes belong. A stream may write them there to save a copy, and then returns the
-   * beginning of `room`. Until the next call it may write more bytes behind them. TLS streams ignore it.
+   * @param room Where the next bytes belong. A stream may write them there to save a copy, and then returns
+   * the beginning of `room`. Until the next call it may write more bytes behind them. TLS streams ignore it.
    *
    * @throws {Error} If the link broke, or was aborted or closed by this side.
    */

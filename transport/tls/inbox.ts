@@ -1,12 +1,12 @@
 /**
  * Buffers chunks of a socket for a reader.
  *
- * A dialled socket writes into buffers of the inbox (the option `onread`), which are reused once the reader is
- * done with them. An accepted socket has no such option and allocates its own chunks (`data` events). Either
- * way the socket is told to stop when the reader is behind.
+ * A dialled socket writes into buffers of the inbox (the option `onread`), which are reused once the reader
+ * is done with them. An accepted socket has no such option and allocates its own chunks (`data` events).
+ * Either way the socket is told to stop when the reader is behind.
  *
- * A socket never gets the reader's memory. That memory may be a `SharedArrayBuffer`, and with one of those the
- * `onread` of Deno 2.9.10 reports bytes that it has not written.
+ * A socket never gets the reader's memory. That memory may be a `SharedArrayBuffer`, and with one of those
+ * the `onread` of Deno 2.9.10 reports bytes that it has not written.
  *
  * @module
  */

@@ -6,6 +6,7 @@
  */
 
 import type { Server, Socket } from "node:net";
+import process from "node:process";
 import type { TLSSocket } from "node:tls";
 import { getLogger } from "../../config/logging.ts";
 import { runtime } from "../../internal/runtime.ts";
@@ -70,7 +71,9 @@ function warnOnce(name: PrivateName): void {
   if (reported.has(name)) return;
   reported.add(name);
   logger.warning(
-    `Deno ${Deno.version.deno} lacks "${name}", a private name of its sockets that @dask/distributed uses: ` +
+    `Deno ${
+      process.versions["deno"]
+    } lacks "${name}", a private name of its sockets that @dask/distributed uses: ` +
       `${
         CONSEQUENCES[name]
       }. Upgrade @dask/distributed, or run it on a version of Deno that it was tested with`,
