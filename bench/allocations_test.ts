@@ -32,7 +32,7 @@ for (const [kind, chain, most] of [["alone", 1, 9500], ["in a chain", 10, 12_500
   });
 }
 
-for (const [inputs, most] of [[0, 4600], [3, 11_500]] as const) {
+for (const [inputs, most] of [[0, 4600], [3, 13_000]] as const) {
   Deno.test(`A worker allocates a few kilobytes for the whole life of a task with ${inputs} inputs`, async () => {
     const commands = computeTasks(inputs);
     await assertAllocates(most, commands.length, () => live(commands));

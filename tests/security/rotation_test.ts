@@ -230,7 +230,7 @@ Deno.test("A CA is rolled over under a running job without the loss of a task, b
   await start("new-0");
   await Worker.closeGracefully(old);
   assertEquals(await job, inputs.map((x) => x + 1 + x));
-  assertEquals(scheduler.identity().security?.refused, {
+  assertEquals<unknown>(scheduler.identity().security?.refused, {
     handshake: 0,
     revoked: 0,
     unauthorized: 0,
