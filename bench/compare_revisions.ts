@@ -3,7 +3,7 @@
  * more than 5 % and by more than its quartile distance. Micro-benchmarks are matched by group and name. Rows
  * that look slower are measured for the same number of rounds again, and judged by all rounds.
  *
- * `deno task bench:compare BEFORE [NOW] [--rounds N] [--part everyday|clusters|micro] [--only TEXT]
+ * `deno task bench compare BEFORE [NOW] [--rounds N] [--part everyday|clusters|micro] [--only TEXT]
  * [--json FILE]`, in a checkout with git; `NOW` is the working tree by default. Ends with 1 if a median is
  * slower.
  *
@@ -102,7 +102,7 @@ const part = text["part"] === undefined
   : choiceFrom("part", text["part"], ["everyday", "clusters", "micro"]);
 const [beforeName, nowName] = positional;
 if (beforeName === undefined || positional.length > 2) {
-  throw new UsageError("deno task bench:compare BEFORE [NOW]: one or two revisions, as git names them");
+  throw new UsageError("deno task bench compare BEFORE [NOW]: one or two revisions, as git names them");
 }
 
 await using stack = new AsyncDisposableStack();

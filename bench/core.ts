@@ -2,7 +2,7 @@
  * The scheduler's state machine alone: how many tasks a second, with few and many workers, whether a task
  * costs more among a million, and what memory it takes.
  *
- * `deno task bench:core [--tasks N]`
+ * `deno task bench core [--tasks N]`
  *
  * @module
  */

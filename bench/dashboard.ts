@@ -3,7 +3,7 @@
  * pages, while 100 simulated workers do as many short tasks as they are given. The numbers of readers take
  * turns.
  *
- * `deno task bench:dashboard [--workers N] [--rate N] [--seconds N] [--rounds N] [--write]`
+ * `deno task bench dashboard [--workers N] [--rate N] [--seconds N] [--rounds N] [--write]`
  *
  * @module
  */

@@ -2,7 +2,7 @@
  * Measures the dashboard's page in Chromium: the time until it is live, and whether its memory stays flat. An
  * hour of 100 workers passes as fast as the page can draw it.
  *
- * `deno task bench:page [--minutes N]`
+ * `deno task bench page [--minutes N]`
  *
  * @module
  */

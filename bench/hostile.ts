@@ -5,7 +5,7 @@
  *
  * A second table is about peers that attack by what they say (`message_attacks.ts`).
  *
- * `deno task bench:hostile [--seconds N] [--rounds N] [--messages] [--write]`
+ * `deno task bench hostile [--seconds N] [--rounds N] [--messages] [--write]`
  *
  * @module
  */

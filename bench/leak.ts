@@ -3,7 +3,7 @@
  * client after a garbage collection, compared with half way, and live objects of the classes for tasks and
  * results. The roles run as users start them, with V8's inspector.
  *
- * `deno task bench:leak [--tasks N] [--protocol tls|tcp]`; ends with 1 if it finds a leak.
+ * `deno task bench leak [--tasks N] [--protocol tls|tcp]`; ends with 1 if it finds a leak.
  *
  * @module
  */

@@ -4,7 +4,7 @@
  * of one thread, or process. Prints a table, and writes it to `docs/performance.md`. What is not there is
  * installed: Redis by `apt-get`, all else into the user's cache. Without Redis there is no BullMQ.
  *
- * `deno task bench:peers [--rounds N] [--only TEXT] [--no-write]`
+ * `deno task bench peers [--rounds N] [--only TEXT] [--no-write]`
  *
  * @module
  */

@@ -1,7 +1,7 @@
 /**
  * Profiles the scheduler, a worker's main thread and the client, by function.
  *
- * `deno task bench:profile [--workload "mapGather(10000)"] [--rounds N] [--protocol tls|tcp] [--top N]
+ * `deno task bench profile [--workload "mapGather(10000)"] [--rounds N] [--protocol tls|tcp] [--top N]
  * [--memory|--inclusive]`; the workloads are those of `inspected_client.ts`.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * Evaluates the measurements of `compare.ts`: medians, ratios, and a table in `docs/performance.md`.
+ * Evaluates the measurements of `dask.ts`: medians, ratios, and a table in `docs/performance.md`.
  *
  * @module
  */

@@ -2,7 +2,7 @@
  * How times grow with tasks, bytes and workers, here and with Python's Dask, over `tls`. Writes three plots
  * to `docs/pictures/`.
  *
- * `deno task bench:scaling [--rounds N]`
+ * `deno task bench scaling [--rounds N]`
  *
  * @module
  */

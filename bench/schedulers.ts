@@ -2,7 +2,7 @@
  * Compares this scheduler with Dask's own for programs in Python: two clusters with Python workers do the
  * same work in turn, for one Python client. Prints a table, and writes it to `docs/performance.md`.
  *
- * `deno task bench:schedulers [--rounds N] [--tasks N] [--no-write]`
+ * `deno task bench schedulers [--rounds N] [--tasks N] [--no-write]`
  *
  * @module
  */

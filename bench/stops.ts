@@ -2,7 +2,7 @@
  * Measures what is promised when a task of a worker is stopped: how soon its core is idle, and how much
  * slower other tasks of the same worker are meanwhile. Also how many calls an actor answers. All over `tls`.
  *
- * `deno task bench:stops [--seconds N] [--no-write]`. Needs Linux, which tells the processor time of
+ * `deno task bench stops [--seconds N] [--no-write]`. Needs Linux, which tells the processor time of
  * processes.
  *
  * @module

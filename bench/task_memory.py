@@ -1,4 +1,4 @@
-"""Bytes that a queued task takes in Dask's own scheduler, to compare with `deno task bench:core`.
+"""Bytes that a queued task takes in Dask's own scheduler, to compare with `deno task bench core`.
 
 `python bench/task_memory.py`, with `distributed` installed.
 """

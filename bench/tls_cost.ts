@@ -2,7 +2,7 @@
  * Measures the cost of TLS: a cluster over `tls` and one over `tcp` run the same map+gather in turn, so that
  * other load on the machine affects both. Prints a table, and writes it to `docs/performance.md`.
  *
- * `deno task bench:tls [--clusters N] [--rounds N] [--tasks N] [--no-write]`
+ * `deno task bench tls [--clusters N] [--rounds N] [--tasks N] [--no-write]`
  *
  * @module
  */

@@ -3,7 +3,7 @@
  * returns the seconds of each repetition. `workloads.py` has the same workloads for Python, except those that
  * are not measured with Dask.
  *
- * They use only the public API, because `bench:compare` runs them with other revisions of the package.
+ * They use only the public API, because `bench compare` runs them with other revisions of the package.
  *
  * @module
  */

@@ -3,7 +3,7 @@
  * and form no cycle; pure folders use neither Deno nor Node nor a clock; no type is `any`;
  * no list is spread into `push`; comments and documents are at most 110 columns wide.
  *
- * Run with `deno task arch`.
+ * Run with `deno task test arch`.
  *
  * @module
  */
@@ -106,9 +106,6 @@ export async function checkCheckout(): Promise<{ files: number; problems: string
 
 if (import.meta.main) {
   const { files, problems } = await checkCheckout();
-  for (const { folder, imports } of rules.layers) {
-    say(`${folder.padEnd(18)} may import ${imports.join(", ") || "nothing"}`);
-  }
   for (const problem of problems) say(problem);
   say(`${files} files, ${problems.length} findings`);
   Deno.exit(problems.length === 0 ? 0 : 1);

@@ -1,5 +1,5 @@
 /**
- * The rules of `deno task arch`, without file access: sources in, findings out.
+ * The rules of `deno task test arch`, without file access: sources in, findings out.
  *
  * @module
  */

@@ -1,7 +1,7 @@
 /**
  * Runs Dask's own tests, with Python's clients and workers, on a scheduler of this package.
  *
- * `deno task conformance [--tests FOLDER] [--only TEXT] [--write]`: all tests of a checkout of Dask's
+ * `deno task test conformance [--tests FOLDER] [--only TEXT] [--write]`: all tests of a checkout of Dask's
  * repository, in whose folder `distributed/tests` is. Without it, the tests that Debian packages, which are
  * older and fewer. `--write` writes `docs/conformance.md`.
  *
@@ -20,7 +20,8 @@ import { run, say } from "./run.ts";
 import { wrapped } from "./wrapped.ts";
 import { judge, type Result, type Results, RETRY_BUDGET, runWithRetries } from "./conformance_results.ts";
 import { download } from "./download.ts";
-import { closingLine, type Counts, none } from "./summary.ts";
+import { exitWithCounts } from "./suite_runner.ts";
+import type { Counts } from "./summary.ts";
 
 const FOLDER = new URL("tests/conformance/", root);
 /** Processes that run tests; each has a cluster at a time. */
@@ -184,7 +185,7 @@ function report(results: readonly Result[], { name }: Suite, known: ReadonlyMap<
     "# Dask's own tests on our scheduler",
     "",
     wrapped(
-      "Written by `deno task conformance --write`; do not edit. Clients, workers and nannies are Python's, " +
+      "Written by `deno task test conformance --write`; do not edit. Clients, workers and nannies are Python's, " +
         "unchanged; the scheduler is ours, in a process of its own. A test counts if it speaks to its scheduler " +
         "over the address alone, and passes on Python's own scheduler in a process of its own " +
         "(`tests/conformance/scheduler_plugin.py`).",
@@ -236,11 +237,4 @@ async function main(args: readonly string[]): Promise<Counts> {
   }
 }
 
-if (import.meta.main) {
-  const counts = await main(Deno.args).catch((error) => {
-    say(error instanceof Error ? error.message : String(error));
-    return { ...none, failed: 1 };
-  });
-  say(`\n${closingLine(counts)}`);
-  Deno.exit(counts.failed === 0 ? 0 : 1);
-}
+if (import.meta.main) await exitWithCounts(() => main(Deno.args));

@@ -21,7 +21,9 @@ export function toolFlags(args: readonly string[], flags: Flags, takesOthers = f
     const parsed = parseFlags(args, all);
     const [other] = parsed.positional;
     if (other !== undefined && !takesOthers) {
-      throw new UsageError(`"${other}" is no option, and there are no other arguments; see --help`);
+      throw new UsageError(
+        `"${other}" is not an option, and this command takes no other arguments; see --help`,
+      );
     }
     if (parsed.on["help"] !== true) return parsed;
   } catch (error) {

@@ -4,16 +4,22 @@ import { runToEnd } from "../tests/support/processes.ts";
 
 /** Runs the simulator, which stands for all tools. */
 async function simulate(flag: string): Promise<{ code: number; stdout: string; stderr: string }> {
-  const path = fileURLToPath(import.meta.resolve("./simulate.ts"));
+  const path = fileURLToPath(import.meta.resolve("./simulate_clusters.ts"));
   return await runToEnd({ command: [Deno.execPath(), "run", "-A", "--no-check", path, flag] });
 }
 
 Deno.test("toolFlags lists the flags of a tool, and refuses others in a line", async () => {
   const help = await simulate("--help");
-  assertMatch(help.stdout, /^Usage: deno run -A .*simulate\.ts \[OPTIONS\]\n[^]*--seed N +First seed/);
+  assertMatch(
+    help.stdout,
+    /^Usage: deno run -A .*simulate_clusters\.ts \[OPTIONS\]\n[^]*--seed N +First seed/,
+  );
   const wrong = await simulate("--sed");
   assertEquals(wrong.stdout, "--sed is not a flag of this command; did you mean --seed?\n");
   const other = await simulate("1000");
-  assertEquals(other.stdout, '"1000" is no option, and there are no other arguments; see --help\n');
+  assertEquals(
+    other.stdout,
+    '"1000" is not an option, and this command takes no other arguments; see --help\n',
+  );
   assertEquals([help.code, wrong.code, wrong.stderr, other.code], [0, 2, "", 2]);
 });

@@ -1,7 +1,7 @@
 /**
  * Runs tests against Python's `distributed`, in an environment that it creates in the user's cache.
  *
- * Run with `deno task test:interop`; further arguments are passed to `deno test`.
+ * Run with `deno task test interop`; further arguments are passed to `deno test`.
  *
  * @module
  */
@@ -9,8 +9,8 @@
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { root } from "./package.ts";
-import { run, say, TIME_LIMIT } from "./run.ts";
-import { closingLine, denoCounts, none, sum } from "./summary.ts";
+import { run, say } from "./run.ts";
+import { exitWithCounts, runSuiteModules } from "./suite_runner.ts";
 
 const folder = new URL("tests/interop/", root);
 
@@ -67,46 +67,11 @@ async function must(command: readonly [string, ...string[]]): Promise<void> {
   if (code !== 0) throw new Error(`"${command.join(" ")}" ended with ${code}`);
 }
 
-async function main(args: readonly string[]): Promise<number> {
-  let counts = none;
-  let code = 1;
-  try {
+if (import.meta.main) {
+  await exitWithCounts(async () => {
     const python = await pythonWithDask();
     const oldest = await pythonWithDask("requirements-oldest.txt");
-    const files = [
-      "peers.ts",
-      "parity.ts",
-      "authorization.ts",
-      "config.ts",
-      "metrics.ts",
-      "makers.ts",
-      "mixed.ts",
-      "dask_cluster.ts",
-      "guides.ts",
-      "versions.ts",
-      "graph_source.ts",
-      "graph_reader.ts",
-      "columns.ts",
-      "libraries.ts",
-    ].map((name) => new URL(name, folder).href);
-    const ran = await run([Deno.execPath(), "test", "-A", ...TIME_LIMIT, ...args, ...files], {
-      cwd: root,
-      env: { ...QUICK_PYTHON, DASK_PYTHON: python, DASK_PYTHON_OLDEST: oldest, NO_COLOR: "1" },
-      limit: 30, // for what hangs: a busy machine takes several times as long as an idle one
-    });
-    code = ran.code;
-    counts = denoCounts(ran.output) ?? none;
-  } catch (error) {
-    say(error instanceof Error ? error.message : String(error));
-  }
-  // A run can fail without a failed test: because of a leak, a module that doesn't load, or if there are no
-  // tests.
-  if (counts.failed === 0 && (code !== 0 || counts.passed === 0)) {
-    counts = sum(counts, { ...none, failed: 1 });
-  }
-  say("");
-  say(closingLine(counts));
-  return counts.failed === 0 ? 0 : 1;
+    const env = { ...QUICK_PYTHON, DASK_PYTHON: python, DASK_PYTHON_OLDEST: oldest };
+    return await runSuiteModules("interop", Deno.args, env);
+  });
 }
-
-if (import.meta.main) Deno.exit(await main(Deno.args));

@@ -1,7 +1,7 @@
 /**
  * Lints all Python files, tests too, with the rules of `ruff.toml`.
  *
- * Run with `deno task lint:python`; further arguments, such as `--fix`, are passed to `ruff check`.
+ * Run with `deno task test ruff`; further arguments, such as `--fix`, are passed to `ruff check`.
  *
  * @module
  */

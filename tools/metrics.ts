@@ -2,9 +2,9 @@
  * Writes `docs/metrics.md`: each metric of a running Dask, and what it is here. It starts both, gives them
  * the same work, and reads `/metrics` of schedulers and workers.
  *
- * Run with `deno task metrics`; `--check` compares the page instead. Fails if a metric of Dask's is missing
- * here without a note, has another type or other labels, or if `promtool`, where it is installed, complains
- * of ours.
+ * Run with `deno task docs metrics`; `--check` compares the page instead. Fails if a metric of Dask's is
+ * missing here without a note, has another type or other labels, or if `promtool`, where it is installed,
+ * complains of ours.
  *
  * @module
  */
@@ -102,8 +102,9 @@ export function metricsPage(version: string, dask: Shapes, here: Shapes): [page:
   });
   const page = `# Metrics, compared with Dask's
 
-What \`/metrics\` of a scheduler and a worker have in \`distributed\` ${version}, and here. \`deno task metrics\`
-starts both and writes this page. [How to read them](guides/monitoring.md#with-prometheus).
+What \`/metrics\` of a scheduler and a worker have in \`distributed\` ${version}, and here.
+\`deno task docs metrics\` starts both and writes this page.
+[How to read them](guides/monitoring.md#with-prometheus).
 
 | Dask | here | |
 |---|---|---|
@@ -151,7 +152,7 @@ if (import.meta.main) {
   const [page, problems] = await compareMetrics(Deno.env.get("DASK_PYTHON") ?? await pythonWithDask());
   if (!Deno.args.includes("--check")) await Deno.writeTextFile(PAGE, page);
   else if (await Deno.readTextFile(PAGE) !== page) {
-    problems.push("docs/metrics.md is out of date: run deno task metrics");
+    problems.push("docs/metrics.md is out of date: run deno task docs metrics");
   }
   for (const problem of problems) say(problem);
   say(`${problems.length} findings`);

@@ -16,7 +16,7 @@ import { toolFlags } from "./flags.ts";
 import { say } from "./run.ts";
 
 /** State machines, and code that reads bytes and messages of peers. */
-const FOLDERS = ["protocol", "messages", "security/x509", "scheduler/state", "worker/state", "client/state"];
+const FOLDERS = ["protocol", "security/x509", "scheduler/state", "worker/state", "client/state"];
 
 const { text, on } = toolFlags(Deno.args, {
   count: { type: "string", value: "N", help: "Number of mutants [1000]" },

@@ -2,7 +2,7 @@
  * Writes `docs/parity.md`: each public name of Dask's classes, each flag and each setting, and what it is
  * here. The names come from the installed Python package.
  *
- * Run with `deno task parity`; `--check` compares the page instead, `--offline` takes the names from it.
+ * Run with `deno task docs parity`; `--check` compares the page instead, `--offline` takes the names from it.
  *
  * @module
  */
@@ -75,8 +75,8 @@ export function parityPage({ version, ...names }: Names): string {
   return `# Parity with Dask
 
 Each public member of Dask's \`Client\`, \`Future\`, \`as_completed\`, \`LocalCluster\` and \`Security\`, each flag and
-each setting of \`distributed\` ${version}, and what it is here. \`deno task parity\` writes this page from the
-installed Python package: ${countsText(counts)}.
+each setting of \`distributed\` ${version}, and what it is here. \`deno task docs parity\` writes this page from
+the installed Python package: ${countsText(counts)}.
 
 "Needless" is what is Python's own, deprecated by Dask, or replaced by a standard of the web. "Absent" is
 missing: a test fails if there is any.
@@ -174,7 +174,7 @@ if (import.meta.main) {
   }
   if (!Deno.args.includes("--check")) await Deno.writeTextFile(PAGE, page);
   else if (await Deno.readTextFile(PAGE) !== page) {
-    say("docs/parity.md is out of date: run deno task parity");
+    say("docs/parity.md is out of date: run deno task docs parity");
     Deno.exitCode = 1;
   }
 }

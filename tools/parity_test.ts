@@ -17,7 +17,7 @@ const SECTIONS = [
 const page = await Deno.readTextFile(new URL("docs/parity.md", root));
 
 Deno.test("docs/parity.md says what the notes, flags and settings say", () => {
-  assertEquals(parityPage(namesIn(page)), page, "run deno task parity");
+  assertEquals(parityPage(namesIn(page)), page, "run deno task docs parity");
 });
 
 Deno.test("nothing of Dask is absent without a reason", () => {

@@ -2,7 +2,7 @@
  * Makes the pictures of `docs/guides/dashboard.md`: the dashboard in Chromium, with simulated workers that do
  * a program's work.
  *
- * Run with `deno task pictures`; `--workers 100 --folder /tmp/pictures` shows how it looks with more.
+ * Run with `deno task docs pictures`; `--workers 100 --folder /tmp/pictures` shows how it looks with more.
  *
  * @module
  */

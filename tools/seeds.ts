@@ -1,7 +1,7 @@
 /**
- * Simulates the seeds that `deno task test` leaves out: `deno task test:seeds [--minutes N]`. First come a
- * few seeds that are derived from the hash of the current commit, whatever the time limit is. Then come the
- * extra seeds of each series, while there is time.
+ * Simulates the seeds that the suite `integration` leaves out: `deno task test seeds [--minutes N]`. First
+ * come a few seeds that are derived from the hash of the current commit, whatever the time limit is. Then
+ * come the extra seeds of each series, while there is time.
  *
  * @module
  */

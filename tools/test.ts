@@ -1,9 +1,6 @@
 /**
- * All checks of a change: format, lint, types (also of the programs in the documentation), documentation of
- * the public API, layers, published files, and the tests.
- *
- * Run with `deno task test`. Arguments choose steps: `deno task test lint types`. `--slowest N` lists the N
- * test modules that took longest. `--folders comm,tests/tls` runs only the tests in these folders.
+ * Entry point of `deno task test [NAME...]`. Without a name, it runs the static checks and the suite `unit`.
+ * `deno task test --help` lists the checks and suites; `test_suites.ts` defines the suites.
  *
  * @module
  */
@@ -11,43 +8,41 @@
 import { delimiter, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { wholeNumber } from "../cli/flags.ts";
-import { checkCheckout } from "./arch.ts";
 import { checkoutFiles, publishedFiles, readManifest, root } from "./package.ts";
 import { toolFlags } from "./flags.ts";
 import { run, say, TIME_LIMIT } from "./run.ts";
 import { checkPublish } from "./stage.ts";
+import { listNames, runSubcommand, USAGE_ERROR } from "./subcommands.ts";
 import { closingLine, type Counts, denoCounts, type ModuleTime, moduleTimes, none, sum } from "./summary.ts";
 import { groupsOf, testModules } from "./test_groups.ts";
+import { MODULE_SUITES, PROGRAM_SUITES, suiteOf } from "./test_suites.ts";
 
-/** A step by name; it returns what it counted. */
-type Step = readonly [name: string, run: (testModules: readonly string[]) => Promise<Counts>];
+/** A named part of a run, which returns its counts. */
+type Step = readonly [name: string, run: () => Promise<Counts>];
 
 /** Steps at once, before the tests: each of them keeps one core busy. */
 const LANES = 2;
 /** Groups of test modules at once: one more than there are cores, since some of them wait for a while. */
 const MODULES = Deno.env.get("DENO_JOBS") ?? String(navigator.hardwareConcurrency + 1);
 
-const held: Counts = { ...none, passed: 1 };
-const broke: Counts = { ...none, failed: 1 };
+const PASSED: Counts = { ...none, passed: 1 };
+const FAILED: Counts = { ...none, failed: 1 };
 
-/** Returns a step that runs one command of deno, and passes if it ends with 0. */
-function command(name: string, ...args: readonly string[]): readonly [string, () => Promise<Counts>] {
-  return [name, async () => {
-    const { code, output } = await run([Deno.execPath(), ...args], { cwd: root, quiet: true });
-    if (code !== 0) say(output.trimEnd());
-    return code === 0 ? held : broke;
-  }];
+/** Runs `deno` with `args`, and prints its output only if it fails. */
+async function deno(...args: readonly string[]): Promise<Counts> {
+  const { code, output } = await run([Deno.execPath(), ...args], { cwd: root, quiet: true });
+  if (code !== 0) say(output.trimEnd());
+  return code === 0 ? PASSED : FAILED;
 }
 
 function found(problems: readonly string[]): Counts {
   for (const problem of problems) say(problem);
-  return problems.length === 0 ? held : broke;
+  return problems.length === 0 ? PASSED : FAILED;
 }
 
 async function documentation(): Promise<Counts> {
   const { exports } = await readManifest();
-  const [, lint] = command("docs", "doc", "--lint", ...Object.values(exports));
-  return await lint();
+  return await deno("doc", "--lint", ...Object.values(exports));
 }
 
 /**
@@ -57,16 +52,7 @@ async function documentation(): Promise<Counts> {
 async function examples(): Promise<Counts> {
   const guides = (await checkoutFiles()).filter((path) => /^docs\/guides\/.*\.md$/.test(path));
   const modules = (await publishedFiles(await readManifest())).filter((path) => path.endsWith(".ts"));
-  const [, check] = command(
-    "examples",
-    "check",
-    "--no-lock",
-    "--doc-only",
-    "README.md",
-    ...guides,
-    ...modules,
-  );
-  return await check();
+  return await deno("check", "--no-lock", "--doc-only", "README.md", ...guides, ...modules);
 }
 
 async function publish(): Promise<Counts> {
@@ -144,70 +130,108 @@ async function testRun(...args: readonly string[]): Promise<Counts> {
     const counts = denoCounts(output) ?? none;
     if (counts.passed + counts.failed === 0) {
       say("no test ran");
-      return broke;
+      return FAILED;
     }
     // A run can fail without a failed test, because of a leak or a module that doesn't load.
-    return code !== 0 && counts.failed === 0 ? sum(counts, broke) : counts;
+    return code !== 0 && counts.failed === 0 ? sum(counts, FAILED) : counts;
   } finally {
     await Deno.remove(report);
   }
 }
 
-const steps: readonly Step[] = [
-  command("types", "check"),
-  ["examples", examples],
-  ["alone", testsAlone],
-  ["publish", publish],
-  command("format", "fmt", "--check"),
-  command("lint", "lint"),
-  command(
-    "page",
-    "check",
-    "--no-lock",
-    "--config",
-    "comm/http/dashboard/browser.json",
-    "comm/http/dashboard/page.js",
-  ),
-  ["docs", documentation],
-  ["layers", async () => found((await checkCheckout()).problems)],
-];
+function dashboardTypes(): Promise<Counts> {
+  const folder = "comm/http/dashboard";
+  return deno("check", "--no-lock", "--config", `${folder}/browser.json`, `${folder}/page.js`);
+}
 
-/** Runs one step, and says how it went. */
-async function runStep([name, step]: Step, modules: readonly string[]): Promise<Counts> {
+/** The static checks, by name. The slow ones come first, so that both lanes finish at about the same time. */
+const CHECKS = {
+  types: { help: "Types of all modules", run: () => deno("check") },
+  examples: { help: "Types of the examples in README.md, the guides and docstrings", run: examples },
+  publish: { help: "A dry run of publishing", run: publish },
+  arch: { help: "Import layers, purity and line width", run: () => deno("run", "-A", "tools/arch.ts") },
+  lint: { help: "deno lint", run: () => deno("lint") },
+  format: { help: "deno fmt --check", run: () => deno("fmt", "--check") },
+  page: { help: "Types of the dashboard's scripts", run: dashboardTypes },
+  docs: { help: "Docstrings of the public API", run: documentation },
+} as const;
+
+const USAGE = `Usage: deno task test [NAME...] [--folders LIST] [--slowest N]
+
+Without a name, runs all static checks and the suite \`unit\`. \`bash .ci/run\` runs everything.
+
+Static checks:
+${listNames(CHECKS)}
+
+Suites:
+${listNames(MODULE_SUITES)}
+
+Suites that run one at a time, with options of their own (deno task test NAME [OPTIONS]):
+${listNames(PROGRAM_SUITES)}
+
+Options:
+  --folders LIST  Run only the tests in these folders, such as comm,tests/tls
+  --slowest N     List the N test modules that took longest`;
+
+/** Runs one step, and prints its result and duration. */
+async function runStep([name, step]: Step): Promise<Counts> {
   const started = performance.now();
-  const counts = await step(modules);
+  const counts = await step();
   const seconds = ((performance.now() - started) / 1000).toFixed(1);
   say(`== ${name}: ${counts.failed === 0 ? "ok" : "FAILED"}, ${seconds} s`);
   return counts;
 }
 
+/** Returns the test modules that the suite names and `--folders` select. */
+async function selectModules(names: readonly string[], folders: string | undefined): Promise<string[]> {
+  const modules = testModules(await checkoutFiles(), folders?.split(","));
+  const suites = names.filter((name) => Object.hasOwn(MODULE_SUITES, name));
+  if (suites.length === 0 && folders !== undefined) return modules;
+  const selected = modules.filter((path) => suites.includes(suiteOf(path)));
+  if (suites.length > 0 && selected.length === 0) {
+    throw new Error(`The folders ${folders} have no tests of the suite ${suites.join(" or ")}`);
+  }
+  return selected;
+}
+
 async function main(args: readonly string[]): Promise<number> {
+  const programSuite = Object.entries(PROGRAM_SUITES).find(([name]) => name === args[0])?.[1];
+  if (programSuite !== undefined) return await runSubcommand(programSuite, args.slice(1));
+  if (args.includes("--help")) {
+    say(USAGE);
+    return 0;
+  }
   const { text, positional } = toolFlags(args, {
     slowest: { type: "string", value: "N", help: "List the N test modules that took longest" },
-    folders: { type: "string", value: "LIST", help: "Run only the tests in these folders, such as comm,rpc" },
+    folders: { type: "string", value: "LIST", help: "Run only the tests in these folders" },
   }, true);
-  const folders = text["folders"]?.split(",");
-  const modules = testModules(await checkoutFiles(), folders);
-  const wanted = positional.length === 0 && folders !== undefined ? ["tests"] : positional;
   const slowest = wholeNumber("slowest", text["slowest"] ?? "0", 0, 10_000);
-  const names = [...steps.map(([name]) => name), "tests"];
-  const unknown = wanted.filter((name) => !names.includes(name));
-  if (unknown.length > 0) {
-    say(`no such step: ${unknown.join(", ")}; there are ${names.join(", ")}`);
-    return 2;
+  const unknown = positional.find((name) => !Object.hasOwn({ ...CHECKS, ...MODULE_SUITES }, name));
+  if (unknown !== undefined) {
+    const isProgram = Object.hasOwn(PROGRAM_SUITES, unknown);
+    say(
+      `${isProgram ? `The suite ${unknown} must be the only name` : `Unknown name "${unknown}"`}\n\n${USAGE}`,
+    );
+    return USAGE_ERROR;
   }
-  const isWanted = (name: string) =>
-    wanted.length === 0 || wanted.includes(name) || (name === "alone" && wanted.includes("tests"));
+  const isDefault = positional.length === 0 && text["folders"] === undefined;
+  const names = isDefault ? [...Object.keys(CHECKS), "unit"] : positional;
+  const modules = await selectModules(names, text["folders"]);
+
+  const steps = Object.entries(CHECKS)
+    .filter(([name]) => names.includes(name))
+    .map(([name, { run }]): Step => [name, run]);
+  if (modules.length > 0) steps.unshift(["alone", () => testsAlone(modules)]);
   let total = none;
-  const waiting = steps.filter(([name]) => isWanted(name)).values();
+  const waiting = steps.values();
   await Promise.all(Array.from({ length: LANES }, async () => {
     for (const step of waiting) {
-      const counts = await runStep(step, modules);
+      const counts = await runStep(step);
       total = sum(total, counts);
     }
   }));
-  // Not beside the others, which would make them slow.
-  if (isWanted("tests")) total = sum(total, await runStep(["tests", tests], modules));
+  // After the static checks, whose load would slow the tests down.
+  if (modules.length > 0) total = sum(total, await runStep(["tests", () => tests(modules)]));
   times.sort((a, b) => b.seconds - a.seconds);
   for (const { module, seconds } of times.slice(0, slowest)) {
     say(`${seconds.toFixed(1).padStart(7)} s  ${module}`);

@@ -6,14 +6,20 @@
  */
 
 /** Modules with an isolate of their own: they measure its heap, or set hooks that all its tests would get. */
-const APART = /\/(?:hostile_values|message|allocations|thread_executor|fused_function|guides)_test\.ts$/;
+export const ISOLATED: readonly string[] = [
+  "tests/docs/guides_test.ts",
+  "bench/allocations_test.ts",
+  "protocol/framing/message_test.ts",
+  "protocol/values/hostile_values_test.ts",
+  "worker/executor/guest/loading/fused_function_test.ts",
+  "worker/executor/threads/thread_executor_test.ts",
+];
 
 /**
  * Kinds of modules, and how many share an isolate. Long groups come first: at the end, one would run while
  * the other core has nothing to do.
  */
 const KINDS: readonly (readonly [paths: RegExp, together: number])[] = [
-  [APART, 1],
   [/^tests\/simulation\//, 30], // V8 takes ten seconds to optimize the simulator
   [/^(?:tests|worker\/executor|deploy|launcher|tools|bench)\//, 14], // they start roles, processes or threads
   [/^/, 24],
@@ -21,13 +27,16 @@ const KINDS: readonly (readonly [paths: RegExp, together: number])[] = [
 
 /** Returns each of the paths of test modules in one group; the groups in the order in which they begin. */
 export function groupsOf(modules: readonly string[]): string[][] {
-  const byKind = Map.groupBy(modules, (path) => KINDS.findIndex(([paths]) => paths.test(path)));
-  return KINDS.flatMap(([, together], kind) => {
+  const isolated = ISOLATED.filter((path) => modules.includes(path));
+  const others = modules.filter((path) => !isolated.includes(path));
+  const byKind = Map.groupBy(others, (path) => KINDS.findIndex(([paths]) => paths.test(path)));
+  const shared = KINDS.flatMap(([, together], kind) => {
     const paths = byKind.get(kind) ?? [];
     const count = Math.ceil(paths.length / together);
     // Dealt like cards, since neighbours are long or short alike.
     return Array.from({ length: count }, (_, group) => paths.filter((_, i) => i % count === group));
   });
+  return [...isolated.map((path) => [path]), ...shared];
 }
 
 /**

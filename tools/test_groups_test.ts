@@ -1,11 +1,15 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { checkoutFiles, root } from "./package.ts";
-import { groupsOf, testModules } from "./test_groups.ts";
+import { groupsOf, ISOLATED, testModules } from "./test_groups.ts";
 
 const modules = (await checkoutFiles()).filter((path) => path.endsWith("_test.ts"));
 
 Deno.test("groupsOf puts each module into one group", () => {
   assertEquals(groupsOf(modules).flat().sort(), modules);
+});
+
+Deno.test("The modules in ISOLATED exist", () => {
+  assertEquals(ISOLATED.filter((path) => !modules.includes(path)), []);
 });
 
 Deno.test("groupsOf keeps a module with hooks from the tests of others", () => {

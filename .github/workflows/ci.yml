@@ -40,7 +40,7 @@ jobs:
         os: [macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
-    # docs/platforms.md tells what is known to work where.
+    # docs/platforms.md lists what is known to work on each platform.
     continue-on-error: ${{ matrix.os == 'windows-latest' }}
     steps:
       - uses: actions/checkout@v4
@@ -50,8 +50,10 @@ jobs:
         with:
           deno-version: v2.9.6
       - run: deno task test
+      - run: deno task test integration
+        if: ${{ !cancelled() }}
 
-  # The stand-ins of vendor/ and the real @std modules must mean the same.
+  # The tests must also pass with the real @std modules instead of the stand-ins in vendor/.
   real-std:
     runs-on: ubuntu-latest
     timeout-minutes: 30

@@ -20,5 +20,7 @@ jobs:
         with:
           deno-version: latest
       - run: deno task test
-      - run: deno task test:compat
+      - run: deno task test integration
+        if: ${{ !cancelled() }}
+      - run: deno task test compat
         if: ${{ !cancelled() }}

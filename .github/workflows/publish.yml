@@ -7,7 +7,7 @@ on:
 
 permissions:
   contents: read
-  id-token: write # JSR knows this repository by its token; there is no secret
+  id-token: write # JSR authenticates this repository by its OIDC token, so no secret is needed
 
 jobs:
   publish:
@@ -27,6 +27,7 @@ jobs:
           test "v$version" = "$GITHUB_REF_NAME"
           grep -qF "## $version" CHANGELOG.md
       - run: deno task test
-      - run: deno task test:compat
-      - run: deno task test:seeds
+      - run: deno task test integration
+      - run: deno task test compat
+      - run: deno task test seeds
       - run: deno run -A tools/stage.ts --publish

@@ -2,7 +2,7 @@
  * Compares with Dask what programs do besides running graphs: many calls at once, locks, tables, errors,
  * results on disk. Prints a table, and writes it to `docs/performance.md`.
  *
- * `deno task bench:idioms [--rounds N] [--only NAME] [--no-write]`
+ * `deno task bench idioms [--rounds N] [--only NAME] [--no-write]`
  *
  * @module
  */

@@ -2,7 +2,7 @@
  * Compares with Dask what a client waits for if its cluster is far away, in round trips. Prints a table, and
  * writes it to `docs/performance.md`.
  *
- * `deno task bench:network [--rounds N] [--ms N] [--cluster-ms N] [--no-write]`
+ * `deno task bench network [--rounds N] [--ms N] [--cluster-ms N] [--no-write]`
  *
  * @module
  */

@@ -2,20 +2,20 @@
  * Runs graphs of many shapes on clusters of this package and of Python's Dask, in turn, and compares their
  * results and times. Prints a table, and writes it to `docs/performance.md`, with a plot beside it.
  *
- * `deno task bench:full [NAME…] [--rounds N] [--protocol tls|tcp] [--json FILE] [--no-write]`; the names are
- * those of `graphs/graph.ts`.
+ * `deno task bench graphs [NAME…] [--rounds N] [--protocol tls|tcp] [--json FILE] [--no-write]`; the names
+ * are those of `graph.ts`.
  *
  * @module
  */
 
-import { choiceFrom, UsageError, wholeNumber } from "../cli/flags.ts";
-import { pythonWithDask } from "../tools/interop.ts";
-import { toolFlags } from "../tools/flags.ts";
-import { say } from "../tools/run.ts";
-import { makeCertificates, type Protocol } from "./clusters.ts";
-import { Contest, graphsTable, type Timing } from "./graphs/contest.ts";
-import { workloads } from "./graphs/graph.ts";
-import { circumstances, PAGE, remember, replaceSection } from "./report.ts";
+import { choiceFrom, UsageError, wholeNumber } from "../../cli/flags.ts";
+import { pythonWithDask } from "../../tools/interop.ts";
+import { toolFlags } from "../../tools/flags.ts";
+import { say } from "../../tools/run.ts";
+import { makeCertificates, type Protocol } from "../clusters.ts";
+import { Contest, graphsTable, type Timing } from "./contest.ts";
+import { workloads } from "./graph.ts";
+import { circumstances, PAGE, remember, replaceSection } from "../report.ts";
 
 /** Larger graphs take Dask minutes, so they run here alone. */
 const DASK_TASKS = 20_000;

@@ -3,7 +3,7 @@
  * one scheduler and two workers of one thread, as real processes. Prints a table, and writes it to
  * `docs/performance.md`.
  *
- * `deno task bench [--quick] [--repeats N] [--python PYTHON] [--no-write]`. Without `--python`, an
+ * `deno task bench dask [--quick] [--repeats N] [--python PYTHON] [--no-write]`. Without `--python`, an
  * environment with `distributed` is created in the user's cache.
  *
  * @module

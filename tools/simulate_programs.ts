@@ -1,6 +1,6 @@
 /**
  * Runs random programs that cancel, release and submit again, and checks how their Futures end:
- * `deno task programs [--seed N] [--runs N] [--live]`.
+ * `deno task simulate programs [--seed N] [--runs N] [--live]`.
  *
  * @module
  */

@@ -1,0 +1,61 @@
+/**
+ * Entry point of `deno task bench [NAME]`. Without a name, it compares this package with Python's Dask, and
+ * then with Ray and other task systems. `docs/performance.md` describes each benchmark.
+ *
+ * @module
+ */
+
+import { say } from "../tools/run.ts";
+import { dispatch, program, runSubcommand, USAGE_ERROR } from "../tools/subcommands.ts";
+
+/** The benchmarks, by name. */
+export const BENCHMARKS = {
+  dask: program("bench/dask.ts", "Throughput, latency and bulk transfers, compared with Dask"),
+  peers: program(
+    "bench/peers.ts",
+    "Small tasks, compared with Dask, Ray, HyperQueue, BullMQ and a thread pool",
+  ),
+  graphs: program("bench/graphs/main.ts", "Task graphs of many shapes, compared with Dask"),
+  idioms: program("bench/idioms/main.ts", "Concurrent calls, locks, tables and spilling, compared with Dask"),
+  network: program("bench/network/main.ts", "A client with high latency to its cluster, compared with Dask"),
+  scaling: program(
+    "bench/scaling.ts",
+    "Plots of speed by number of tasks, bytes and workers, compared with Dask",
+  ),
+  schedulers: program("bench/schedulers.ts", "Python clients and workers, on this scheduler and on Dask's"),
+  compare: program(
+    "bench/compare_revisions.ts",
+    "Two git revisions of this package; fails if the newer is slower",
+  ),
+  micro: { help: "The micro-benchmarks in *_bench.ts", args: ["bench", "-A"] },
+  core: program("bench/core.ts", "The scheduler's state machine, without I/O", ["--v8-flags=--expose-gc"]),
+  profile: program("bench/profile.ts", "CPU and allocation profiles of scheduler, worker and client"),
+  leak: program("bench/leak.ts", "Memory that is retained after a million tasks"),
+  tls: program("bench/tls_cost.ts", "The overhead of TLS for map and gather"),
+  hostile: program("bench/hostile.ts", "The slowdown of a cluster under attack"),
+  stops: program("bench/stops.ts", "The time to stop a running task, and the rate of actor calls"),
+  dashboard: program("bench/dashboard.ts", "The scheduler's CPU time for open dashboards"),
+  page: program("bench/dashboard_page.ts", "Load time and memory of the dashboard in Chromium"),
+} as const;
+
+async function compareWithPeers(args: readonly string[]): Promise<number> {
+  const other = args.find((arg) => arg !== "--quick" && arg !== "--no-write");
+  if (other !== undefined) {
+    say(`${other} needs the name of a benchmark before it, as in: deno task bench dask ${args.join(" ")}`);
+    return USAGE_ERROR;
+  }
+  const code = await runSubcommand(BENCHMARKS.dask, args);
+  return code !== 0 || args.includes("--quick") ? code : await runSubcommand(BENCHMARKS.peers, args);
+}
+
+if (import.meta.main) {
+  Deno.exitCode = await dispatch({
+    task: "bench",
+    summary:
+      "Without a name, runs `dask` and `peers`, which install the other systems, and writes their tables\n" +
+      "to docs/performance.md. --no-write only prints them; --quick is a short run of `dask` alone.\n" +
+      "`deno task bench NAME --help` lists the options of a benchmark.",
+    subcommands: BENCHMARKS,
+    runDefault: compareWithPeers,
+  }, Deno.args);
+}

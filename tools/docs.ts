@@ -1,0 +1,26 @@
+/**
+ * Entry point of `deno task docs NAME`, which regenerates a part of the documentation.
+ *
+ * @module
+ */
+
+import { dispatch, program } from "./subcommands.ts";
+
+/** The generators of documentation, by name. */
+export const GENERATORS = {
+  metrics: program(
+    "tools/metrics.ts",
+    "docs/metrics.md: Dask's Prometheus metrics and their equivalents here",
+  ),
+  parity: program("tools/parity.ts", "docs/parity.md: Dask's public names and their equivalents here"),
+  pictures: program("tools/pictures.ts", "The screenshots in docs/guides/dashboard.md"),
+} as const;
+
+if (import.meta.main) {
+  Deno.exitCode = await dispatch({
+    task: "docs",
+    summary:
+      "Regenerates documentation. With --check, `metrics` and `parity` only fail if it is out of date.",
+    subcommands: GENERATORS,
+  }, Deno.args);
+}
