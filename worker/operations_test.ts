@@ -38,7 +38,7 @@ Deno.test("workerOperations: get_data serves others again when peers that never 
     stack.defer(() => comm.abort());
     return comm;
   };
-  const silent = [await dial(), await dial()]; // on the same host two may be served
+  const silent = [await dial(), await dial()]; // the limit is doubled on the same host
   for (const comm of silent) {
     await comm.write(GET);
     await comm.read();
@@ -48,7 +48,7 @@ Deno.test("workerOperations: get_data serves others again when peers that never 
   assertEquals([...clock.timers.values()].every((milliseconds) => milliseconds >= 10_000), true);
   clock.expire();
   assertEquals((await call(asker, WORKER_OPERATIONS.get_data, FIELDS)).status, "OK");
-  // A late answer does not free the place of somebody else.
+  // A late confirmation does not free another peer's slot.
   for (const comm of silent) await comm.write("OK");
   for (const comm of silent) await call(comm, WORKER_OPERATIONS.ping, {});
   for (const comm of silent) {
@@ -76,7 +76,7 @@ Deno.test("workerOperations: get_data gives a large result to few workers at onc
   const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
   await using stack = new AsyncDisposableStack();
   const readers: Comm[] = [];
-  /** Returns how many of five peers are served. They don't say that they have it. */
+  /** Returns how many of five peers are served. They never confirm. */
   const served = async (key: string, who: string | null = "tcp://10.0.0.1:1") => {
     const before = readers.length;
     for (let i = 0; i < 5; i++) {
@@ -115,7 +115,7 @@ Deno.test("workerOperations: get_data reads nothing from disk for a worker that 
   assertEquals(await reply, { status: "busy" });
 });
 
-Deno.test("workerOperations: get_data serves more peers at once if all get little, from memory", async () => {
+Deno.test("workerOperations: get_data serves more peers at once if all transfers are small and from memory", async () => {
   async function served(store: Store, nbytes: number): Promise<number> {
     store.set("x" as Key, serializeValue(new Uint8Array(nbytes)));
     const transfers = new Transfers(new ManualClock());
@@ -156,7 +156,7 @@ Deno.test("workerOperations: update_data fails while the worker starts, and keep
 });
 
 for (const [memoryLimit, nbytes] of [[null, 20e6], [1e12, 20e6], [500e6, 2e6]] as const) {
-  Deno.test(`workerOperations: get_data reads little from disk at once (limit: ${memoryLimit}), and peers ask for the rest`, async () => {
+  Deno.test(`workerOperations: get_data bounds each disk read (limit: ${memoryLimit}), and peers ask for the rest`, async () => {
     const store = Object.assign(new MemoryStore(), {
       unread: (keys: readonly Key[]) => keys.length * nbytes,
     });
@@ -180,7 +180,7 @@ for (const [memoryLimit, nbytes] of [[null, 20e6], [1e12, 20e6], [500e6, 2e6]] a
   });
 }
 
-Deno.test("workerOperations: get_data waits for results that are read first, and holds them until they are taken", async () => {
+Deno.test("workerOperations: get_data waits for spilled results, and holds them until the peer confirms", async () => {
   const store = new LaterStore();
   store.set("x" as Key, serializeValue("value"));
   const operations = serve(
@@ -205,7 +205,7 @@ Deno.test("workerOperations: get_data waits for results that are read first, and
   assertEquals(store.held, 0);
 });
 
-Deno.test("workerOperations: a peer that can't read a result asks for the next one on the same link", async () => {
+Deno.test("workerOperations: a peer that can't read a result asks for the next one on the same connection", async () => {
   const store = new MemoryStore();
   store.set("x" as Key, serializeValue("value"));
   const operations = workerOperations(store, () => undefined, () => ({ nbytes: {} }), 1);
@@ -218,7 +218,7 @@ Deno.test("workerOperations: a peer that can't read a result asks for the next o
   await call(comm, WORKER_OPERATIONS.ping, {});
 });
 
-Deno.test("workerOperations: get_data gives workers small results in the body, and only so many", async () => {
+Deno.test("workerOperations: get_data inlines small results for workers, up to a size limit", async () => {
   const values = { small: 1, bytes: Uint8Array.of(1), long: "x".repeat(2000), full: "x".repeat(1000) };
   const store = new MemoryStore();
   for (const [key, value] of Object.entries(values)) store.set(key as Key, serializeValue(value));

@@ -20,11 +20,11 @@ import { WorkerCredentials } from "./driver/credentials.ts";
 import type { WorkerHttp } from "./http.ts";
 import type { WorkerOptions } from "./driver/options.ts";
 import { Lifetime, lifetimeOf, type LifetimeOptions } from "./registration/lifetime.ts";
-import type { WorkerParts } from "./driver/parts.ts";
 import { processUsage } from "./monitoring/metrics.ts";
 import { workerMetrics } from "./monitoring/prometheus.ts";
 import type { LeaveOptions } from "./registration/retirement.ts";
-import { Restarted, WorkerShell } from "./shell.ts";
+import { Restarted, type WorkerParts, WorkerShell } from "./shell.ts";
+import { startWorkerShell } from "./startup.ts";
 import { monitorSettings, SystemMonitor } from "./driver/system_monitor.ts";
 
 const logger = getLogger("distributed.worker");
@@ -120,7 +120,7 @@ export class RejoiningWorker {
       ...monitor !== undefined && { monitor },
     };
     const shell = await startSteadily(
-      (deathTimeout) => WorkerShell.start(address, { ...options, deathTimeout }, credentials, all),
+      (deathTimeout) => startWorkerShell(address, { ...options, deathTimeout }, credentials, all),
       {
         clock: parts.platform?.clock ?? systemClock,
         logger,
@@ -221,7 +221,7 @@ export class RejoiningWorker {
 
   #startAgain(deathTimeout: number): Promise<WorkerShell> {
     const { config = currentConfig() } = this.#options;
-    return WorkerShell.start(
+    return startWorkerShell(
       this.#address,
       {
         ...this.#options,

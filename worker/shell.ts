@@ -6,15 +6,13 @@
  * @module
  */
 
-import type { Listener } from "../comm/core/comm.ts";
+import type { Comm, Listener } from "../comm/core/comm.ts";
+import type { LinkOptions } from "../comm/core/link_options.ts";
 import { CommClosed } from "../comm/core/errors.ts";
-import { type Platform, systemPlatform } from "../comm/core/platform.ts";
-import { linkSettings } from "../comm/core/secure.ts";
-import { SchedulerSearch } from "../comm/core/scheduler_search.ts";
-import { currentConfig } from "../runtime/config/load.ts";
+import type { Platform } from "../comm/core/platform.ts";
 import { getLogger } from "../runtime/config/logging.ts";
-import { Deadline } from "../internal/async/deadline.ts";
-import { messageOf, TimeoutError } from "../internal/errors.ts";
+import type { Deadline } from "../internal/async/deadline.ts";
+import { messageOf } from "../internal/errors.ts";
 import { Scope } from "../internal/async/scope.ts";
 import { sum } from "../internal/sum.ts";
 import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
@@ -29,7 +27,6 @@ import {
 } from "../protocol/messages/requests/worker_operations.ts";
 import { keyText } from "../protocol/msgpack/keys.ts";
 import type { PluginWorker, WorkerPlugin } from "../runtime/plugins/plugins.ts";
-import { preloadPlugins } from "../runtime/plugins/preload.ts";
 import { getDataInParts } from "../comm/rpc/gather_from_workers.ts";
 import { sayGoodbye } from "../comm/rpc/goodbye.ts";
 import { linksOf } from "../comm/rpc/links.ts";
@@ -39,36 +36,38 @@ import type { Server } from "../comm/rpc/server.ts";
 import type { Credentials } from "../security/live/credentials.ts";
 import type { WorkerCredentials } from "./driver/credentials.ts";
 import { Commands } from "./driver/commands.ts";
-import type { ConsoleLine, ExecutionOutcome, Executor, StartExecutor, Threads } from "./executor/executor.ts";
+import type {
+  ConsoleLine,
+  ExecutionOutcome,
+  Executor,
+  ProcessUsage,
+  StartExecutor,
+  Threads,
+} from "./executor/executor.ts";
 import { Diagnostics } from "./monitoring/diagnostics.ts";
-import { chooseExecutor } from "./driver/executors.ts";
 import { Heartbeats } from "./registration/heartbeats.ts";
 import { reasonToEnd } from "./registration/lost_threads.ts";
 import { type LeaveOptions, moveResults } from "./registration/retirement.ts";
-import { checkAddresses, contactOf, listenForPeers } from "./registration/listening.ts";
-import { WorkerMemory } from "./memory/worker_memory.ts";
+import type { WorkerMemory } from "./memory/worker_memory.ts";
 import type { Store } from "./memory/store.ts";
 import { processUsage, usageWith } from "./monitoring/metrics.ts";
 import { ActorRoutes } from "./actors/actor_routes.ts";
 import { ownThreadsBeside } from "./actors/actor_threads.ts";
 import { Actors } from "./actors/actors.ts";
-import { type ServedWorker, workerOperations } from "./operations.ts";
-import { executorSettings, MOVING_MS, type WorkerOptions, workerSettings } from "./driver/options.ts";
-import type { Made, WorkerParts } from "./driver/parts.ts";
+import type { ServedWorker } from "./operations.ts";
+import { MOVING_MS, type WorkerOptions, type WorkerSettings } from "./driver/options.ts";
+import type { SystemMonitor } from "./driver/system_monitor.ts";
 import { Performer } from "./driver/performer.ts";
 import type { WorkerNumbers } from "./monitoring/prometheus.ts";
 import { RunThreads } from "./actors/run_threads.ts";
 import { SchedulerStream } from "./registration/scheduler_stream.ts";
 import { SelfReport } from "./registration/self_report.ts";
-import { workerServer } from "./server.ts";
-import { logStart } from "./registration/start_log.ts";
 import type { DaskWorker } from "./python/dask_requests.ts";
 import { Status } from "./driver/status.ts";
-import { WorkerState } from "./state/worker_state.ts";
+import { WorkerState, type WorkerStateOptions } from "./state/worker_state.ts";
 import { TaskSpans } from "./driver/task_spans.ts";
 import { WorkerPlugins } from "./worker_plugins.ts";
-import { TaskLinkServer } from "./actors/task_links.ts";
-import { Transfers } from "./driver/transfers.ts";
+import type { Transfers } from "./driver/transfers.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -80,6 +79,56 @@ export class Restarted extends Error {
   constructor() {
     super("The scheduler restarts its workers");
   }
+}
+
+/** Dependencies of a worker that its caller may supply, as nannies, tests and simulations do. */
+export interface WorkerParts {
+  /** Clock, ID generator and network. Default: the real ones. */
+  readonly platform?: Platform;
+  /** Starts the executor. Default: the one that the options select. */
+  readonly startExecutor?: StartExecutor;
+  /** Creates a result store, once per registration. A worker with a custom store has no memory limit. */
+  readonly makeStore?: () => Store;
+  /** Creates the state machine. */
+  readonly makeState?: (options: WorkerStateOptions) => WorkerState;
+  /** Returns the process's memory and CPU usage, for the metrics. */
+  readonly usage?: () => ProcessUsage;
+  /** Samples the process and its host. Default: no sampling. */
+  readonly monitor?: SystemMonitor;
+  /** HTTP ports, keyed by Dask's service names. Default: none. */
+  readonly services?: Readonly<Record<string, number>>;
+  /** Address of the nanny that supervises this process. Default: none. */
+  readonly nanny?: Address;
+}
+
+/** The resources that start-up creates and hands over to the {@linkcode WorkerShell}. */
+export interface WorkerResources {
+  /** Clock, ID generator and network. */
+  readonly platform: Platform;
+  /** The worker's options, with all defaults filled in. */
+  readonly settings: WorkerSettings;
+  /** Options for the worker's connections. */
+  readonly links: LinkOptions;
+  /** The connection to the scheduler. */
+  readonly comm: Comm;
+  /** The RPC server for peers. */
+  readonly server: Server;
+  /** The server's listener. */
+  readonly listener: Listener;
+  /** The address that peers connect to. */
+  readonly contact: Address;
+  /** TLS credentials of the worker and its tasks. */
+  readonly credentials: WorkerCredentials;
+  /** Counts outgoing transfers. */
+  readonly transfers: Transfers;
+  /** Runs tasks. */
+  readonly executor: Executor;
+  /** Starts further executors, for actors and `Client.run`. */
+  readonly startThreads: StartExecutor;
+  /** The result store. */
+  readonly store: Store;
+  /** Enforces the memory limit; undefined with a custom store. */
+  readonly memory: WorkerMemory | undefined;
 }
 
 /** A running worker. */
@@ -94,6 +143,10 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly plugins: WorkerPlugins;
   /** Call stacks, profiles, system samples and hardware benchmarks. */
   readonly diagnostics: Diagnostics;
+  /** Drives the state machine. */
+  readonly performer: Performer;
+  /** Routes the actor calls that tasks make. */
+  readonly actorRoutes: ActorRoutes;
   /** Resolves when the worker has closed, on request or after losing its scheduler; rejects if it failed. */
   readonly finished: Promise<void>;
   /** Why the scheduler connection was lost; undefined if the worker closed on request. */
@@ -109,9 +162,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #store: Store;
   readonly #memory: WorkerMemory | undefined;
   readonly #state: WorkerState;
-  readonly #performer: Performer;
   readonly #actors: Actors;
-  readonly #routes: ActorRoutes;
   readonly #report: SelfReport;
   readonly #nanny: Address | null;
   readonly #credentials: Credentials;
@@ -131,53 +182,54 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   /** The error that `finished` rejects with when the worker closes itself because it lost threads. */
   #reason: Error | undefined;
 
-  private constructor(options: WorkerOptions, made: Made, parts: WorkerParts) {
-    const { platform, links, comm, executor } = made;
+  /** Takes ownership of `resources`. Use `startWorkerShell`, which also registers the worker. */
+  constructor(options: WorkerOptions, resources: WorkerResources, parts: WorkerParts) {
+    const { platform, links, comm, executor } = resources;
     const { makeState = (given) => new WorkerState(given) } = parts;
     this.finished = this.#finish.promise;
     this.finished.catch(() => {}); // avoids an unhandled rejection if nobody awaits it
     this.#platform = platform;
-    this.#listener = made.listener;
-    this.#server = made.server;
+    this.#listener = resources.listener;
+    this.#server = resources.server;
     this.#executor = executor;
-    this.#store = made.store;
-    this.#memory = made.memory;
+    this.#store = resources.store;
+    this.#memory = resources.memory;
     this.#pool = new ConnectionPool({ ...links, expect: "worker", scheduler: comm.peerAddress, platform });
     this.#stream = new SchedulerStream(comm, platform.clock, this.#pool.liveness.beatMs(comm));
-    this.#credentials = made.credentials.own;
-    this.#transfers = made.transfers;
-    this.#runThreads = new RunThreads(made.startThreads, platform.clock, made.memory?.limit);
+    this.#credentials = resources.credentials.own;
+    this.#transfers = resources.transfers;
+    this.#runThreads = new RunThreads(resources.startThreads, platform.clock, resources.memory?.limit);
     this.#nanny = parts.nanny ?? null;
-    this.address = made.contact;
+    this.address = resources.contact;
     this.name = options.name ?? this.address;
     this.nthreads = executor.nthreads;
     this.#state = makeState({
-      address: made.contact,
+      address: resources.contact,
       nthreads: this.nthreads,
-      ...made.settings.state,
-      ...made.memory?.transferLimits(made.settings.state.transferMessageBytesLimit),
+      ...resources.settings.state,
+      ...resources.memory?.transferLimits(resources.settings.state.transferMessageBytesLimit),
     });
     this.#actors = new Actors({
       clock: platform.clock,
-      start: made.startThreads,
-      ownThreads: made.settings.actorThreads ?? ownThreadsBeside(executor, made.memory?.limit),
-      onOutcome: (outcome) => this.#performer.onOutcomes([outcome]),
-      onLost: (key) => this.#performer.lose(key),
+      start: resources.startThreads,
+      ownThreads: resources.settings.actorThreads ?? ownThreadsBeside(executor, resources.memory?.limit),
+      onOutcome: (outcome) => this.performer.onOutcomes([outcome]),
+      onLost: (key) => this.performer.lose(key),
       hasResult: (key) => this.#store.has(key),
       onSecede: (key, seconds) => this.onSecede(key, seconds),
     });
-    this.#routes = new ActorRoutes({
+    this.actorRoutes = new ActorRoutes({
       platform,
       scope: this.#scope,
       contact: this.address,
       actors: this.#actors,
-      blockedHandlers: made.settings.blockedHandlers,
+      blockedHandlers: resources.settings.blockedHandlers,
       links,
-      taskLinks: made.credentials.ofTasks,
+      taskLinks: resources.credentials.ofTasks,
       scheduler: comm.peerAddress,
       pool: this.#pool,
     });
-    this.#performer = new Performer({
+    this.performer = new Performer({
       clock: platform.clock,
       state: this.#state,
       store: this.#store,
@@ -195,18 +247,18 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       schedulerDelay: () => this.#heartbeats.delay,
       readTask: this.#stream.readerOfTasks(executor),
       spans: TaskSpans.open(platform.clock, this.address),
-      settings: made.settings,
+      settings: resources.settings,
       onFailure: (error) => this.#fail(error),
     });
     this.#report = new SelfReport(this, {
       platform,
       state: this.#state,
-      performer: this.#performer,
+      performer: this.performer,
       store: this.#store,
       credentials: this.#credentials,
       usage: parts.usage ?? (() => usageWith(executor)),
-      tasksPerThread: made.settings.tasksPerThread,
-      resources: made.settings.state.resources ?? {},
+      tasksPerThread: resources.settings.tasksPerThread,
+      resources: resources.settings.state.resources ?? {},
       nanny: this.#nanny,
       services: parts.services ?? {},
       monitor: parts.monitor,
@@ -214,15 +266,15 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.diagnostics = new Diagnostics({
       clock: platform.clock,
       state: this.#state,
-      performer: this.#performer,
+      performer: this.performer,
       pool: this.#pool,
       directory: this.directory,
       monitor: parts.monitor,
     });
     this.plugins = new WorkerPlugins(
       this.#forPlugins(),
-      this.#performer,
-      made.settings.pluginRefusal,
+      this.performer,
+      resources.settings.pluginRefusal,
       platform.clock,
     );
     this.#heartbeats = new Heartbeats({
@@ -238,88 +290,6 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       onUnknown: (isLost) => this.#onUnknown(isLost),
       mostMs: this.#pool.liveness.beatMs(comm),
     });
-  }
-
-  /**
-   * Starts a worker, and registers it with the scheduler at `address`.
-   *
-   * @throws {CommAuthError} If one side refuses the other's certificate.
-   * @throws {TimeoutError} If no scheduler answered within `deathTimeout`.
-   * @throws {SecurityError} If certificates can't be used, or `requireEncryption` forbids plain text.
-   */
-  static async start(
-    address: string | undefined,
-    options: WorkerOptions,
-    credentials: WorkerCredentials,
-    parts: WorkerParts = {},
-  ): Promise<WorkerShell> {
-    const { platform = systemPlatform } = parts;
-    const { config = currentConfig() } = options;
-    const startExecutor = parts.startExecutor ?? await chooseExecutor(options, config);
-    const settings = workerSettings(options, config);
-    const links = { ...credentials.links, ...linkSettings("worker", config), limits: settings.limits };
-    const wishes = checkAddresses(address, options, links, config);
-    const preloads = await preloadPlugins<PluginWorker>(options, config, "distributed.worker", logger);
-    const { signal, deathTimeout: timeout } = options;
-    await using stack = new AsyncDisposableStack();
-    const nthreads = options.nthreads ?? navigator.hardwareConcurrency;
-    const self: { shell?: WorkerShell } = {}; // set at the end; peers may send requests before
-    const onLost = (key: Key) => {
-      if (self.shell !== undefined) self.shell.#performer.lose(key);
-    };
-    const memory = parts.makeStore === undefined
-      ? stack.use(await WorkerMemory.open(settings.memory, nthreads, platform.clock, onLost))
-      : undefined;
-    const store = parts.makeStore?.() ?? (memory as WorkerMemory).store;
-    using search = new SchedulerSearch(wishes.scheduler, { signal, timeout, links, platform, logger });
-    const comm = await search.reach();
-    stack.defer(() => comm.abort());
-    const transfers = new Transfers(platform.clock);
-    const handlers = workerOperations(
-      store,
-      () => self.shell,
-      (data, comm) => self.shell ? self.shell.#performer.takeData(data, comm) : { nbytes: {} },
-      settings.transfersMax,
-      transfers,
-    );
-    const server = stack.use(workerServer({ platform, settings, links }, handlers));
-    const listener = await listenForPeers(server, comm, wishes);
-    const contact = await contactOf(listener, options, platform.clock);
-    const startThreads: StartExecutor = (given) =>
-      startExecutor({
-        address: contact,
-        ...executorSettings(settings),
-        memoryBytes: memory?.limit ?? 0,
-        scheduler: comm.peerAddress,
-        serveLinks: (answer, permissions) =>
-          new TaskLinkServer(() => credentials.ofTasks.options(), answer, permissions),
-        callActor: (...args) => self.shell && self.shell.#routes.call(...args),
-        onConsole: (line) => self.shell?.tellConsole(line),
-        ...given,
-      });
-    const executor = stack.use(
-      await startThreads({
-        nthreads,
-        tasksPerThread: settings.tasksPerThread,
-        onOutcomes: (batch) => self.shell?.onOutcomes(batch),
-        onSecede: (key, seconds) => self.shell?.onSecede(key, seconds),
-        onThreads: (threads) => self.shell?.onThreads(threads),
-      }),
-    );
-    const roles = { platform, settings, links, comm, server, listener, contact, credentials };
-    const made = { ...roles, transfers, executor, startThreads, store, memory };
-    const shell = stack.use(new WorkerShell(options, made, parts));
-    self.shell = shell;
-    // A new deadline: starting the threads took time, too.
-    const gaveUp = (ms: number) =>
-      new TimeoutError(
-        `"${comm.peerAddress}" took the link, but did not answer within ${ms / 1000} s. ` +
-          `Can it reach this worker at "${contact}"? It tries before it answers`,
-      );
-    using deadline = new Deadline({ signal, timeout }, gaveUp, platform.clock);
-    await shell.#register(deadline, [...preloads, ...options.plugins ?? []], signal);
-    stack.move();
-    return shell;
   }
 
   /** Memory limit in bytes, or null for no limit. */
@@ -344,7 +314,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
 
   /** See {@linkcode ServedWorker.heldThreads}. */
   heldThreads(): Record<string, number> | undefined {
-    const held = this.#state.heldThreads(this.#performer.now());
+    const held = this.#state.heldThreads(this.performer.now());
     for (const _key in held) return held;
     return undefined;
   }
@@ -361,7 +331,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       state: this.#state,
       store: this.#store,
       transfers: this.#transfers,
-      performer: this.#performer,
+      performer: this.performer,
       usage: usageWith(this.#executor),
       lostThreads: this.#lostThreads,
       latency: this.#heartbeats.latency,
@@ -370,7 +340,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
 
   /** See {@linkcode ServedWorker.dask}. */
   get dask(): DaskWorker {
-    const [platform, pool, store, performer] = [this.#platform, this.#pool, this.#store, this.#performer];
+    const [platform, pool, store, performer] = [this.#platform, this.#pool, this.#store, this.performer];
     return { address: this.address, platform, pool, store, performer };
   }
 
@@ -416,7 +386,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
    * Registers with the scheduler and sets up plugins; called once, at start-up. `deadline` limits the wait
    * for the scheduler, and `signal` aborts the plugin setup.
    */
-  async #register(deadline: Deadline, plugins: readonly WorkerPlugin[], signal?: AbortSignal): Promise<void> {
+  async register(deadline: Deadline, plugins: readonly WorkerPlugin[], signal?: AbortSignal): Promise<void> {
     this.#watchScheduler();
     const reply = await this.#stream.register(this.#report.registration(), this.#pool, deadline.signal);
     this.#isMember = true;
@@ -428,7 +398,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#memory?.watch({
       hasNanny: this.#nanny !== null,
       used: () => processUsage().memory,
-      isBusy: () => Object.keys(this.#performer.executing()).length > 0,
+      isBusy: () => Object.keys(this.performer.executing()).length > 0,
       onScarce: () => [this.#executor, this.#actors].forEach((threads) => threads.collectGarbage()),
       onPause: (isPaused) => this.#status.setShort(isPaused),
     });
@@ -471,7 +441,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   /** Pauses or resumes tasks, and reports the new status. */
   #changeStatus(status: WorkerStatus): void {
     const op = status === "running" ? "unpause" : "pause";
-    this.#performer.handle([{ op, stimulus_id: this.#performer.stimulusId(op) }]);
+    this.performer.handle([{ op, stimulus_id: this.performer.stimulusId(op) }]);
     this.#tellStatus(status);
   }
 
@@ -482,7 +452,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   }
 
   async #read(): Promise<void> {
-    const commands = new Commands(this.#performer, {
+    const commands = new Commands(this.performer, {
       onClose: (reason) => {
         this.#isMember = false;
         if (this.#closing === undefined) logger.info(`Told to close: ${reason}`);
@@ -491,7 +461,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       },
       onPeerGone: (peer) => {
         this.#pool.remove(peer); // fails pending fetches, so that they try other holders
-        this.#routes.remove(peer);
+        this.actorRoutes.remove(peer);
       },
       onStatus: (status) => this.#status.setWished(status),
       onConsole: (isWanted) => this.#isConsoleWanted = isWanted,
@@ -533,18 +503,18 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
 
   /** Called by the executor with the outcomes of finished tasks. */
   onOutcomes(batch: readonly ExecutionOutcome[]): void {
-    this.#performer.onOutcomes(batch);
+    this.performer.onOutcomes(batch);
     this.#memory?.noteResults(sum(batch, (one) => one.kind === "success" ? one.result.nbytes : 0));
   }
 
   /** Called when a task secedes to wait for other tasks. */
   onSecede(key: Key, seconds: number): void {
-    this.#performer.onSecede(key, seconds);
+    this.performer.onSecede(key, seconds);
   }
 
   /** Called when the executor has lost threads, or replaced lost ones. */
   onThreads(threads: Threads): void {
-    this.#performer.onThreads(threads);
+    this.performer.onThreads(threads);
     this.#lostThreads = threads.lostCount;
     if (this.#reason !== undefined) return;
     this.#reason = reasonToEnd(threads, this.nthreads);
@@ -572,7 +542,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   async #close(): Promise<void> {
     this.#heartbeats.stop();
     logger.info(`Stopping worker at ${this.address}`);
-    this.#performer.close();
+    this.performer.close();
     if (!this.plugins.isEmpty) await this.plugins.close();
     await this.#listener.close();
     await this.#leave();
@@ -580,7 +550,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#stream.abort();
     await Promise.all([this.#executor.close(), this.#actors.close(), this.#runThreads.close()]);
     await this.#server.close();
-    await Promise.all([this.#pool.close(), this.#routes.close()]);
+    await Promise.all([this.#pool.close(), this.actorRoutes.close()]);
     await this.#scope.idle();
     await this.#memory?.[Symbol.asyncDispose]();
     if (this.#reason === undefined) this.#finish.resolve();
@@ -596,4 +566,15 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       await this.#stream.end(signal);
     });
   }
+}
+
+/** Logs the start-up banner, in the format of Dask's workers. `memory` is the formatted memory limit. */
+function logStart(worker: WorkerShell, memory: string): void {
+  const { address, name, nthreads, directory, schedulerAddress } = worker;
+  logger.info(`      Start worker at: ${address.padStart(26)}`);
+  logger.info(`          Worker name: ${name.padStart(26)}`);
+  logger.info(`              Threads: ${String(nthreads).padStart(26)}`);
+  logger.info(`               Memory: ${memory.padStart(26)}`);
+  if (directory !== "") logger.info(`      Local Directory: ${directory.padStart(26)}`);
+  logger.info(`        Registered to: ${schedulerAddress.padStart(26)}`);
 }

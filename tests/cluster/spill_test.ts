@@ -6,7 +6,7 @@ import { startRole } from "../support/processes.ts";
 import { WorkerCredentials } from "../../worker/driver/credentials.ts";
 import { MemoryStore } from "../../worker/memory/memory_store.ts";
 import type { Store } from "../../worker/memory/store.ts";
-import { WorkerShell } from "../../worker/shell.ts";
+import { startWorkerShell } from "../../worker/startup.ts";
 
 const MB = 1e6;
 
@@ -149,7 +149,7 @@ async function workerWithStore(stack: AsyncDisposableStack, scheduler: string, n
   const store = new MemoryStore();
   const credentials = stack.use(await WorkerCredentials.load({}));
   stack.use(
-    await WorkerShell.start(scheduler, { nthreads: 1, name }, credentials, { makeStore: () => store }),
+    await startWorkerShell(scheduler, { nthreads: 1, name }, credentials, { makeStore: () => store }),
   );
   return store;
 }

@@ -6,7 +6,7 @@ import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { ACTORS_PER_THREAD, ActorThreads, ownThreadsBeside } from "./actor_threads.ts";
 import type { ExecutionRequest, Executor } from "../executor/executor.ts";
 
-/** Threads that run nothing. `counts.open` of them are not closed. */
+/** Fake threads that run nothing. `counts.open` is the number that are not closed. */
 function threadsWith(ownThreads: number, failures = 0) {
   const clock = new ManualClock();
   const counts = { open: 0 };
@@ -25,7 +25,7 @@ function request(key: string, more = {}): ExecutionRequest {
   return { key, ...more } as ExecutionRequest;
 }
 
-Deno.test("ActorThreads gives the first actors a thread each, and says once when others share", () => {
+Deno.test("ActorThreads gives the first actors a thread each, and warns once when sharing starts", () => {
   const { threads, join } = threadsWith(2);
   const [a, b] = [join("a"), join("b")];
   const lines = captureLog(() => assertStrictEquals(join("c"), join("d")));
@@ -43,12 +43,12 @@ Deno.test("ActorThreads starts another shared thread when one is full", () => {
   assertEquals(counts.open, 2);
 });
 
-Deno.test("ActorThreads lets no actor with permissions share", () => {
+Deno.test("ActorThreads never shares a thread with an actor that has its own permissions", () => {
   const { join } = threadsWith(0);
   assertEquals([join("a", { permissions: {} }).isShared, join("b").isShared], [false, true]);
 });
 
-Deno.test("ActorThreads keeps an empty shared thread for a while, and no other", async () => {
+Deno.test("ActorThreads keeps an empty shared thread for a while, but not a dedicated one", async () => {
   const { threads, join, clock, counts } = threadsWith(1);
   const [own, shared] = [join("a"), join("b")];
   threads.leave(shared);
@@ -63,7 +63,7 @@ Deno.test("ActorThreads keeps an empty shared thread for a while, and no other",
   assertEquals([counts.open, clock.timers.size], [0, 0]);
 });
 
-Deno.test("ActorThreads never has two requests of one key in a thread", () => {
+Deno.test("ActorThreads never puts two requests with the same key in one thread", () => {
   const { join } = threadsWith(0);
   const thread = join("a#1");
   thread.execute([request("a#1")], () => {});
@@ -71,7 +71,7 @@ Deno.test("ActorThreads never has two requests of one key in a thread", () => {
   assertNotStrictEquals(join("a#1"), thread);
 });
 
-Deno.test("ActorThreads tries again after a thread could not start, and leaves nothing when it closes", async () => {
+Deno.test("ActorThreads retries after a thread failed to start, and leaks nothing on close", async () => {
   const { threads, join, clock, counts } = threadsWith(0, 1);
   const failed = join("a");
   await nextTurn();
@@ -83,7 +83,7 @@ Deno.test("ActorThreads tries again after a thread could not start, and leaves n
   assertEquals([counts.open, clock.timers.size], [0, 0]);
 });
 
-Deno.test("ownThreadsBeside has room for the threads of a worker, and for all actors in processes", () => {
+Deno.test("ownThreadsBeside allows at least nthreads dedicated threads, and any number with processes", () => {
   const executors = [{ nthreads: 1 }, { nthreads: 40 }, { nthreads: 1, isSandbox: true }] as Executor[];
   assertEquals(executors.map((executor) => ownThreadsBeside(executor)), [16, 40, Infinity]);
   assertEquals(executors.map((executor) => ownThreadsBeside(executor, 2 ** 30)), [5, 40, Infinity]);

@@ -39,7 +39,7 @@ function counter() {
   };
 }
 
-/** Makes an actor, and calls it until its thread takes its calls for short. */
+/** Creates an actor, and calls it until its thread classifies its calls as short. */
 async function startActor(start: StartExecutor = ThreadExecutor.start, ownThreads = 1) {
   const file = await Deno.makeTempFile();
   const made = Promise.withResolvers<unknown>();
@@ -71,7 +71,7 @@ async function startActor(start: StartExecutor = ThreadExecutor.start, ownThread
   return { actors, call, counts, file, [Symbol.asyncDispose]: close };
 }
 
-/** Reads parts until it has `count` replies. Returns their results, or else their status. */
+/** Reads partial replies until it has `count` replies. Returns each one's result, or else its status. */
 async function read(parts: AsyncIterator<ActorReplies>, count = Infinity): Promise<unknown[]> {
   const replies: ActorReply[] = [];
   while (replies.length < count) {
@@ -86,14 +86,14 @@ async function read(parts: AsyncIterator<ActorReplies>, count = Infinity): Promi
   });
 }
 
-Deno.test("Actors hands short calls to a thread together", async () => {
+Deno.test("Actors batches short calls to a thread", async () => {
   await using actor = await startActor();
   const results = await read(actor.call(Array(1000).fill("add")));
   assertEquals(results, Array.from({ length: 1000 }, (_, i) => i + 1));
   assert(actor.counts.handovers < 500, `${actor.counts.handovers} handovers`);
 });
 
-Deno.test("Actors has their threads collect garbage", async () => {
+Deno.test("Actors triggers garbage collection in its threads", async () => {
   await using actor = await startActor();
   await read(actor.call(["leaveGarbage"]));
   let tries = 0;
@@ -103,14 +103,14 @@ Deno.test("Actors has their threads collect garbage", async () => {
   } while ((await read(actor.call(["hasGarbage"])))[0]);
 });
 
-Deno.test("Actors answers with small results in the body of the message", async () => {
+Deno.test("Actors inlines small results in the reply", async () => {
   await using actor = await startActor();
   assertEquals<unknown>(await Array.fromAsync(actor.call(["add"])), [
     { replies: [{ status: "OK", result: Uint8Array.of(1) }], hasMore: false },
   ]);
 });
 
-Deno.test("Actors answers each call that ran, also if its report can't be read", async () => {
+Deno.test("Actors answers each call that ran, even if its outcome is unreadable", async () => {
   await using actor = await startActor();
   await read(actor.call(["note"]));
   const replies = await read(actor.call(["garble", "note", "note", "note"]));
@@ -118,7 +118,7 @@ Deno.test("Actors answers each call that ran, also if its report can't be read",
   assert(replies.length >= (await Deno.stat(actor.file)).size);
 });
 
-/** An executor that runs nothing, and answers when a test says so. */
+/** A fake executor whose outcomes the test triggers. */
 function silentExecutor({ onOutcomes, onSecede }: Parameters<StartExecutor>[0]) {
   const [keys, functions] = [[] as Key[], new Set<FunctionHash>()];
   return {
@@ -134,7 +134,7 @@ function silentExecutor({ onOutcomes, onSecede }: Parameters<StartExecutor>[0]) 
   };
 }
 
-/** Actors that share threads with silent executors. */
+/** Actors that share threads, on fake executors. */
 function silentActors() {
   const threads: ReturnType<typeof silentExecutor>[] = [];
   const actors = new Actors({
@@ -153,7 +153,7 @@ function silentActors() {
   return { actors, threads, make };
 }
 
-Deno.test("Actors makes only some at a time in a thread, without those that ended or wait for tasks", async () => {
+Deno.test("Actors limits concurrent constructions per thread, not counting finished or seceded ones", async () => {
   const { actors, threads, make } = silentActors();
   await using _ = actors;
   for (let i = 0; i < 40; i++) await make(`a${i}`);
@@ -167,7 +167,7 @@ Deno.test("Actors makes only some at a time in a thread, without those that ende
   assertEquals<unknown>(handed(), Array.from({ length: 16 }, (_, i) => `a${19 + i}`));
 });
 
-Deno.test("Actors does not make an actor that was cancelled while it waited for its turn", async () => {
+Deno.test("Actors does not construct an actor that was cancelled while queued", async () => {
   const { actors, threads, make } = silentActors();
   await using _ = actors;
   for (let i = 0; i < 18; i++) await make(`a${i}`);
@@ -176,7 +176,7 @@ Deno.test("Actors does not make an actor that was cancelled while it waited for 
   assertEquals<unknown>(threads[0]?.keys.filter((key) => !key.includes("#")), ["a17"]);
 });
 
-Deno.test("Actors gives a thread no new actors until it has dropped a busy one, and its functions", async () => {
+Deno.test("Actors assigns no new actors to a thread until a busy actor and its functions are dropped", async () => {
   const { actors, threads, make } = silentActors();
   await using _ = actors;
   await make("busy");
@@ -203,7 +203,7 @@ for (const [name, start, ownThreads] of PLACES) {
     assertEquals(await Deno.readTextFile(actor.file), "");
   });
 
-  Deno.test(`Actors goes on after a call that failed, though its promise never settles (${name})`, async () => {
+  Deno.test(`Actors continues after a failed call whose promise never settles (${name})`, async () => {
     await using actor = await startActor(start, ownThreads);
     assertEquals(await read(actor.call(["add", "failInTimer", "add"])), [1, "error", 2]);
   });
@@ -216,7 +216,7 @@ for (const [name, start, ownThreads] of PLACES) {
     assertEquals(await read(parts), [undefined, 3]);
   });
 
-  Deno.test(`Actors answers an asynchronous call before what it left behind runs (${name})`, async () => {
+  Deno.test(`Actors answers an async call before its leftover callbacks run (${name})`, async () => {
     await using actor = await startActor(start, ownThreads);
     const parts = actor.call(["blockAfterwards", "add"]);
     assertEquals(await read(parts, 1), [1]);
@@ -224,20 +224,20 @@ for (const [name, start, ownThreads] of PLACES) {
     assertEquals(await read(parts), [2]);
   });
 
-  Deno.test(`Actors lets clients take turns (${name})`, async () => {
+  Deno.test(`Actors interleaves the calls of different clients (${name})`, async () => {
     await using actor = await startActor(start, ownThreads);
     const both = [actor.call(["slow", "slow"]), actor.call(["slow", "slow"])];
     assertEquals(await Promise.all(both.map((parts) => read(parts))), [[1, 3], [2, 4]]);
   });
 
-  Deno.test(`Actors makes at most one large result ahead of its reader (${name})`, async () => {
+  Deno.test(`Actors produces at most one large result ahead of its reader (${name})`, async () => {
     await using actor = await startActor(start, ownThreads);
     await read(actor.call(Array(20).fill("large")), 1);
     const [count] = await read(actor.call(["add"]));
     assert(Number(count) <= 3);
   });
 
-  Deno.test(`Actors tells which calls did not begin when it closes (${name})`, async () => {
+  Deno.test(`Actors reports which calls never started when it closes (${name})`, async () => {
     await using actor = await startActor(start, ownThreads);
     const parts = actor.call(["add", "hang", "add", "add"]);
     assertEquals(await read(parts, 1), [1]);

@@ -15,7 +15,7 @@ function relayed() {
   return { relay, pieces, stream, end: relay.run(stream) };
 }
 
-Deno.test("LinkRelay joins a limited number of bytes, and passes all on before an error", async () => {
+Deno.test("LinkRelay coalesces a bounded number of bytes, and delivers all of them before an error", async () => {
   const { relay, pieces, stream, end } = relayed();
   const piecesAtEnd = assertRejects(() => end, Error, "reset").then(() => [...pieces]);
   for (const count of [9, 12, 12]) {

@@ -6,12 +6,12 @@ import type { Executor, StartExecutor } from "../executor/executor.ts";
 import { ThreadExecutor } from "../executor/threads/thread_executor.ts";
 import { RunThreads } from "./run_threads.ts";
 
-/** Real threads, which wait for a call until a test ends that. */
+/** A pool of real threads, with a clock that the test controls. */
 class Fixture implements AsyncDisposable {
   readonly clock = new ManualClock();
-  /** Number of threads that were to be started. */
+  /** Number of attempted thread starts. */
   starts = 0;
-  /** Called before each. */
+  /** Called before each thread start. */
   beforeStart: () => unknown = () => {};
   readonly threads: RunThreads;
   #ends = 0;
@@ -36,7 +36,7 @@ class Fixture implements AsyncDisposable {
     return reply.status === "OK" ? deserializeValue(reply.result) : reply.status;
   }
 
-  /** Returns when the next timer is set. While all threads are busy, that is the one of calls that wait. */
+  /** Resolves when the next timer is set. While all threads are busy, that is the queue's timeout. */
   async untilTimer(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const { clock } = this;
@@ -46,7 +46,7 @@ class Fixture implements AsyncDisposable {
     clock.timer = timer;
   }
 
-  /** Returns when so many threads have ended. */
+  /** Resolves when the given number of threads have stopped. */
   untilEnded(wanted: number): Promise<void> {
     return new Promise((resolve) => (this.#onEnd = (ends) => ends >= wanted && resolve())(this.#ends));
   }
@@ -56,7 +56,7 @@ class Fixture implements AsyncDisposable {
   }
 }
 
-/** Returns how often it was called in its thread. */
+/** Returns how often this function has been called in its thread. */
 const count = () => {
   const thread = globalThis as { calls?: number };
   return thread.calls = (thread.calls ?? 0) + 1;
@@ -64,7 +64,7 @@ const count = () => {
 
 const endless = () => new Promise(() => {});
 
-Deno.test("Calls of run that follow each other have one thread, until it is 30 s old", async () => {
+Deno.test("RunThreads reuses one thread for consecutive calls, until it is 30 s old", async () => {
   await using fixture = new Fixture();
   assertEquals([await fixture.run(count), await fixture.run(count)], [1, 2]);
   assertEquals(await fixture.run(() => Promise.reject(new RangeError("too far"))), "error");
@@ -77,7 +77,7 @@ Deno.test("Calls of run that follow each other have one thread, until it is 30 s
   assertEquals([await fixture.run(count), await fixture.run(count)], [2, 1], "it grew old in a call");
 });
 
-Deno.test("A call of run does not wait for an endless one, and one that is given up ends its thread", async () => {
+Deno.test("RunThreads does not queue a call behind an endless one, and stops the thread of an aborted call", async () => {
   await using fixture = new Fixture();
   assertEquals([await fixture.run(count), await fixture.run(count)], [1, 2]);
   const controller = new AbortController();
@@ -90,7 +90,7 @@ Deno.test("A call of run does not wait for an endless one, and one that is given
   assertEquals(fixture.clock.timers.size, 0);
 });
 
-Deno.test("Many calls of run at once share threads, which start one after the other", async () => {
+Deno.test("RunThreads shares threads among concurrent calls, and starts them one at a time", async () => {
   await using fixture = new Fixture();
   await fixture.run(count);
   const slowStart = Promise.withResolvers<void>();
@@ -108,7 +108,7 @@ Deno.test("Many calls of run at once share threads, which start one after the ot
   }
 });
 
-Deno.test("No thread starts for calls of run that are short, until one of them does not end", async () => {
+Deno.test("RunThreads starts no extra thread for short calls, until one of them hangs", async () => {
   const clock = new ManualClock();
   const result = serializeValue(null);
   const ends: (() => void)[] = [];
@@ -140,7 +140,7 @@ Deno.test("No thread starts for calls of run that are short, until one of them d
   await Promise.all([...calls, threads.close()]);
 });
 
-Deno.test("A call of run behind endless ones gets the first new thread, and they get the next", async () => {
+Deno.test("RunThreads gives a new thread to the newest call first, ahead of endless ones", async () => {
   await using fixture = new Fixture();
   const controller = new AbortController();
   const { promise: thirdStart, resolve } = Promise.withResolvers<void>();
@@ -154,7 +154,7 @@ Deno.test("A call of run behind endless ones gets the first new thread, and they
   await stuck;
 });
 
-/** Takes the four threads of a small worker with calls that end by the signals. Returns their ends. */
+/** Occupies a small worker's four threads with calls that the signals abort. Returns their promises. */
 async function takeAll(
   fixture: Fixture,
   first: AbortSignal,
@@ -167,7 +167,7 @@ async function takeAll(
   return ends;
 }
 
-Deno.test("A small worker has four threads for run, and further calls wait for one of them", async () => {
+Deno.test("RunThreads has four threads on a small worker, and queues further calls", async () => {
   await using fixture = new Fixture(500 * 2 ** 20);
   const [first, others] = [new AbortController(), new AbortController()];
   const ends = await takeAll(fixture, first.signal, others.signal);
@@ -181,7 +181,7 @@ Deno.test("A small worker has four threads for run, and further calls wait for o
   await Promise.all(ends);
 });
 
-Deno.test("A call of run that finds no thread is refused after 30 s, or when its worker closes", async () => {
+Deno.test("RunThreads rejects a queued call after 30 s, or when the worker closes", async () => {
   await using fixture = new Fixture(500 * 2 ** 20);
   const controller = new AbortController();
   const ends = await takeAll(fixture, controller.signal, controller.signal);
@@ -207,13 +207,13 @@ Deno.test("A call of run that finds no thread is refused after 30 s, or when its
   await Promise.all(ends);
 });
 
-Deno.test("Threads for run that grew old, or were not needed, leave room for others", async () => {
+Deno.test("RunThreads does not count expired or unneeded threads against its limit", async () => {
   await using fixture = new Fixture(500 * 2 ** 20);
   for (let round = 0; round < 5; round++) {
     await fixture.run(count);
     const slowStart = Promise.withResolvers<void>();
     fixture.beforeStart = () => slowStart.promise;
-    await Promise.all([fixture.run(count), fixture.run(count)]); // by one thread, while a second starts
+    await Promise.all([fixture.run(count), fixture.run(count)]); // on one thread, while a second starts
     slowStart.resolve();
     await fixture.untilEnded(2 * round + 1);
     fixture.clock.expire();
@@ -221,7 +221,7 @@ Deno.test("Threads for run that grew old, or were not needed, leave room for oth
   }
 });
 
-Deno.test("A thread that does not start fails one call of run", async () => {
+Deno.test("RunThreads fails only one call when a thread fails to start", async () => {
   await using fixture = new Fixture();
   fixture.beforeStart = () => fixture.starts === 1 && Promise.reject(new RangeError("no memory"));
   const [first, second] = [fixture.run(count), fixture.run(count)];
@@ -229,7 +229,7 @@ Deno.test("A thread that does not start fails one call of run", async () => {
   assertEquals(await second, 1);
 });
 
-Deno.test("A call of run that ends its thread, or breaks it, does not harm the next", async () => {
+Deno.test("RunThreads isolates the next call from one that exits or breaks its thread", async () => {
   await using fixture = new Fixture();
   assertEquals(await fixture.run(() => Deno.exit(1)), "error");
   assertEquals(await fixture.run(count), 1);
@@ -237,7 +237,7 @@ Deno.test("A call of run that ends its thread, or breaks it, does not harm the n
   assertEquals(await fixture.run(() => [1].map((x) => x + 1)), [2]);
 });
 
-Deno.test("A thread does not stay if its call of run ends after the worker", async () => {
+Deno.test("RunThreads stops a thread whose call finishes after the worker has closed", async () => {
   await using fixture = new Fixture();
   const waiting = assertRejects(() => fixture.run(count), Error, "is closing");
   const late = fixture.run(count);

@@ -13,7 +13,7 @@ import { loadConfig } from "../../runtime/config/load.ts";
 import { type Permissions, permissionsFrom } from "../../protocol/messages/types/permissions.ts";
 import { ClientLinks, TaskLinkServer } from "./task_links.ts";
 
-/** A place where tasks run and its worker, which hear each other as by a channel: later, and in order. */
+/** A task's side and the worker's side of the proxy, joined by an asynchronous, ordered channel. */
 function joined(
   permissions?: Permissions,
   options: LinkOptions = {},
@@ -45,7 +45,7 @@ function listen(serve: (conn: Deno.Conn) => Promise<void>): AsyncDisposable & { 
   return { address: `tcp://127.0.0.1:${listener.addr.port}`, [Symbol.asyncDispose]: dispose };
 }
 
-Deno.test("TaskLinks carries bytes both ways, in order, and sees the end of the peer", async () => {
+Deno.test("TaskLinks carries bytes both ways in order, and sees the peer close", async () => {
   await using echo = listen(async (conn) => {
     const buffer = new Uint8Array(65_536);
     for (let left = 3_000_000; left > 0;) {
@@ -77,7 +77,7 @@ async function untilGone(conn: Deno.Conn): Promise<void> {
   while (await conn.read(new Uint8Array(8)).catch(() => null) !== null);
 }
 
-/** A link whose worker is played by the test. */
+/** A task's connection, for which the test plays the worker. */
 async function played() {
   const posted: LinkMessage["kind"][] = [];
   const links = new TaskLinks(({ kind }) => posted.push(kind));
@@ -87,7 +87,7 @@ async function played() {
   return { links, posted, link: await opening };
 }
 
-Deno.test("TaskLinks gives few receipts for small pieces, and reads all that came before an error", async () => {
+Deno.test("TaskLinks batches acknowledgements of small chunks, and reads all data before an error", async () => {
   const { links, posted, link } = await played();
   for (let i = 0; i < 16; i++) links.handle({ kind: "bytes", id: 1, bytes: Uint8Array.of(i).buffer });
   links.handle({ kind: "end", id: 1, error: "reset" });
@@ -96,7 +96,7 @@ Deno.test("TaskLinks gives few receipts for small pieces, and reads all that cam
   assertEquals(posted, ["open", "taken"]);
 });
 
-Deno.test("TaskLinks waits for a receipt after many pieces, or many bytes", async () => {
+Deno.test("TaskLinks waits for an acknowledgement after many chunks or many bytes", async () => {
   for (const [bytes, ahead] of [[1, 15], [20_000, 1]] as const) {
     const { links, link } = await played();
     const writes = Array.from({ length: ahead + 1 }, () => link.write([new Uint8Array(bytes)]));
@@ -105,7 +105,7 @@ Deno.test("TaskLinks waits for a receipt after many pieces, or many bytes", asyn
   }
 });
 
-Deno.test("TaskLinkServer sends bytes that come in one turn with the end of their link", async () => {
+Deno.test("TaskLinkServer sends bytes that arrive in the same event-loop turn as the close", async () => {
   const got = new Uint8Array(1);
   {
     await using peer = listen(async (conn) => void await conn.read(got));
@@ -117,13 +117,13 @@ Deno.test("TaskLinkServer sends bytes that come in one turn with the end of thei
   assertEquals(got, Uint8Array.of(7));
 });
 
-Deno.test("TaskLinks tells why there is no link", async () => {
+Deno.test("TaskLinks reports why a connection failed", async () => {
   const { links } = joined();
   await assertRejects(() => links.open("tls://127.0.0.1:1", "scheduler"), Error, "TLS needs certificates");
   await assertRejects(() => links.open("inproc://127.0.0.1/1/2", "scheduler"), Error, "use tls://");
 });
 
-Deno.test("TaskLinks asks whether a machine answers without a byte of TLS, which would look like a refusal", async () => {
+Deno.test("TaskLinks probes a host without TLS, which would look like a rejected handshake", async () => {
   const { links } = joined(undefined, (await tlsSides()).client);
   let heard: number | null | undefined;
   {
@@ -133,7 +133,7 @@ Deno.test("TaskLinks asks whether a machine answers without a byte of TLS, which
   assertEquals(heard, null);
 });
 
-Deno.test("Links of tasks end with the task's wish, and with its thread", async () => {
+Deno.test("A task's connections close on request, and with its thread", async () => {
   const { links, server } = joined();
   await using first = listen(untilGone);
   const link = await links.open(first.address, "scheduler");
@@ -143,10 +143,10 @@ Deno.test("Links of tasks end with the task's wish, and with its thread", async 
   await assertRejects(() => link.write([new Uint8Array(1)]), Error, "ended by this side");
   await using second = listen(untilGone);
   await links.open(second.address, "scheduler");
-  server.close(); // the peers see it, or this would never end
+  server.close(); // the test hangs unless the peers see the close
 });
 
-Deno.test("Links of tasks lead no further than their permission to use the network", async () => {
+Deno.test("A task's connections are limited by its net permission", async () => {
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const place = `127.0.0.1:${listener.addr.port}`;
   for (const permissions of ["none", "read,run", "net=example.com", `net=${place}0`]) {
@@ -158,7 +158,7 @@ Deno.test("Links of tasks lead no further than their permission to use the netwo
   (await links.open(`tcp://${place}`, "worker")).abort();
 });
 
-Deno.test("Links that a task opens twice under one number end with it", async () => {
+Deno.test("Connections that a task opens twice under one ID are all closed", async () => {
   const answers: LinkMessage[] = [];
   const server = new TaskLinkServer(() => Promise.resolve({}), (message) => void answers.push(message));
   await using first = listen(untilGone);
@@ -168,10 +168,10 @@ Deno.test("Links that a task opens twice under one number end with it", async ()
     const count = answers.length;
     while (answers.length === count) await new Promise((resolve) => setTimeout(resolve, 1));
   }
-  server.close(); // the peers see it, or this would never end
+  server.close(); // the test hangs unless the peers see the close
 });
 
-Deno.test("ClientLinks shows the latest certificate of a client, and never that of a worker by the rules", async () => {
+Deno.test("ClientLinks presents the latest client certificate, and never one with the worker role", async () => {
   const pki = await RuledPki.make();
   const config = new Config();
   const { tlsClientCert: _, tlsClientKey: __, ...own } = await pki.security("workers");
@@ -219,6 +219,6 @@ Deno.test({
   const config = new Config();
   const ownLinks = await linkOptions(own, "worker", config);
   const links = new ClientLinks({ ...own, tlsClientCert: file.path }, config, ownLinks);
-  // No timer may be left that looks after the file.
+  // No timer that watches the file may be left.
   await file.hang(() => links.options(), () => links[Symbol.asyncDispose]());
 });

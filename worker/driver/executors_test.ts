@@ -4,12 +4,12 @@ import { ConfigError } from "../../runtime/config/errors.ts";
 import { ThreadExecutor } from "../executor/threads/thread_executor.ts";
 import { chooseExecutor, type ExecutorChoice, executorFlags } from "./executors.ts";
 
-/** A configuration with settings of workers. */
+/** Returns a configuration with the given worker settings. */
 function settings(worker: Readonly<Record<string, unknown>>): Config {
   return new Config().with({ "distributed.worker": worker });
 }
 
-Deno.test("chooseExecutor takes threads, unless options or settings say otherwise", async () => {
+Deno.test("chooseExecutor defaults to threads", async () => {
   const none = new Config();
   assertEquals(await chooseExecutor({}, none), ThreadExecutor.start);
   assertEquals(
@@ -21,12 +21,12 @@ Deno.test("chooseExecutor takes threads, unless options or settings say otherwis
   assertEquals([flag, more], [`--allow-run=${Deno.execPath()}`, []]);
 });
 
-Deno.test("chooseExecutor looks at no stacks if profiles are off", async () => {
+Deno.test("chooseExecutor samples no stacks if profiling is off", async () => {
   const profile = { "low-level": true, enabled: false };
   assertEquals(await chooseExecutor({}, settings({ profile })), ThreadExecutor.start);
 });
 
-Deno.test("chooseExecutor refuses for threads what only processes can do", async () => {
+Deno.test("chooseExecutor rejects process-only options with threads", async () => {
   const cases: readonly (readonly [ExecutorChoice, Config])[] = [
     [{ taskPermissions: "none" }, new Config()],
     [{ tasksPerProcess: 1 }, new Config()],
@@ -39,7 +39,7 @@ Deno.test("chooseExecutor refuses for threads what only processes can do", async
   }
 });
 
-Deno.test("chooseExecutor names settings that can't be used", async () => {
+Deno.test("chooseExecutor names invalid settings", async () => {
   for (const [name, value] of [["task-permissions", "all"], ["executor", "fork"], ["tasks-per-process", 0]]) {
     const config = settings({ executor: "processes", [String(name)]: value });
     const error = await assertRejects(() => chooseExecutor({}, config), ConfigError);

@@ -26,13 +26,13 @@ function logOf(args: Uint8Array | Serialized, ...carried: [] | [CarriedInputs]):
   return captureLog(() => logFailure(failure, task, executor, true)).join("\n");
 }
 
-Deno.test("logFailure bears functions and arguments that can't be read: a worker outlives them", () => {
+Deno.test("logFailure tolerates undecodable functions and arguments", () => {
   const text = logOf(broken);
   assertStringIncludes(text, "Function:  unknown");
   assertStringIncludes(text, "(unreadable)");
 });
 
-Deno.test("logFailure shows arguments that JSON has no form for", () => {
+Deno.test("logFailure shows arguments that JSON cannot represent", () => {
   const circle: unknown[] = [];
   circle.push(circle);
   const sparse = Object.assign([], { 4_000_000_000: 1 });
@@ -47,7 +47,7 @@ Deno.test("logFailure shows arguments that JSON has no form for", () => {
   for (const [args, text] of cases) assertStringIncludes(logOf(serializeValue(args)), `Arguments: ${text}\n`);
 });
 
-Deno.test("logFailure says that results came with a task, as its arguments have null in their places", () => {
+Deno.test("logFailure mentions inlined inputs, which show as null in the arguments", () => {
   const text = logOf(serializeValue([null, null]), [Uint8Array.of(0x92, 1, 2), [[2, 0]]]);
   assertStringIncludes(text, "Arguments: [null,null], with 2 small results from the scheduler\n");
 });

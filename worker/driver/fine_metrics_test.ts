@@ -8,7 +8,7 @@ function ran(key: string, more: Partial<ExecutionSuccess> = {}): ExecutionSucces
   return { kind: "success", key: key as Key, start: 10, stop: 11, ...more } as ExecutionSuccess;
 }
 
-Deno.test("FineMetrics sums up by prefix what tasks did, since it was last asked", () => {
+Deno.test("FineMetrics sums task times by prefix since the last take", () => {
   const metrics = new FineMetrics();
   metrics.ran(ran("inc-1", { deserialize: 0.25, waited: 0.5 }));
   metrics.ran(ran("inc-2", { serialize: 0.125 }));
@@ -29,7 +29,7 @@ Deno.test("FineMetrics sums up by prefix what tasks did, since it was last asked
   assertEquals(metrics.take(), []);
 });
 
-Deno.test("FineMetrics tells keys apart that begin alike, or have no number", () => {
+Deno.test("FineMetrics distinguishes keys with a common start, or without a number", () => {
   const metrics = new FineMetrics();
   const keys = ["load", "sum", "load-data", "load-model", "load-2", "load-3", "load-4f", "x1"];
   for (const key of keys) metrics.ran(ran(key));
@@ -42,7 +42,7 @@ Deno.test("FineMetrics tells keys apart that begin alike, or have no number", ()
   });
 });
 
-Deno.test("FineMetrics tells no more than the scheduler takes, and leaves out no second", () => {
+Deno.test("FineMetrics stays within the scheduler's limit on metrics without losing any time", () => {
   const metrics = new FineMetrics();
   for (let i = 0; i < 5000; i++) {
     const key = `job${i}x-1`;

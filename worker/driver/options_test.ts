@@ -4,7 +4,7 @@ import { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { workerSettings } from "./options.ts";
 
-Deno.test("workerSettings takes Dask's numbers, and those of configuration", () => {
+Deno.test("workerSettings uses Dask's defaults, and the configuration", () => {
   assertEquals(workerSettings({}, new Config()), {
     pluginRefusal: undefined,
     tasksPerThread: 1,
@@ -102,17 +102,17 @@ Deno.test("workerSettings takes Dask's numbers, and those of configuration", () 
   assertEquals(workerSettings({ threadHeap: "1GiB" }, config).threadHeap, 2 ** 30);
 });
 
-Deno.test("workerSettings refuses a heap in which no thread can start, as the flag does", () => {
+Deno.test("workerSettings rejects a heap too small for a thread, as the flag does", () => {
   const config = new Config().with({ "distributed.worker.thread-heap": "1MiB" });
   assertThrows(() => workerSettings({}, config), ConfigError, "of at least 16.0 MiB");
 });
 
-Deno.test("workerSettings refuses a worker that gives nothing to anybody", () => {
+Deno.test("workerSettings rejects a limit of zero outgoing transfers", () => {
   const config = new Config().with({ "distributed.worker.connections.incoming": 0 });
   assertThrows(() => workerSettings({}, config), ConfigError, "of at least 1");
 });
 
-Deno.test("workerSettings has all results that shrink compressed if room on disk is limited", () => {
+Deno.test("workerSettings compresses all compressible results if max-spill is set", () => {
   const compressionWith = (memory: object) =>
     workerSettings({}, new Config().with({ distributed: { worker: { memory } } })).memory.spillCompression;
   assertEquals([{ "max-spill": "1GB" }, { "spill-compression": "lz4" }].map(compressionWith), ["lz4", "lz4"]);

@@ -15,7 +15,7 @@ import { Performer } from "./performer.ts";
 import type { SchedulerMessage } from "../state/instruction.ts";
 import { WorkerState } from "../state/worker_state.ts";
 
-/** An executor that must be given nothing. */
+/** An executor that must not receive any task. */
 const UNUSED: Executor = {
   nthreads: 1,
   execute: () => assert(false, "nothing is for threads"),
@@ -84,7 +84,7 @@ function performerOf(
   });
 }
 
-/** A performer that has "x" in a slow store, and was told to run "y" on it. */
+/** A driver that has "x" in a slow store, and was assigned task "y", which depends on it. */
 function waitingForX(scope: Scope, clock?: Clock) {
   const store = new LaterStore();
   const requests: ExecutionRequest[] = [];
@@ -101,10 +101,10 @@ function waitingForX(scope: Scope, clock?: Clock) {
   return { store, requests, sent, performer };
 }
 
-Deno.test("Performer waits for operands that are read first, and holds them until the task has ended", async () => {
+Deno.test("Performer waits for inputs to be read from disk, and holds them until the task finishes", async () => {
   await using scope = new Scope();
   const { store, requests, sent, performer } = waitingForX(scope);
-  performer.handle([{ op: "remove-replicas", keys: [X], stimulus_id: "remove" }]); // what was taken stays
+  performer.handle([{ op: "remove-replicas", keys: [X], stimulus_id: "remove" }]); // inputs in use stay
   store.read();
   await scope.idle();
   assertEquals(requests.map(({ key, runId, dependencies }) => [key, runId, dependencies]), [
@@ -120,7 +120,7 @@ Deno.test("Performer waits for operands that are read first, and holds them unti
   performer.close();
 });
 
-Deno.test("Performer notes how long functions run, unless profiles are off", async () => {
+Deno.test("Performer records function run times, unless profiling is off", async () => {
   await using scope = new Scope();
   const samples = [true, false].map((hasProfile) => {
     const performer = performerOf(
@@ -140,7 +140,7 @@ Deno.test("Performer notes how long functions run, unless profiles are off", asy
   assertEquals(samples, [100, 0]);
 });
 
-Deno.test("Performer asks its executor for stacks by the clock of this machine", async () => {
+Deno.test("Performer converts to local time when it asks the executor for stacks", async () => {
   await using scope = new Scope();
   const asked: unknown[] = [];
   const performer = performerOf(
@@ -154,7 +154,7 @@ Deno.test("Performer asks its executor for stacks by the clock of this machine",
   assertEquals(asked, [{ start: 1, stop: null, key: "f" }]);
 });
 
-Deno.test("Performer runs nothing that is withdrawn while its operands are read", async () => {
+Deno.test("Performer does not run a task that is withdrawn while its inputs are read", async () => {
   await using scope = new Scope();
   const { store, requests, sent, performer } = waitingForX(scope);
   performer.handle([{ op: "free-keys", keys: [Y], stimulus_id: "free" }]);
@@ -166,7 +166,7 @@ Deno.test("Performer runs nothing that is withdrawn while its operands are read"
   performer.close();
 });
 
-Deno.test("Performer has no timer when a task that could still be taken back is cancelled", async () => {
+Deno.test("Performer sets no timer when a task that has not started is cancelled", async () => {
   await using scope = new Scope();
   const timers = new Set<symbol>();
   const timer = () => {
@@ -181,7 +181,7 @@ Deno.test("Performer has no timer when a task that could still be taken back is 
   performer.close();
 });
 
-Deno.test("Performer fails a task of another runtime in words, and goes on", async () => {
+Deno.test("Performer fails a task of another runtime with a clear message, and continues", async () => {
   const sent: SchedulerMessage[] = [];
   await using scope = new Scope();
   const performer = performerOf(new MemoryStore(), UNUSED, scope, sent);
@@ -197,7 +197,7 @@ Deno.test("Performer fails a task of another runtime in words, and goes on", asy
   performer.close();
 });
 
-Deno.test("Performer does not count a lost result as an order to free it", async () => {
+Deno.test("Performer does not count a lost result as a free-keys", async () => {
   const sent: SchedulerMessage[] = [];
   await using scope = new Scope();
   const performer = performerOf(new MemoryStore(), UNUSED, scope, sent);
@@ -208,7 +208,7 @@ Deno.test("Performer does not count a lost result as an order to free it", async
   performer.close();
 });
 
-Deno.test("Performer lets its word that it freed a value go out before it answers that it took the value again", async () => {
+Deno.test("Performer flushes a pending release of a value before it acknowledges the value again", async () => {
   await using scope = new Scope();
   const waiting: SchedulerMessage[] = [];
   const performer = performerOf(

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import type { WorkerStatus } from "../../protocol/messages/types/common.ts";
 import { Status } from "./status.ts";
 
-Deno.test("Status: a worker that lacks memory goes on only if the scheduler wants it to", () => {
+Deno.test("Status resumes after low memory only if the scheduler has not paused the worker", () => {
   const told: WorkerStatus[] = [];
   const status = new Status((name) => told.push(name));
   const after = (change: () => void): WorkerStatus[] => {

@@ -9,7 +9,7 @@ import {
   SystemMonitor,
 } from "./system_monitor.ts";
 
-/** Time that passes in steps. */
+/** A clock that the test advances in steps. */
 class SteppedClock implements Clock {
   #now = 0;
   #act = (): void => {};
@@ -30,7 +30,7 @@ class SteppedClock implements Clock {
   }
 }
 
-Deno.test("SystemMonitor keeps samples as its settings say, and returns those that are new", () => {
+Deno.test("SystemMonitor keeps the configured number of samples, and returns the new ones", () => {
   const clock = new SteppedClock();
   const settings = monitorSettings(
     new Config().with({ "distributed.admin.system-monitor": { interval: "1s", "log-length": 3 } }),
@@ -51,7 +51,7 @@ Deno.test("SystemMonitor keeps samples as its settings say, and returns those th
   assertEquals(monitor.hostMetrics(), { host_disk_io: { read_bps: 30 } });
 });
 
-Deno.test("SystemMonitor goes on when the machine's counters may not be read any more", () => {
+Deno.test("SystemMonitor continues when the host's counters become unreadable", () => {
   const clock = new SteppedClock();
   const counters = (): Counters => {
     if (clock.now() > 0) throw new Deno.errors.NotCapable("Requires all access");
@@ -64,7 +64,7 @@ Deno.test("SystemMonitor goes on when the machine's counters may not be read any
   assertEquals(monitor.hostMetrics(), { host_net_io: { read_bps: 0 } });
 });
 
-Deno.test("SystemMonitor looks at disks and cores only if it is told to", () => {
+Deno.test("SystemMonitor samples disks and CPUs only if configured to", () => {
   const names = (disk: boolean, hostCpu: boolean) => {
     using monitor = new SystemMonitor(
       new SteppedClock(),

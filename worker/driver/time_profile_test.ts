@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { TimeProfile } from "./time_profile.ts";
 
-Deno.test("TimeProfile counts hundredths of a second by function, and forgets the oldest", () => {
+Deno.test("TimeProfile counts 10 ms samples by function, and drops the oldest", () => {
   const profile = new TimeProfile();
   const tree = (fields = {}) => {
     const { count, children } = profile.tree({ start: null, stop: null, key: null, ...fields });

@@ -10,13 +10,13 @@ function tableOf(...columns: Uint8Array[]): Serialized {
   return new Serialized({ serializer: "javascript" }, [new Uint8Array(9), ...columns]);
 }
 
-Deno.test("keepable joins the shards of each column of a table where they lie", () => {
+Deno.test("keepable joins the shards of each table column in place", () => {
   const table = tableOf(sharedMemory(SIZE), sharedMemory(SIZE));
   const { frames } = keepable(splitPayload(table, null, SIZE / 2));
   assertEquals(frames.map(({ buffer }, i) => buffer === table.frames[i]?.buffer), [true, true, true]);
 });
 
-Deno.test("keepable gives columns that were read into one buffer memory of their own", () => {
+Deno.test("keepable separates columns that were read into one buffer", () => {
   const both = sharedMemory(2 * SIZE).fill(1, SIZE);
   const [, ...columns] = keepable(tableOf(both.subarray(0, SIZE), both.subarray(SIZE))).frames;
   assertEquals(columns.map((one) => [one[0], one.buffer.byteLength]), [[0, SIZE], [1, SIZE]]);

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { systemClock } from "../../internal/async/clock.ts";
 import { guardWith } from "../../tests/support/memory_guard.ts";
 
-Deno.test("MemoryGuard resumes when results are gone, although nothing else makes JavaScript return memory", async () => {
+Deno.test("MemoryGuard resumes after results are freed, even if nothing else triggers a garbage collection", async () => {
   const used = () => Deno.memoryUsage().rss;
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   let results: Uint8Array[] = [];
@@ -22,8 +22,8 @@ Deno.test("MemoryGuard resumes when results are gone, although nothing else make
       if (!isPaused) resolve();
     },
   });
-  const fill = () => { // on its own, so that this function's frame refers to nothing
-    // `malloc` keeps smaller blocks for later, and may have some of earlier tests.
+  const fill = () => { // a separate function, so that no local variable retains the results
+    // `malloc` retains smaller blocks, and may still have some from earlier tests.
     results = Array.from({ length: 4 }, () => new Uint8Array(75e6).fill(1));
   };
   fill();

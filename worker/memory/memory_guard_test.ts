@@ -4,7 +4,7 @@ import { collectGarbage, onCollected } from "../../internal/v8/garbage.ts";
 import { guardWith, THRESHOLDS } from "../../tests/support/memory_guard.ts";
 import type { MemoryGuardParts } from "./memory_guard.ts";
 
-/** A clock that goes on when it is told to. */
+/** A clock that the test advances. */
 class Ticks {
   readonly callbacks: Set<() => void> = new Set();
   readonly clock: Clock = {
@@ -20,7 +20,7 @@ class Ticks {
   }
 }
 
-Deno.test("MemoryGuard writes to disk, pauses and resumes, by the sum of the limits of this process", () => {
+Deno.test("MemoryGuard spills, pauses and resumes based on the sum of all limits in the process", () => {
   const ticks = new Ticks();
   let used = 0;
   const seen: string[] = [];
@@ -48,7 +48,7 @@ Deno.test("MemoryGuard writes to disk, pauses and resumes, by the sum of the lim
   assertEquals(look(10_000), []);
 });
 
-Deno.test("MemoryGuard writes nothing to disk in place of garbage, unless the worker pauses", () => {
+Deno.test("MemoryGuard does not spill for memory that is only garbage, unless the worker pauses", () => {
   const look = (used: number, dropped: number): (number | "collect")[] => {
     const ticks = new Ticks();
     const seen: (number | "collect")[] = [];
@@ -68,7 +68,7 @@ Deno.test("MemoryGuard writes nothing to disk in place of garbage, unless the wo
   assertEquals(look(850, 400), [250, "collect"]);
 });
 
-Deno.test("MemoryGuard counts only its worker's part of the garbage of a process with several workers", () => {
+Deno.test("MemoryGuard counts only its worker's share of the garbage in a process with several workers", () => {
   const ticks = new Ticks();
   const evicted: number[] = [];
   const parts = {
@@ -83,8 +83,8 @@ Deno.test("MemoryGuard counts only its worker's part of the garbage of a process
   assertEquals(evicted, [50, 50]); // 1500 - 200 - 100 is 60 % of both limits
 });
 
-Deno.test("MemoryGuard pauses early if memory grows so fast that a nanny would end the worker", () => {
-  /** Returns the sizes at which it pauses or resumes. */
+Deno.test("MemoryGuard pauses early if memory grows so fast that a nanny would kill the worker", () => {
+  /** Returns the memory sizes at which the guard pauses or resumes. */
   const changes = (sizes: readonly number[], terminate = 0.95): number[] => {
     const ticks = new Ticks();
     let used = 0;
@@ -105,7 +105,7 @@ Deno.test("MemoryGuard pauses early if memory grows so fast that a nanny would e
   assertEquals(changes([400, 400, 780, 780]), [], "a single jump");
 });
 
-Deno.test("MemoryGuard resumes if there is nothing left to free, and pauses again if memory grows on", () => {
+Deno.test("MemoryGuard resumes if there is nothing left to free, and pauses again if memory keeps growing", () => {
   const ticks = new Ticks();
   let [used, isBusy] = [850, true];
   const seen: boolean[] = [];
@@ -126,7 +126,7 @@ Deno.test("MemoryGuard resumes if there is nothing left to free, and pauses agai
   assertEquals(look(), []);
   used = 910;
   assertEquals(look(), [true, false]);
-  used = 970; // a nanny ends it soon
+  used = 970; // close to the nanny's terminate threshold
   assertEquals(look(), [true]);
   used = 700;
   assertEquals(look(), [false]);
@@ -135,7 +135,7 @@ Deno.test("MemoryGuard resumes if there is nothing left to free, and pauses agai
   assertEquals(look(), [true]);
 });
 
-Deno.test("MemoryGuard remembers what it could not free when the process takes a little less", () => {
+Deno.test("MemoryGuard remembers the unfreeable memory across a small dip in usage", () => {
   const ticks = new Ticks();
   let used = 810;
   const seen: boolean[] = [];
@@ -150,7 +150,7 @@ Deno.test("MemoryGuard remembers what it could not free when the process takes a
   assertEquals(seen, [true, false]);
 });
 
-Deno.test("MemoryGuard seldom has garbage collected while nothing happens", () => {
+Deno.test("MemoryGuard rarely collects garbage while the worker is idle", () => {
   const ticks = new Ticks();
   let [used, nbytes, isBusy, collections] = [750, 100, false, 0];
   using _guard = guardWith({
@@ -176,8 +176,8 @@ Deno.test("MemoryGuard seldom has garbage collected while nothing happens", () =
   assertEquals(within(200), 200);
 });
 
-Deno.test("MemoryGuard lets garbage wait while results go to disk, if there is room, and not for long", () => {
-  /** Returns the looks that have garbage collected, if so many bytes are dropped at each. */
+Deno.test("MemoryGuard briefly defers garbage collection while spilling, if there is headroom", () => {
+  /** Returns the checks that collect garbage, if the given number of bytes is dropped at each check. */
   const collecting = (used: number, garbage: readonly number[], parts: Partial<MemoryGuardParts> = {}) => {
     const ticks = new Ticks();
     const looks: number[] = [];
@@ -203,7 +203,7 @@ Deno.test("MemoryGuard lets garbage wait while results go to disk, if there is r
   assertEquals(collecting(710, [0, 1, 2], { results: () => ({ nbytes: 9, mayLeave: false }) }), [0, 1, 2]);
 });
 
-Deno.test("MemoryGuard resumes above the limit, too, if there is no nanny that would end the worker", () => {
+Deno.test("MemoryGuard resumes even above the limit if there is no nanny", () => {
   const ticks = new Ticks();
   const seen: boolean[] = [];
   using _guard = guardWith({
@@ -217,7 +217,7 @@ Deno.test("MemoryGuard resumes above the limit, too, if there is no nanny that w
   assertEquals(seen, [true, false]);
 });
 
-Deno.test("MemoryGuard trims after a collection of garbage, but only while memory is scarce, and changes", async () => {
+Deno.test("MemoryGuard trims after a garbage collection, but only while memory is low and changing", async () => {
   const ticks = new Ticks();
   let used = 100;
   const rooms: number[] = [];
@@ -248,7 +248,7 @@ Deno.test("MemoryGuard trims after a collection of garbage, but only while memor
   assertEquals(await trimsOfCollection(), []);
 });
 
-Deno.test("MemoryGuard has reads wait for two seconds at most, however rarely it looks", async () => {
+Deno.test("MemoryGuard delays reads by at most two seconds, regardless of the check interval", async () => {
   for (const [intervalMs, patience] of [[100, 20], [1000, 2], [60_000, 0]] as const) {
     const looks: (() => void)[] = [];
     const clock: Clock = { ...systemClock, every: (_, look) => (looks.push(look), () => {}) };
@@ -261,7 +261,7 @@ Deno.test("MemoryGuard has reads wait for two seconds at most, however rarely it
   }
 });
 
-Deno.test("MemoryGuard.noteResults pauses before the next look, and reads the memory only after many bytes", () => {
+Deno.test("MemoryGuard.noteResults pauses before the next check, and reads memory usage only after many bytes", () => {
   let used = 750;
   const seen: (boolean | "evict")[] = [];
   using guard = guardWith({

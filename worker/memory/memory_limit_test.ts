@@ -3,7 +3,7 @@ import { parseMemoryLimit } from "./memory_limit.ts";
 
 const GIB = 2 ** 30;
 
-Deno.test("parseMemoryLimit does without the machine's total, except for parts of it", () => {
+Deno.test("parseMemoryLimit needs the host's total only for fractions", () => {
   const unknown = { total: undefined, cores: 4 };
   assertEquals(parseMemoryLimit("auto", 1, unknown), 0);
   assertEquals(parseMemoryLimit("64GiB", 1, unknown), 64 * GIB);

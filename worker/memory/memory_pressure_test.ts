@@ -3,7 +3,7 @@ import { reliefFor } from "./memory_pressure.ts";
 
 const THRESHOLDS = { target: 0.6, spill: 0.7, pause: 0.8, terminate: 0.95 };
 
-Deno.test("reliefFor writes results to disk, then pauses", () => {
+Deno.test("reliefFor spills first, then pauses", () => {
   const at = (used: number) => reliefFor(used, 1000, THRESHOLDS);
   assertEquals(at(700), { evict: 0, isPaused: false });
   assertEquals(at(701), { evict: 101, isPaused: false });
@@ -11,7 +11,7 @@ Deno.test("reliefFor writes results to disk, then pauses", () => {
   assertEquals(at(801), { evict: 201, isPaused: true });
 });
 
-Deno.test("reliefFor leaves out what is turned off", () => {
+Deno.test("reliefFor ignores disabled thresholds", () => {
   assertEquals(reliefFor(990, 1000, { ...THRESHOLDS, pause: Infinity }), { evict: 390, isPaused: false });
   assertEquals(reliefFor(990, 1000, { ...THRESHOLDS, spill: Infinity }), { evict: 0, isPaused: true });
   assertEquals(reliefFor(990, 1000, { ...THRESHOLDS, target: Infinity }), { evict: 290, isPaused: true });

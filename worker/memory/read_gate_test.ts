@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { ReadGate } from "./read_gate.ts";
 
-/** Reads of 30 MB each, in a process that may take 100. */
+/** Reads of 30 MB each, in a process with a limit of 100 MB. */
 class Reads {
   used = 0;
   readonly gate: ReadGate = new ReadGate((reading) => this.used + reading / 1e6 <= 100, 100);
@@ -13,9 +13,9 @@ class Reads {
     }
   }
 
-  /** Ends the reads that have begun. Returns their number. */
+  /** Finishes the reads that have started. Returns their number. */
   async end(): Promise<number> {
-    await new Promise((resolve) => setTimeout(resolve)); // only promises are waited for
+    await new Promise((resolve) => setTimeout(resolve)); // lets pending promises settle
     const ends = this.#ends.splice(0);
     this.used += 30 * ends.length;
     for (const end of ends) end();
@@ -23,7 +23,7 @@ class Reads {
   }
 }
 
-Deno.test("ReadGate lets as many reads begin as there is room for", async () => {
+Deno.test("ReadGate admits as many reads as fit in memory", async () => {
   const reads = new Reads();
   reads.used = 50;
   reads.add(10);
@@ -35,7 +35,7 @@ Deno.test("ReadGate lets as many reads begin as there is room for", async () => 
   assertEquals(await reads.end(), 5);
 });
 
-Deno.test("ReadGate waits only once for room that does not come", async () => {
+Deno.test("ReadGate waits only once for memory that never frees up", async () => {
   const reads = new Reads();
   reads.used = 110;
   reads.add(2);
@@ -51,7 +51,7 @@ Deno.test("ReadGate waits only once for room that does not come", async () => {
   assertEquals([await reads.end(), await reads.end()], [1, 0], "there was room in between");
 });
 
-Deno.test("ReadGate asks for room once for many short reads", async () => {
+Deno.test("ReadGate checks memory once for many small reads", async () => {
   let questions = 0;
   const gate = new ReadGate(() => ++questions > 0, 100);
   for (let i = 0; i < 64; i++) await gate.pass(32 * 1024, (room) => room);

@@ -8,7 +8,7 @@ class Fixture {
   readonly clock = new HastyClock();
   readonly retries = new ReadRetries(this.clock, new AbortController().signal);
 
-  /** How a read ends that fails for `faultMs`, and after how many milliseconds. */
+  /** Returns the outcome and duration, in ms, of a read that fails for `faultMs`. */
   async read(faultMs: number, { cause = PASSING, isWanted = true } = {}): Promise<[string, number]> {
     const begun = this.clock.now();
     const age = () => this.clock.now() - begun;
@@ -17,7 +17,7 @@ class Fixture {
   }
 }
 
-Deno.test("ReadRetries waits for a dead disk once, and for each later fault anew", async () => {
+Deno.test("ReadRetries waits for a dead disk once, and restarts the budget for a later failure", async () => {
   const fixture = new Fixture();
   assertEquals(await fixture.read(5000), ["read", 5000]);
   assertEquals(await fixture.read(Infinity), ["lost", 30_000]);
@@ -26,7 +26,7 @@ Deno.test("ReadRetries waits for a dead disk once, and for each later fault anew
   assertEquals(await fixture.read(5000), ["read", 5000]);
 });
 
-Deno.test("ReadRetries waits neither for a fault that stays, nor for a result that nobody wants", async () => {
+Deno.test("ReadRetries does not retry a permanent error, or a result that is no longer wanted", async () => {
   const fixture = new Fixture();
   for (const cause of [new Error("it is too short"), new Deno.errors.NotFound("Gone (os error 2)")]) {
     assertEquals(await fixture.read(5000, { cause }), ["lost", 0]);
@@ -34,7 +34,7 @@ Deno.test("ReadRetries waits neither for a fault that stays, nor for a result th
   assertEquals(await fixture.read(5000, { isWanted: false }), ["lost", 500]);
 });
 
-Deno.test("ReadRetries gives one result up although others can be read meanwhile", async () => {
+Deno.test("ReadRetries gives up on one result even while other reads succeed", async () => {
   const fixture = new Fixture();
   const read = async () => {
     await fixture.read(0);

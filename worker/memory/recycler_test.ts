@@ -19,7 +19,7 @@ const [MAKE, USE] = ["make" as FunctionHash, "use" as FunctionHash];
 const SMALL = bytesPayload(new Uint8Array(1));
 
 function spilling(recycler: Recycler): SpillingStore {
-  const openFolder = () => new Promise<never>(() => {}); // what goes to disk stays on its way
+  const openFolder = () => new Promise<never>(() => {}); // spills never complete
   const [scope, clock] = [new Scope(), new ManualClock()];
   return new SpillingStore({ openFolder, target: 1e9, maxSpill: 1e9, recycler, scope, clock, onLost() {} });
 }
@@ -32,7 +32,8 @@ function isReused<S extends Store>(
 ): boolean {
   const recycler = new Recycler(new ManualClock(), Infinity);
   const store = makeStore(recycler);
-  const result = bytesPayload(sharedMemory(SIZE + 8).subarray(0, SIZE)); // as a text, it leaves some room
+  // like a string, it does not fill its buffer
+  const result = bytesPayload(sharedMemory(SIZE + 8).subarray(0, SIZE));
   recycler.learn(MAKE, result);
   recycler.begin(X, MAKE, []);
   recycler.end(X, isSelfContained ? result : undefined);
@@ -46,7 +47,7 @@ const send = (store: Store) => store.take([X]) as Held;
 const begin = (store: Store) => store.recycler?.begin(Y, USE, send(store).values);
 const run = (store: Store) => [begin(store), store.recycler?.end(Y, SMALL)];
 
-Deno.test("Recycler reuses a result only if all who got it are known to have kept nothing", () => {
+Deno.test("Recycler reuses a result's buffer only if no reader can have kept a reference", () => {
   for (const make of [(recycler: Recycler): Store => new MemoryStore(recycler), spilling]) {
     assert(isReused(make, () => {}));
     assert(isReused(make, (store) => [run(store), run(store)]));
@@ -61,7 +62,7 @@ Deno.test("Recycler does not reuse a result that is being written to disk", () =
   assert(!isReused(spilling, (store) => store.evict(SIZE)));
 });
 
-/** Returns a store whose only result, X, is on disk, and the memory that it had. */
+/** Returns a store whose only result, X, is on disk, and the buffer that X used to occupy. */
 async function withSpilled(stack: AsyncDisposableStack, target = 1e9) {
   const parent = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
   const [scope, clock] = [new Scope(), new ManualClock()];
@@ -80,7 +81,7 @@ async function withSpilled(stack: AsyncDisposableStack, target = 1e9) {
   return { store, recycler, scope, memory };
 }
 
-Deno.test("Recycler gives the memory of a result that is on disk to a read", async () => {
+Deno.test("Recycler reuses a spilled result's buffer for a disk read", async () => {
   await using stack = new AsyncDisposableStack();
   const { store, memory } = await withSpilled(stack);
   memory.fill(9);
@@ -89,7 +90,7 @@ Deno.test("Recycler gives the memory of a result that is on disk to a read", asy
   assertEquals([frame.length, [...new Set(frame)]], [SIZE, [1]]);
 });
 
-Deno.test("Recycler reuses a result that was read back only when all who waited for it are done", async () => {
+Deno.test("Recycler reuses a result that was read back only when all its readers are done", async () => {
   for (const [target, done, isSpare] of [[1e9, 2, true], [1e9, 1, false], [0, 0, false]] as const) {
     await using stack = new AsyncDisposableStack();
     const { store, recycler } = await withSpilled(stack, target);
@@ -113,13 +114,13 @@ Deno.test("Recycler reuses a result that was read for a task that was withdrawn 
   assertEquals(recycler.spareBytes, memory.length);
 });
 
-Deno.test("Recycler makes memory with room to spare for a read that a buffer is a little too small for", async () => {
+Deno.test("Recycler allocates an oversized buffer for a read if the spare one is slightly too small", async () => {
   await using stack = new AsyncDisposableStack();
   const { length, buffer } = (await withSpilled(stack)).recycler.memoryFor(SIZE + 16);
   assertEquals([length, buffer.byteLength], [SIZE + 16, (SIZE + 16) * 17 / 16]);
 });
 
-Deno.test("Recycler gives tasks no more buffers while those that they have reach its limit", () => {
+Deno.test("Recycler lends tasks no more buffers once its limit is reached", () => {
   const recycler = new Recycler(new ManualClock(), SIZE);
   const results = [0, 1].map(() => bytesPayload(sharedMemory(SIZE)));
   for (const result of results) {
@@ -135,13 +136,13 @@ Deno.test("Recycler gives tasks no more buffers while those that they have reach
   assertEquals([...given, recycler.begin(X, MAKE, [])?.length], [1, 0, 1]);
 });
 
-Deno.test("SpareBuffers gives each buffer once, by its size, and keeps no more than its limit", () => {
+Deno.test("SpareBuffers hands out each buffer once, by size, and stays within its limit", () => {
   const spares = new SpareBuffers(new ManualClock(), 10);
   for (const size of [4, 5, 4]) spares.add(new Uint8Array(size));
   assertEquals([3, 4, 4, 5].map((size) => spares.take(size)?.length), [undefined, 4, undefined, 5]);
 });
 
-Deno.test("SpareBuffers drops what has waited for a whole term of its timer", () => {
+Deno.test("SpareBuffers drops buffers that were unused for a full timer period", () => {
   const clock = new ManualClock();
   const spares = new SpareBuffers(clock, 10);
   for (const size of [1, 2, 3]) spares.add(new Uint8Array(size));

@@ -8,7 +8,7 @@ const floats = (make: (i: number) => number) =>
 
 const DENSE = floats((i) => 0.3 + i / 7);
 
-Deno.test("compressForDisk with auto leaves out what saves few bytes for its time, and with lz4 does not", () => {
+Deno.test("compressForDisk skips slowly compressing data with auto, but not with lz4", () => {
   const log = Array.from({ length: 5000 }, (_, i) => `12:00 INFO request ${i} was served from the cache\n`);
   const slices = [DENSE, floats((i) => i % 30 === 0 ? i : 0), new TextEncoder().encode(log.join(""))];
   const compressed = (["auto", "lz4", null] as const)
@@ -16,14 +16,14 @@ Deno.test("compressForDisk with auto leaves out what saves few bytes for its tim
   assertEquals(compressed, [[false, true, true], [true, true, true], [false, false, false]]);
 });
 
-Deno.test("SpillFolder with auto compresses all that shrinks once a write has failed", async () => {
+Deno.test("SpillFolder with auto compresses everything compressible once a write has failed", async () => {
   const parent = await Deno.makeTempDir();
   await using _ = { [Symbol.asyncDispose]: () => Deno.remove(parent, { recursive: true }) };
   await using folder = await SpillFolder.create(parent, "auto");
   const write = () => folder.write([bytesPayload(DENSE)]);
   const [whole] = await write();
   assertEquals(folder.nbytes, DENSE.length);
-  await Deno.writeTextFile(`${folder.path}/1`, ""); // in the way of the next file
+  await Deno.writeTextFile(`${folder.path}/1`, ""); // blocks the name of the next file
   await assertRejects(write);
   const [shrunk] = await write();
   assert(folder.nbytes < 1.7 * DENSE.length);

@@ -10,7 +10,7 @@ import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 import { removeLeftOvers } from "./work_space.ts";
 
-/** A store with room for 10 kB in a folder of its own. */
+/** A store with a target of 10 kB, and its own spill directory. */
 class Fixture extends AsyncDisposableStack {
   readonly parent = Deno.makeTempDirSync({ prefix: "dask-spill-" });
   readonly scope = new Scope();
@@ -51,12 +51,12 @@ function valueOf(nbytes: number, byte: number): Serialized {
   return new Serialized({ serializer: "javascript", byte }, frames);
 }
 
-Deno.test("SpillingStore writes what was not used for longest to disk, and reads it again", async () => {
+Deno.test("SpillingStore spills the least recently used results, and reads them back", async () => {
   await using fixture = new Fixture();
   const { store, scope } = fixture;
   for (let i = 0; i < 5; i++) store.set(key(i), valueOf(2000, i));
   assertEquals(store.nbytes, { memory: 10_000, disk: 0 });
-  assert(!(store.take([key(0)]) instanceof Promise)); // so it is used later than the others
+  assert(!(store.take([key(0)]) instanceof Promise)); // makes it the most recently used
   store.set(key("new"), valueOf(4000, 9));
   await scope.idle();
   assertEquals(store.nbytes, { memory: 10_000, disk: 4000 });
@@ -71,7 +71,7 @@ Deno.test("SpillingStore writes what was not used for longest to disk, and reads
   assertEquals(store.nbytes, { memory: 10_000, disk: 4000 }, "another one left instead");
 });
 
-Deno.test("SpillingStore removes a file with its last result, and who reads one gets it nevertheless", async () => {
+Deno.test("SpillingStore deletes a file with its last result, while reads in progress still succeed", async () => {
   await using fixture = new Fixture();
   const { store, scope } = fixture;
   for (let i = 0; i < 7; i++) store.set(key(i), valueOf(2000, i));
@@ -88,7 +88,7 @@ Deno.test("SpillingStore removes a file with its last result, and who reads one 
   assertEquals([...Deno.readDirSync(`${fixture.parent}/dask-scratch-space`)], []);
 });
 
-Deno.test("SpillingStore keeps results in memory that are replaced, small, or more than may be written", async () => {
+Deno.test("SpillingStore keeps results in memory that are replaced, small, or beyond max-spill", async () => {
   await using fixture = new Fixture(5000);
   const { store, scope } = fixture;
   for (let i = 0; i < 120; i++) store.set(key(i), valueOf(250, i));
@@ -104,7 +104,7 @@ Deno.test("SpillingStore keeps results in memory that are replaced, small, or mo
   assertEquals(store.nbytes, { memory: 14_000, disk: 0 }, "5000 bytes may be written");
 });
 
-Deno.test("SpillingStore writes others when the disk has no room for the oldest result", async () => {
+Deno.test("SpillingStore spills other results when the oldest does not fit on disk", async () => {
   await using fixture = new Fixture(5000);
   const { store, scope } = fixture;
   store.set(key("a"), valueOf(9000, 1));
@@ -113,7 +113,7 @@ Deno.test("SpillingStore writes others when the disk has no room for the oldest 
   assertEquals(store.nbytes, { memory: 9000, disk: 2000 });
 });
 
-Deno.test("SpillingStore lets results go that were read back, also while the disk is full", async () => {
+Deno.test("SpillingStore evicts results that were read back, even while the disk is full", async () => {
   await using fixture = new Fixture(20_000);
   const { store, scope } = fixture;
   for (let i = 0; i < 16; i++) {
@@ -125,7 +125,7 @@ Deno.test("SpillingStore lets results go that were read back, also while the dis
   assertEquals(store.nbytes, { memory: 12_000, disk: 20_000 });
 });
 
-Deno.test("SpillingStore makes another folder if its own was removed", async () => {
+Deno.test("SpillingStore recreates its directory if it was deleted", async () => {
   await using fixture = new Fixture();
   const { store, scope } = fixture;
   store.set(key("a"), valueOf(11_000, 1));
@@ -133,7 +133,7 @@ Deno.test("SpillingStore makes another folder if its own was removed", async () 
   await Deno.remove(`${fixture.parent}/dask-scratch-space`, { recursive: true });
   store.set(key("b"), valueOf(11_000, 2));
   await scope.idle();
-  await removeLeftOvers(fixture.parent); // the new one has its lock
+  await removeLeftOvers(fixture.parent); // the new directory is locked
   assertEquals([store.nbytes.memory, fixture.files().length], [0, 1]);
   using held = await store.take([key("a"), key("b")]);
   assertEquals([held.values, fixture.lost], [[[key("b"), valueOf(11_000, 2)]], ["a"]]);
@@ -142,23 +142,23 @@ Deno.test("SpillingStore makes another folder if its own was removed", async () 
 Deno.test("SpillingStore still writes after there was nothing to write", async () => {
   await using fixture = new Fixture();
   const { store, scope } = fixture;
-  store.evict(1000); // the process is large, and has no results
+  store.evict(1000); // high memory usage, but no results
   store.set(key("a"), valueOf(11_000, 1));
   await scope.idle();
   assertEquals(store.nbytes, { memory: 0, disk: 11_000 });
 });
 
-Deno.test("SpillingStore.evict spares results that come while it writes", async () => {
+Deno.test("SpillingStore.evict does not spill results that arrive during the write", async () => {
   await using fixture = new Fixture();
   const { store, scope } = fixture;
   store.set(key("old"), valueOf(2000, 1));
-  store.evict(9000); // the process is large, mostly by garbage
+  store.evict(9000); // high memory usage, mostly garbage
   store.set(key("new"), valueOf(3000, 2));
   await scope.idle();
   assertEquals(store.nbytes, { memory: 3000, disk: 2000 });
 });
 
-Deno.test("SpillingStore.evict writes no other result for one that is deleted meanwhile", async () => {
+Deno.test("SpillingStore.evict counts a result that is deleted meanwhile towards its goal", async () => {
   await using fixture = new Fixture();
   const { store, scope } = fixture;
   for (let i = 0; i < 3; i++) store.set(key(i), valueOf(2000, i));
@@ -168,7 +168,7 @@ Deno.test("SpillingStore.evict writes no other result for one that is deleted me
   assertEquals(store.nbytes, { memory: 4000, disk: 0 });
 });
 
-Deno.test("SpillingStore leaves out results that were changed on disk, and tells of each of them once", async () => {
+Deno.test("SpillingStore omits results that are corrupt on disk, and reports each once", async () => {
   await using fixture = new Fixture();
   const { store, scope } = fixture;
   for (let i = 0; i < 3; i++) store.set(key(i), valueOf(3000, i));
@@ -176,7 +176,7 @@ Deno.test("SpillingStore leaves out results that were changed on disk, and tells
   await scope.idle();
   const [path = ""] = fixture.files();
   const bytes = await Deno.readFile(path);
-  bytes[4000] = 9; // of the second
+  bytes[4000] = 9; // corrupts the second result
   await Deno.writeFile(path, bytes);
   const reads = [[0], [1], [1, 2], [0, 1]].map(async (keys) => await store.take(keys.map(key)));
   const held = await Promise.all(reads);
@@ -184,7 +184,7 @@ Deno.test("SpillingStore leaves out results that were changed on disk, and tells
   assertEquals([fixture.lost, store.has(key(1)), store.size], [["1"], false, 2]);
 });
 
-Deno.test("SpillingStore tells nobody of a result that can't be read and was deleted meanwhile", async () => {
+Deno.test("SpillingStore does not report an unreadable result that was deleted meanwhile", async () => {
   await using fixture = new Fixture();
   const { store, scope } = fixture;
   store.set(key("a"), valueOf(20_000, 1));
@@ -197,7 +197,7 @@ Deno.test("SpillingStore tells nobody of a result that can't be read and was del
   assertEquals([fixture.lost, (await store.take([key("a")])).values], [[], [[key("a"), other]]]);
 });
 
-Deno.test("SpillingStore keeps a result while a fault of the system passes", async () => {
+Deno.test("SpillingStore keeps a result through a transient system error", async () => {
   const clock = new HastyClock();
   await using fixture = new Fixture(Infinity, clock);
   const { store, scope } = fixture;
@@ -210,7 +210,7 @@ Deno.test("SpillingStore keeps a result while a fault of the system passes", asy
   assertEquals([(await store.take([key(0)])).values, fixture.lost], [[[key(0), valueOf(11_000, 0)]], []]);
 });
 
-Deno.test("SpillFolder compresses results that get smaller, and reads all as they were", async () => {
+Deno.test("SpillFolder compresses compressible results, and reads all back unchanged", async () => {
   await using fixture = new Fixture();
   const noise = new Uint8Array(60_000);
   crypto.getRandomValues(noise);
@@ -241,7 +241,7 @@ Deno.test("SpillFolder compresses results that get smaller, and reads all as the
   assert(packed < 100_000, `${packed} bytes`);
 });
 
-Deno.test("SpillFolder keeps nothing in memory of what was read", async () => {
+Deno.test("SpillFolder does not retain the results that it has read", async () => {
   await using fixture = new Fixture();
   await using folder = await SpillFolder.create(fixture.parent);
   const [spilled] = await folder.write([valueOf(100_000, 1)]);
@@ -250,12 +250,12 @@ Deno.test("SpillFolder keeps nothing in memory of what was read", async () => {
   const frame = await read();
   setFlagsFromString("--expose-gc"); // for contexts that are made from now on
   const collect = runInNewContext("gc") as () => void;
-  await new Promise((resolve) => setTimeout(resolve, 0)); // a turn keeps what it has looked at
+  await new Promise((resolve) => setTimeout(resolve, 0)); // weak targets survive the current turn
   collect();
   assertEquals(frame.deref(), undefined);
 });
 
-Deno.test("removeLeftOvers removes the folders of workers that are gone, and no others", async () => {
+Deno.test("removeLeftOvers removes only the directories of dead workers", async () => {
   await using fixture = new Fixture();
   const living = await SpillFolder.create(fixture.parent);
   const shared = `${fixture.parent}/dask-scratch-space`;
@@ -287,7 +287,7 @@ Deno.test("SpillFolder reads a large frame into memory that threads share", asyn
   }
 });
 
-Deno.test("SpillingStore has uploads wait while it is far behind: until it has written, has failed, or time is up", async () => {
+Deno.test("SpillingStore delays uploads while spilling is far behind, until it catches up, fails or times out", async () => {
   for (const end of ["written", "failed", "late"]) {
     const clock = new ManualClock();
     await using fixture = new Fixture(end === "failed" ? 30_000 : Infinity, clock);

@@ -3,7 +3,7 @@ import { programCommand, runToEnd } from "../../tests/support/processes.ts";
 
 const urlOf = (path: string) => JSON.stringify(new URL(path, import.meta.url).href);
 
-/** Frees 120 MB that lie before a small array in the allocator's heap, and waits for half of them to go. */
+/** Frees 120 MB below a small live array in the heap, and waits until half of it is returned to the OS. */
 const PROGRAM = `
   import { systemClock } from ${urlOf("../../internal/async/clock.ts")};
   import { Trimmer } from ${urlOf("trimmer.ts")};
@@ -23,8 +23,8 @@ const PROGRAM = `
   console.log(used() > before - 60e6 ? "stays" : "goes", results.at(-1).length);
 `;
 
-// A process of its own, as other tests share this one's memory. It must end by itself.
-Deno.test("Trimmer has free memory go back to the system, without any permission", {
+// Use a separate process, because other tests share this one's memory. It must exit by itself.
+Deno.test("Trimmer returns free memory to the OS, without any permission", {
   ignore: Deno.build.os !== "linux",
 }, async () => {
   const ended = await runToEnd({ command: programCommand(PROGRAM, "--v8-flags=--expose-gc") });

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { makeWorkFolder, removeLeftOvers } from "./work_space.ts";
 
-/** A folder that is gone at the end. */
+/** A temporary directory that is deleted on disposal. */
 class Fixture extends AsyncDisposableStack {
   readonly parent = Deno.makeTempDirSync({ prefix: "dask-spill-" });
 
@@ -11,7 +11,7 @@ class Fixture extends AsyncDisposableStack {
   }
 }
 
-/** Makes a folder that this process can't write in, as if it were another user's; also for root. */
+/** Makes a directory that this process cannot write to, as if it were another user's; works even as root. */
 function othersFolder(path: string): Disposable {
   Deno.mkdirSync(path);
   const { open } = Deno;
@@ -21,7 +21,7 @@ function othersFolder(path: string): Disposable {
 }
 
 Deno.test({
-  name: "makeWorkFolder goes to a folder of its user if the shared one is another's, and is cleaned up there",
+  name: "makeWorkFolder uses and cleans a per-user directory if another user owns the shared one",
   ignore: Deno.build.os === "windows",
   async fn() {
     await using fixture = new Fixture();
@@ -36,7 +36,7 @@ Deno.test({
 });
 
 Deno.test({
-  name: "makeWorkFolder opens no folder to other users that a link in the place of the shared one leads to",
+  name: "makeWorkFolder does not expose the target of a symlink that replaces the shared directory",
   ignore: Deno.build.os === "windows",
   async fn() {
     await using fixture = new Fixture();
@@ -49,7 +49,7 @@ Deno.test({
 });
 
 Deno.test({
-  name: "makeWorkFolder makes the shared folder for its user alone: others could replace what is in it",
+  name: "makeWorkFolder makes the shared directory private, so that others cannot replace its contents",
   ignore: Deno.build.os === "windows",
   async fn() {
     await using fixture = new Fixture();
@@ -58,7 +58,7 @@ Deno.test({
   },
 });
 
-Deno.test("makeWorkFolder works on a file system without locks, and is not taken for a left-over", async () => {
+Deno.test("makeWorkFolder works on a file system without locks, and its directory is not removed as a leftover", async () => {
   await using fixture = new Fixture();
   const { lock } = Deno.FsFile.prototype;
   Deno.FsFile.prototype.lock = () => Promise.reject(new Error("Function not implemented (os error 38)"));
@@ -69,7 +69,7 @@ Deno.test("makeWorkFolder works on a file system without locks, and is not taken
 });
 
 Deno.test({
-  name: "makeWorkFolder uses no folder that another user has made, even if all may write there (needs root)",
+  name: "makeWorkFolder avoids another user's directory, even if it is world-writable (needs root)",
   ignore: Deno.uid() !== 0,
   async fn() {
     await using fixture = new Fixture();
@@ -77,7 +77,7 @@ Deno.test({
       await Deno.mkdir(`${fixture.parent}/${name}`, { recursive: true });
       await Deno.chown(`${fixture.parent}/${name}`, 12345, null);
     };
-    await removeLeftOvers(fixture.parent); // the start of a worker, long before
+    await removeLeftOvers(fixture.parent); // as an earlier worker does at start-up
     await plant("dask-scratch-space");
     await using folder = await makeWorkFolder(fixture.parent);
     assert(folder.path.startsWith(`${fixture.parent}/dask-scratch-space-0/`), folder.path);
@@ -109,7 +109,7 @@ Deno.test({
   },
 });
 
-Deno.test("removeLeftOvers opens nothing in a folder whose owner takes the probe away", async () => {
+Deno.test("removeLeftOvers opens nothing in a directory whose owner deletes the probe file", async () => {
   await using fixture = new Fixture();
   const shared = `${fixture.parent}/dask-scratch-space`;
   await Deno.mkdir(shared);
@@ -125,14 +125,14 @@ Deno.test("removeLeftOvers opens nothing in a folder whose owner takes the probe
 });
 
 Deno.test({
-  name: "makeWorkFolder goes to a folder of its user if the shared one is a link that it may not follow",
+  name: "makeWorkFolder uses a per-user directory if the shared one is a symlink that it may not follow",
   ignore: Deno.build.os === "windows",
   async fn() {
     await using fixture = new Fixture();
     const shared = `${fixture.parent}/dask-scratch-space`;
     using _shared = othersFolder(shared);
     await Deno.remove(shared);
-    await Deno.symlink(`${fixture.parent}/hidden`, shared); // to `mkdir`, it is no folder either
+    await Deno.symlink(`${fixture.parent}/hidden`, shared); // `mkdir` does not accept it as a directory
     await using folder = await makeWorkFolder(fixture.parent);
     assert(folder.path.startsWith(`${shared}-${Deno.uid()}/`), folder.path);
   },

@@ -24,7 +24,7 @@ async function directoryFor(settings: Partial<MemorySettings>): Promise<string> 
 }
 
 Deno.test({
-  name: "WorkerMemory writes nothing that it could not read again",
+  name: "WorkerMemory does not spill to a directory that it may not read",
   permissions: { write: true },
   fn: async () => {
     assertEquals(await directoryFor({}), "");
@@ -34,13 +34,13 @@ Deno.test({
 });
 
 Deno.test({
-  name: "WorkerMemory does without a folder of the configuration that this process may not use",
+  name: "WorkerMemory ignores a configured directory that this process may not use",
   permissions: { read: true },
   fn: async () => assertEquals(await directoryFor({ temporaryDirectory: "/x" }), ""),
 });
 
 Deno.test({
-  name: "WorkerMemory does without a temporary folder where the system has none",
+  name: "WorkerMemory disables spilling if the system has no temporary directory",
   ignore: Deno.build.os === "windows",
   fn: async () => {
     const before = Deno.env.get("TMPDIR");
@@ -66,7 +66,7 @@ Deno.test("WorkerMemory closes although its files can't be removed", async () =>
   await Deno.remove(directory, { recursive: true });
 });
 
-/** Whether a worker is paused, each time that this changes, while its process uses `used` bytes. */
+/** Returns the sequence of pause and resume events while the process uses `used` bytes. */
 async function pauses(used: number, hasNanny: boolean, terminate = SETTINGS.terminate): Promise<boolean[]> {
   const looks: (() => void)[] = [];
   const clock: Clock = { ...systemClock, every: (_, look) => (looks.push(look), () => {}) };
@@ -83,18 +83,18 @@ async function pauses(used: number, hasNanny: boolean, terminate = SETTINGS.term
   return seen;
 }
 
-Deno.test("WorkerMemory has a paused worker go on although small results stay in memory", async () => {
+Deno.test("WorkerMemory resumes a paused worker although small results stay in memory", async () => {
   assertEquals(await pauses(850_000, true), [true, false]);
 });
 
-Deno.test("WorkerMemory keeps a worker paused only if a nanny is about to end it", async () => {
+Deno.test("WorkerMemory keeps a worker paused only if a nanny is about to kill it", async () => {
   assertEquals(await pauses(970_000, true), [true]);
   assertEquals(await pauses(970_000, true, Infinity), [true, false], "the nanny ends no worker");
   assertEquals(await pauses(970_000, true, 0.99), [true, false], "the nanny ends it later");
   assertEquals(await pauses(970_000, false), [true, false], "there is no nanny");
 });
 
-Deno.test("WorkerMemory reads results from disk when there is room, also those that were deleted", async () => {
+Deno.test("WorkerMemory reads spilled results once there is room, even if they were deleted meanwhile", async () => {
   const looks: (() => void)[] = [];
   const clock: Clock = { ...systemClock, every: (_, look) => (looks.push(look), () => {}) };
   const directory = await Deno.makeTempDir({ prefix: "dask-spill-" });
@@ -137,7 +137,7 @@ Deno.test("WorkerMemory keeps a single transfer far below its limit", async () =
 });
 
 Deno.test("WorkerMemory frees its results when it closes, for other workers of the process", async () => {
-  for (const limit of [0, 1e9]) { // without a disk, and with one
+  for (const limit of [0, 1e9]) { // without and with spilling
     const memory = await WorkerMemory.open({ ...SETTINGS, limit }, 1, systemClock);
     const { store } = memory;
     for (const nbytes of [10, 1e6]) {

@@ -3,7 +3,7 @@ import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
 import { benchmark } from "./benchmarks.ts";
 
-/** A clock that goes on by a millisecond at each look, and notes the longest time between two pauses. */
+/** A clock that advances 1 ms per reading, and records the longest time between two sleeps. */
 function tickingClock(): Clock & { longest: number } {
   let [time, paused] = [0, 0];
   const clock = {
@@ -19,7 +19,7 @@ function tickingClock(): Clock & { longest: number } {
   return clock;
 }
 
-Deno.test("benchmark of memory lets the worker do other things, however long it is to take", async () => {
+Deno.test("The memory benchmark yields to the event loop, however long it runs", async () => {
   const clock = tickingClock();
   const { signal } = new AbortController();
   const speeds = await benchmark("memory", () => Promise.resolve(), "", { clock, duration: 0.1, signal });
@@ -27,7 +27,7 @@ Deno.test("benchmark of memory lets the worker do other things, however long it 
   assert(clock.longest < 20, `${clock.longest} ms without a pause`);
 });
 
-Deno.test("benchmark ends soon after nobody waits for it", async () => {
+Deno.test("benchmark stops soon after it is aborted", async () => {
   const over = new AbortController();
   let echoes = 0;
   const echo = () => Promise.resolve(++echoes === 3 && over.abort(new Error("gone")));

@@ -1,19 +1,19 @@
-// Whether the variables of a nanny get each process large pages (`docs/decisions/0162-large-pages.md`).
+// Tests that the nanny's environment variables enable transparent huge pages in every worker process.
 
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { builtIn } from "../../runtime/config/defaults.ts";
 import { runToEnd } from "../../tests/support/processes.ts";
 
-/** Half of the processes went without. So the test misses that once in 4,000 runs. */
+/** The glibc bug affects half of all processes, so this many runs miss it once in 4,000 times. */
 const PROCESSES = 12;
 
-/** Prints whether `malloc` has asked the system for large pages. The system may have none to give. */
+/** Prints whether `malloc` requested huge pages. The system may have none to give. */
 const PROGRAM = `globalThis.kept = new Uint8Array(2 ** 26);
 console.log(/^VmFlags:.* hg/m.test(Deno.readTextFileSync("/proc/self/smaps")))`;
 
 const TUNABLES = String(builtIn("distributed.nanny.pre-spawn-environ.GLIBC_TUNABLES"));
 
-/** The fault of glibc is known on these machines. */
+/** The glibc bug is known to occur on these platforms. */
 const isAffected = Deno.build.os === "linux" && Deno.readTextFileSync("/proc/cpuinfo").includes(" avx512vl");
 
 async function asksForLargePages(deno: string, env: Readonly<Record<string, string>>): Promise<string> {
@@ -23,7 +23,7 @@ async function asksForLargePages(deno: string, env: Readonly<Record<string, stri
 }
 
 Deno.test(
-  "GLIBC_TUNABLES of a nanny gets each process large pages if one can have them, also if Deno has a long path",
+  "The nanny's GLIBC_TUNABLES enables huge pages in every process, even if Deno has a long path",
   {
     ignore: !isAffected,
   },
@@ -32,7 +32,8 @@ Deno.test(
     try {
       const deno = `${folder}/${"a-long-name-".repeat(5)}deno`;
       await Deno.symlink(Deno.execPath(), deno);
-      // Binding at once avoids the fault, too. So this tells what the system and its glibc allow.
+      // Eager symbol binding also avoids the bug, so this shows whether the system and its glibc support huge
+      // pages.
       const possible = await asksForLargePages(deno, {
         GLIBC_TUNABLES: "glibc.malloc.hugetlb=1",
         LD_BIND_NOW: "1",
@@ -46,7 +47,7 @@ Deno.test(
   },
 );
 
-Deno.test("GLIBC_TUNABLES of a nanny is what the guide and the examples of deployments set", async () => {
+Deno.test("The nanny's GLIBC_TUNABLES matches the guide and the deployment examples", async () => {
   for (
     const file of ["guides/tuning.md", "deploy/container/Containerfile", "deploy/systemd/dask-worker.service"]
   ) {

@@ -5,7 +5,7 @@ import { launchOf, WaitingProcess } from "./launch.ts";
 import { ExitCode } from "./state/supervisor.ts";
 import type { WorkerTask } from "./worker_task.ts";
 
-Deno.test("No process is started ahead for a nanny with plugins or preloads, which may change its user", async () => {
+Deno.test("No process is spawned early for a nanny with plugins or preloads, which may change its user", async () => {
   const config = currentConfig();
   const preload = ["data:text/javascript,"];
   assertEquals(await WaitingProcess.start(undefined, { plugins: [{}] }, config), undefined);
@@ -16,7 +16,7 @@ Deno.test("No process is started ahead for a nanny with plugins or preloads, whi
   );
 });
 
-Deno.test("A process that has ended waits no more, so that its nanny starts another one", async () => {
+Deno.test("A pre-spawned process that has exited is not waiting, so the nanny spawns another", async () => {
   const launch = await launchOf(
     { nthreads: 1, denoFlags: ["--preload=data:text/javascript,Deno.exit(1)"] },
     currentConfig(),

@@ -20,7 +20,7 @@ Deno.test("supervisorOptions come from the options, then from the settings", () 
   assertEquals(restartsAfterLifetime({ lifetimeRestart: false }, restarting), false);
 });
 
-Deno.test("environmentOf: options count more than this process, and that more than settings", async () => {
+Deno.test("environmentOf: options override this process's environment, which overrides settings", async () => {
   const config = NONE.with({
     "distributed.nanny.environ": { NANNY_A: 1, NANNY_B: "b", NANNY_C: null, NANNY_D: true },
   });
@@ -39,7 +39,7 @@ Deno.test("environmentOf: options count more than this process, and that more th
 });
 
 Deno.test({
-  name: "environmentOf: without permission to see variables, the worker gives memory back nevertheless",
+  name: "environmentOf: sets the malloc trim variables even without permission to read the environment",
   permissions: { env: false },
   fn: async () => {
     assertEquals(await environmentOf({}, NONE), {
@@ -53,7 +53,7 @@ Deno.test({
   },
 });
 
-Deno.test("workerOptionsOf leaves out what is the nanny's own, and what is sent in another form", () => {
+Deno.test("workerOptionsOf omits the nanny's own options, and those that are sent in another form", () => {
   const { signal } = new AbortController();
   const options = {
     name: "w",
@@ -68,7 +68,7 @@ Deno.test("workerOptionsOf leaves out what is the nanny's own, and what is sent 
   assertEquals(workerOptionsOf(options), { name: "w", nthreads: 1 });
 });
 
-Deno.test("fromWorker reads messages of a worker's process, and drops what is none", () => {
+Deno.test("fromWorker parses messages of a worker's process, and drops invalid ones", () => {
   const up = { op: "up", address: "tcp://h:1", name: "w", memoryLimit: 0, scheduler: "tcp://s:1" };
   const messages = [up, { op: "alive", memory: 5 }, { op: "leaving" }, { op: "failed", message: "no" }];
   assertEquals(messages.map(fromWorker), messages as unknown as ReturnType<typeof fromWorker>[]);

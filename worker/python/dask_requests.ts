@@ -1,5 +1,5 @@
 /**
- * Answers the requests that only Dask's own scheduler sends.
+ * Handlers for the worker requests that only Dask's Python scheduler sends: `gather` and `free_keys`.
  *
  * @module
  */
@@ -18,24 +18,24 @@ import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 
 const logger = getLogger("distributed.worker");
 
-/** What the handlers need from their worker. */
+/** The view of a worker that these handlers use. */
 export interface DaskWorker {
   /** Contact address. */
   readonly address: Address;
-  /** Time and chance. */
+  /** Clock and randomness, for the back-off from busy peers. */
   readonly platform: Pick<Platform, "clock" | "ids">;
   /** Connections to peers. */
   readonly pool: Pick<ConnectionPool, "call">;
-  /** Its results. */
+  /** The result store. */
   readonly store: { has(key: Key): boolean };
-  /** Keeps and drops them. */
+  /** The state machine's driver, which stores and frees results. */
   readonly performer: {
     takeData(data: ReadonlyMap<Key, Serialized>): unknown;
     free(keys: readonly Key[]): void;
   };
 }
 
-/** Returns the handlers by operation. `started` throws while the worker starts. */
+/** Returns the handlers, keyed by operation. `started` returns the worker, or throws while it is starting. */
 export function daskRequests(started: () => DaskWorker): Handlers<typeof DASK_REQUESTS> {
   return {
     gather: async ({ who_has }, _comm, signal) => {
@@ -55,7 +55,7 @@ export function daskRequests(started: () => DaskWorker): Handlers<typeof DASK_RE
   };
 }
 
-/** Returns results of a peer; undefined if it can't be reached. */
+/** Fetches results from a peer; undefined if it is unreachable. */
 async function ask(
   { address, platform, pool }: DaskWorker,
   holder: Address,

@@ -10,7 +10,7 @@ const HERE = "tcp://here:1" as Address;
 const GONE = "tcp://gone:1" as Address;
 const PEER = "tcp://peer:1" as Address;
 
-/** The handlers of a worker that has `a`, and what it was asked to do. */
+/** The handlers of a worker that holds `a`, with a record of the calls that they make. */
 function handlers(ask: (worker: Address) => unknown) {
   const done: unknown[] = [];
   const call = (worker: Address) => Promise.resolve().then(() => ask(worker));
@@ -29,7 +29,7 @@ function handlers(ask: (worker: Address) => unknown) {
   return { requests, gather, done };
 }
 
-Deno.test("daskRequests: gather fetches what is not here from the next holder, and names what nobody gave", async () => {
+Deno.test("daskRequests: gather tries each holder of a missing result, and lists the keys that none sent", async () => {
   const { gather, done } = handlers((worker) => {
     if (worker === GONE) throw new CommClosed(GONE, "gone");
     return { status: "OK", data: { b: serializeValue(1) } };
@@ -42,7 +42,7 @@ Deno.test("daskRequests: gather fetches what is not here from the next holder, a
   assertEquals(done, [["b"], ["b"]]);
 });
 
-Deno.test("daskRequests: gather fails when it fails for another reason than a lost peer", async () => {
+Deno.test("daskRequests: gather fails on any error other than a lost peer", async () => {
   const { gather } = handlers(() => {
     throw new TypeError("a bug");
   });

@@ -1,10 +1,12 @@
 /**
- * What a worker says to a scheduler that is Dask's own, and hears from it, where that is not the same as with
- * a scheduler of this package.
+ * The adapter through which a worker talks to Dask's Python scheduler. It covers every difference from this
+ * package's scheduler on the worker's stream.
  *
  * @module
  */
 
+import type { Comm } from "../../comm/core/comm.ts";
+import { isPython } from "../../comm/core/handshake.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { type Address, isRecord, type RawMessage } from "../../protocol/messages/types/common.ts";
 import { REGISTER_DASK_PLUGIN } from "../../protocol/messages/requests/dask_requests.ts";
@@ -18,43 +20,71 @@ import { PyObject } from "../../protocol/pickle/pickle.ts";
 import { EVAL } from "../../protocol/pickle/python_source.ts";
 import { encodePickle } from "../../protocol/pickle/pickle_encode.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
+import type { NativeSpec, OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
+import type { Executor } from "../executor/executor.ts";
+import { PackedFunctions } from "./packed_functions.ts";
 import { PLUGIN } from "./plugin_source.ts";
 
 const logger = getLogger("distributed.worker");
 
-/** Name of the plugin at the scheduler, which keeps one of each name. */
+/** Name of the scheduler plugin. The scheduler keeps one plugin per name. */
 const PLUGIN_NAME = "deno-workers";
-/** The resource that the plugin asks for on behalf of tasks for these workers. */
+/** The abstract resource by which the plugin restricts JavaScript tasks to Deno workers. */
 const RESOURCE = "deno";
-/** Reason with which Dask removes a worker: to restart it, because it was silent, or because it retired. */
+/**
+ * The reason that Dask gives for removing a worker, whether for a restart, a missed heartbeat or retirement.
+ */
 const REMOVED = "scheduler-remove-worker";
 
-/**
- * Prepares Dask's scheduler for workers of this package. Returns a registration as it takes it.
- *
- * @throws {RpcError} If it does not take the plugin.
- */
-export async function registrationForDask(
-  registration: FieldsOf<RegisterWorker>,
-  pool: Pick<ConnectionPool, "call">,
-  scheduler: Address,
-  signal: AbortSignal | undefined,
-): Promise<FieldsOf<RegisterWorker>> {
-  const plugin = encodePickle(new PyObject(EVAL, [PLUGIN]));
-  const request = { plugin, name: PLUGIN_NAME, idempotent: true };
-  await pool.call(scheduler, REGISTER_DASK_PLUGIN, request, signal);
-  const { nthreads, resources } = registration;
-  return {
-    ...registration,
-    // Dask warns each of its clients of workers that have other versions of Python's packages, or none.
-    versions: await pool.call(scheduler, SCHEDULER_OPERATIONS.versions, { packages: [] }, signal) as Versions,
-    resources: { ...resources, [RESOURCE]: nthreads },
-  };
+/** Adapts one worker's scheduler stream to Dask's Python scheduler. */
+export class DaskSchedulerAdapter {
+  /** Converts an outgoing message; see {@linkcode messageForDask}. */
+  readonly toScheduler = messageForDask;
+  /** Converts a batch of incoming commands; see {@linkcode DaskCommands}. */
+  readonly fromScheduler = new DaskCommands().translate;
+  readonly #address: Address;
+
+  private constructor(address: Address) {
+    this.#address = address;
+  }
+
+  /** Returns an adapter if `comm` leads to Dask's Python scheduler; undefined for any other. */
+  static ifNeeded(comm: Comm): DaskSchedulerAdapter | undefined {
+    return isPython(comm.peerInfo) ? new DaskSchedulerAdapter(comm.peerAddress) : undefined;
+  }
+
+  /**
+   * Installs the scheduler plugin for Deno workers, and returns `registration` in the form that Dask expects.
+   *
+   * @throws {RpcError} If the scheduler rejects the plugin.
+   */
+  async prepareRegistration(
+    registration: FieldsOf<RegisterWorker>,
+    pool: Pick<ConnectionPool, "call">,
+    signal: AbortSignal | undefined,
+  ): Promise<FieldsOf<RegisterWorker>> {
+    const plugin = encodePickle(new PyObject(EVAL, [PLUGIN]));
+    const request = { plugin, name: PLUGIN_NAME, idempotent: true };
+    await pool.call(this.#address, REGISTER_DASK_PLUGIN, request, signal);
+    // Echo the scheduler's own versions, or Dask would warn every client of a version mismatch.
+    const versions = await pool.call(this.#address, SCHEDULER_OPERATIONS.versions, { packages: [] }, signal);
+    const { nthreads, resources } = registration;
+    return {
+      ...registration,
+      versions: versions as Versions,
+      resources: { ...resources, [RESOURCE]: nthreads },
+    };
+  }
+
+  /** Returns a function that decodes this scheduler's tasks for `executor`. */
+  taskDecoder(executor: Executor): (spec: OpaqueSpec) => NativeSpec {
+    return new PackedFunctions(executor).read;
+  }
 }
 
 /**
- * Returns a message as Dask's scheduler takes it; undefined if it has no use for it. It ends the link of a
- * worker that says anything else.
+ * Converts a message for Dask's scheduler, or returns undefined to drop it. That scheduler disconnects a
+ * worker that sends an unknown operation or field.
  */
 export function messageForDask(message: WorkerStreamMessage): RawMessage | undefined { // hot: per task
   switch (message.op) {
@@ -62,7 +92,7 @@ export function messageForDask(message: WorkerStreamMessage): RawMessage | undef
     case "check-data":
       return undefined;
     case "fetch-failed":
-      logger.warning(message.reason); // the results are asked for again, as Dask's workers do
+      logger.warning(message.reason); // the fetch is retried, as on Dask's workers
       return undefined;
     case "reschedule": {
       const { op, key, stimulus_id } = message;
@@ -75,10 +105,10 @@ export function messageForDask(message: WorkerStreamMessage): RawMessage | undef
 
 /** Translates the commands of Dask's scheduler. */
 export class DaskCommands {
-  /** Whether the worker is being retired, so that its removal is no restart. */
+  /** Whether the worker is retiring, in which case its removal is not a restart. */
   #isRetiring = false;
 
-  /** Returns the commands of a batch. Those that this worker lacks are passed over, and logged. */
+  /** Translates a batch of commands. Unsupported ones are logged and skipped. */
   readonly translate = (batch: readonly RawMessage[]): readonly RawMessage[] => { // hot: per batch
     const commands: RawMessage[] = [];
     for (const message of batch) this.#add(message, commands);
@@ -92,7 +122,7 @@ export class DaskCommands {
         commands.push({ ...message, resource_restrictions: ownResources(message["resource_restrictions"]) });
         break;
       case "steal-request":
-        // A thread has short tasks before it runs them. These come back as soon as that is sure.
+        // A short task may be queued in a thread, where stealing cannot reach it, so also recall it.
         commands.push(message, { op: "recall-tasks", keys: [key], stimulus_id });
         break;
       case "worker-status-change":
@@ -111,7 +141,7 @@ export class DaskCommands {
   }
 }
 
-/** Returns the resources of a task without the one that every task here needs. */
+/** Returns a task's resource restrictions without the `deno` resource that the plugin added. */
 function ownResources(resources: unknown): unknown {
   if (!isRecord(resources)) return null;
   const { [RESOURCE]: _, ...own } = resources;

@@ -10,7 +10,7 @@ function translated(...batch: readonly RawMessage[]): readonly RawMessage[] {
   return new DaskCommands().translate(batch);
 }
 
-Deno.test("messageForDask leaves out what Dask's scheduler does not know", () => {
+Deno.test("messageForDask drops operations and fields that Dask's scheduler does not know", () => {
   const key = "x" as Key;
   const worker = "tcp://h:1" as Address;
   const said: readonly (readonly [WorkerStreamMessage, RawMessage | undefined])[] = [
@@ -23,12 +23,12 @@ Deno.test("messageForDask leaves out what Dask's scheduler does not know", () =>
   for (const [message, expected] of said) assertEquals<unknown>(messageForDask(message), expected);
 });
 
-Deno.test("DaskCommands also asks threads for a task that is to be stolen", () => {
+Deno.test("DaskCommands also recalls a stolen task from its thread", () => {
   const request = { op: "steal-request", key: "x", ...cause };
   assertEquals(translated(request), [request, { op: "recall-tasks", keys: ["x"], ...cause }]);
 });
 
-Deno.test("DaskCommands takes its removal for a restart, unless it is being retired", () => {
+Deno.test("DaskCommands treats the worker's removal as a restart, unless it is retiring", () => {
   const removal = { op: "close", reason: "scheduler-remove-worker" };
   const retired = { op: "worker-status-change", status: "closing_gracefully", ...cause };
   assertEquals(translated(removal), [{ op: "close", reason: RESTART }]);
@@ -37,7 +37,7 @@ Deno.test("DaskCommands takes its removal for a restart, unless it is being reti
   assertEquals(translated(end), [end]);
 });
 
-Deno.test("DaskCommands passes over what this worker lacks, and the resource that all its tasks need", () => {
+Deno.test("DaskCommands skips unsupported commands, and strips the deno resource from tasks", () => {
   const task = { op: "compute-task", key: "x", resource_restrictions: { deno: 1, GPU: 1 } };
   const odd = [{ op: "shuffle-fail" }, { op: "toString" }, { op: 5 }, {}];
   assertEquals(translated(...odd, task), [{

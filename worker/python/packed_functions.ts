@@ -1,5 +1,5 @@
 /**
- * Reads the tasks that Dask's own scheduler sends. Each has the body of its function with it.
+ * Decodes JavaScript tasks that arrive through Dask's Python scheduler. Each carries its function's body.
  *
  * @module
  */
@@ -12,13 +12,13 @@ import { decodePickle } from "../../protocol/pickle/pickle.ts";
 import { plainFromPython } from "../../protocol/values/python_values.ts";
 import type { Executor } from "../executor/executor.ts";
 
-/** Number of functions that threads keep compiled. */
+/** Maximum number of functions that the executor keeps. */
 const FUNCTIONS_MAX = 1000;
 
-/** Gives functions to an executor, as tasks bring them. */
+/** Registers the functions of incoming tasks with an executor, as an LRU cache. */
 export class PackedFunctions {
   readonly #executor: Pick<Executor, "addFunction" | "removeFunctions">;
-  /** The ones that the executor has, the latest used last. */
+  /** The functions that the executor has, least recently used first. */
   readonly #known = new Set<FunctionHash>();
 
   constructor(executor: Pick<Executor, "addFunction" | "removeFunctions">) {
@@ -26,9 +26,9 @@ export class PackedFunctions {
   }
 
   /**
-   * Returns a task that the executor can run now.
+   * Decodes a task, and registers its function with the executor.
    *
-   * @throws {Error} If the task is for workers of Python.
+   * @throws {TypeError} If it is a Python task.
    */
   readonly read = (spec: OpaqueSpec): NativeSpec => { // hot: per task
     const { body, args, references } = unpackTask(bytesIn(spec));
@@ -42,7 +42,7 @@ export class PackedFunctions {
   #forgetOldest(): void {
     for (const hash of this.#known) {
       this.#known.delete(hash);
-      this.#executor.removeFunctions([hash]); // tasks that were given to the executor still run
+      this.#executor.removeFunctions([hash]); // tasks already in the executor still run
       return;
     }
   }
@@ -62,6 +62,6 @@ function valueOf(pickle: Uint8Array, frames: readonly Uint8Array[]): unknown {
   try {
     return plainFromPython(decodePickle(pickle, frames), pickle.byteLength);
   } catch {
-    return undefined; // an object of Python
+    return undefined; // a Python object
   }
 }

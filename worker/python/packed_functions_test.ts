@@ -32,7 +32,7 @@ Deno.test("PackedFunctions gives each function to the executor once, and keeps t
   assertEquals([added, held.size], [1501, 1000]);
 });
 
-Deno.test("PackedFunctions refuses tasks for workers of Python", () => {
+Deno.test("PackedFunctions rejects Python tasks", () => {
   const functions = new PackedFunctions({ addFunction: () => {}, removeFunctions: () => {} });
   for (const value of [new PyObject(new PyGlobal("dask._task_spec", "Task"), ["x"]), "text", null]) {
     assertThrows(() => functions.read(pickled(value)), TypeError, "for workers of Python");

@@ -4,7 +4,7 @@ import type { HeartbeatWorkerReply } from "../../protocol/messages/requests/memb
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { Heartbeats } from "./heartbeats.ts";
 
-/** Whether a worker counts as lost after these answers, of which the last says that it is unknown. */
+/** Whether a worker counts as lost after these replies, the last of which says that it is unknown. */
 async function isLostAfter(
   ...answers: (HeartbeatWorkerReply["status"] | "fails" | "retired")[]
 ): Promise<boolean> {
@@ -38,11 +38,11 @@ Deno.test("Heartbeats: a worker that is unknown after a failed heartbeat is lost
   assertEquals(await isLostAfter("fails", "OK", "missing"), false);
 });
 
-Deno.test("Heartbeats: a scheduler that has retired a worker is believed after a failed heartbeat", async () => {
+Deno.test('Heartbeats: an explicit "retired" reply takes precedence over an earlier failed heartbeat', async () => {
   assertEquals(await isLostAfter("OK", "fails", "retired"), false);
 });
 
-Deno.test("Heartbeats find out how far the scheduler's clock is ahead, and slow answers move nothing", async () => {
+Deno.test("Heartbeats estimate the scheduler's clock offset, unaffected by slow replies", async () => {
   const clock = new ManualClock(); // its time stays 0
   await using scope = new Scope();
   let answer = { time: 0, milliseconds: 0 };

@@ -4,7 +4,7 @@ import { type Clock, systemClock, TIMER_MAX_MS } from "../../internal/async/cloc
 import { systemIds } from "../../internal/ids.ts";
 import { Lifetime, lifetimeOf, type LifetimeOptions } from "./lifetime.ts";
 
-/** Milliseconds until the time is over; undefined if it never is. */
+/** Milliseconds until the lifetime expires; undefined if it never does. */
 function lived(options: LifetimeOptions, random = 0.5): number | undefined {
   let now = 5;
   let next: (() => void) | undefined;
@@ -30,7 +30,7 @@ function lived(options: LifetimeOptions, random = 0.5): number | undefined {
   return end;
 }
 
-Deno.test("Lifetime ends after its time, sooner or later by up to the stagger", () => {
+Deno.test("Lifetime expires after its duration, plus or minus the stagger", () => {
   assertEquals(lived({}), undefined);
   assertEquals(lived({ lifetimeStagger: "1s" }), undefined);
   assertEquals(lived({ lifetime: "0s", lifetimeStagger: "1s" }), undefined);
@@ -38,17 +38,17 @@ Deno.test("Lifetime ends after its time, sooner or later by up to the stagger", 
   assertEquals(lived({ lifetime: "10s", lifetimeStagger: "2s" }, 0), 8000);
   assertEquals(lived({ lifetime: "10s", lifetimeStagger: "2s" }, 0.75), 11_000);
   assertEquals(lived({ lifetime: "1s", lifetimeStagger: "2s" }, 0), 0);
-  assertEquals(lived({ lifetime: "60 days" }), 60 * 86_400_000); // more than a timer takes
+  assertEquals(lived({ lifetime: "60 days" }), 60 * 86_400_000); // longer than the maximum timer delay
 });
 
-Deno.test("Lifetime that is disposed of does not end", () => {
+Deno.test("Lifetime does not expire once it is disposed of", () => {
   let cancelled = 0;
   const clock: Clock = { ...systemClock, timer: () => () => cancelled++ };
   new Lifetime({ lifetime: 1 }, () => {}, clock)[Symbol.dispose]();
   assertEquals(cancelled, 1);
 });
 
-Deno.test("lifetimeOf refuses what is said about the end of a lifetime that there is not", () => {
+Deno.test("lifetimeOf rejects stagger and restart without a lifetime", () => {
   const none = new Config();
   const lasting = none.with({ "distributed.worker.lifetime.duration": "1h" });
   for (const options of [{ lifetimeStagger: "5m" }, { lifetimeRestart: true }]) {

@@ -5,7 +5,7 @@ import { TimeoutError } from "../../internal/errors.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { contactOf } from "./listening.ts";
 
-/** Has names get no answer. A real look-up can't be aborted, and would end in a later test. */
+/** Makes DNS look-ups hang. A real look-up cannot be aborted, and would finish during a later test. */
 function silentResolver(): Disposable & { readonly asked: readonly string[] } {
   const resolver = Reflect.get(process, "binding")("cares_wrap");
   const { getaddrinfo } = resolver;
@@ -14,7 +14,7 @@ function silentResolver(): Disposable & { readonly asked: readonly string[] } {
   return { asked, [Symbol.dispose]: () => resolver.getaddrinfo = getaddrinfo };
 }
 
-Deno.test("contactOf waits for a name no longer than the worker may take to start", async () => {
+Deno.test("contactOf waits for DNS no longer than deathTimeout", async () => {
   using resolver = silentResolver();
   const contactAddress = "tls://localhost:9000";
   const clock = new ManualClock();

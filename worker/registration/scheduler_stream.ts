@@ -5,7 +5,6 @@
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
-import { isPython } from "../../comm/core/handshake.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { assert } from "../../internal/assert.ts";
 import type { Clock } from "../../internal/async/clock.ts";
@@ -26,8 +25,7 @@ import { splitting } from "../../comm/rpc/splitting.ts";
 import { handleStream, type OnMessages, type StreamEnd } from "../../comm/rpc/stream.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { Executor } from "../executor/executor.ts";
-import { DaskCommands, messageForDask, registrationForDask } from "../python/dask_scheduler.ts";
-import { PackedFunctions } from "../python/packed_functions.ts";
+import { DaskSchedulerAdapter } from "../python/dask_scheduler.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -40,18 +38,19 @@ export class SchedulerStream {
   readonly #stream: BatchedSend<WorkerStreamMessage>;
   readonly #clock: Clock;
   readonly #keepAliveMs: number;
-  readonly #isPython: boolean;
+  /** Set if the scheduler is Dask's Python scheduler. */
+  readonly #dask: DaskSchedulerAdapter | undefined;
   #stopKeepAlive: (() => void) | undefined;
 
   /** Takes ownership of a new comm. `beatMs` is the maximum interval between `keep-alive` messages. */
   constructor(comm: Comm, clock: Clock, beatMs: number) {
     this.#comm = comm;
-    this.#isPython = isPython(comm.peerInfo);
+    this.#dask = DaskSchedulerAdapter.ifNeeded(comm);
     this.#stream = new BatchedSend(comm, {
       replace: splitting(WORKER_STREAM, logLost),
       // Never delay messages to Dask's Python scheduler: it would mistake a late "value freed" report for the
       // loss of an equal value that was scattered since.
-      patience: this.#isPython ? { clock, isPatient: () => false } : patienceWith(WORKER_STREAM, clock),
+      patience: this.#dask ? { clock, isPatient: () => false } : patienceWith(WORKER_STREAM, clock),
     });
     this.#clock = clock;
     this.#keepAliveMs = Math.min(KEEP_ALIVE_MS, beatMs);
@@ -69,9 +68,7 @@ export class SchedulerStream {
     signal: AbortSignal | undefined,
   ): Promise<RegisterWorkerReply> {
     const comm = this.#comm;
-    const given = this.#isPython
-      ? () => registrationForDask(registration, pool, this.address, signal)
-      : () => registration;
+    const given = () => this.#dask?.prepareRegistration(registration, pool, signal) ?? registration;
     const reply = await askToRegister(comm, given, signal);
     if (reply.status !== "OK") throw refused(comm, reply.message ?? "it does not say why");
     this.#stopKeepAlive = this.#clock.every(this.#keepAliveMs, () => this.send({ op: "keep-alive" }));
@@ -82,7 +79,7 @@ export class SchedulerStream {
    * Returns a decoder for tasks that arrive through Dask's Python scheduler; undefined for other schedulers.
    */
   readerOfTasks(executor: Executor): ((spec: OpaqueSpec) => NativeSpec) | undefined {
-    return this.#isPython ? new PackedFunctions(executor).read : undefined;
+    return this.#dask?.taskDecoder(executor);
   }
 
   /** Address of the scheduler, as it was given. */
@@ -104,8 +101,10 @@ export class SchedulerStream {
   send(message: WorkerStreamMessage, mayWait = false): void { // hot: per task
     assert(this.#stopKeepAlive !== undefined, "A worker speaks to its scheduler before it is registered");
     if (this.#stream.closed) return;
-    const said = this.#isPython ? messageForDask(message) as WorkerStreamMessage | undefined : message;
-    if (said !== undefined) this.#stream.send(said, mayWait);
+    const outgoing = this.#dask
+      ? this.#dask.toScheduler(message) as WorkerStreamMessage | undefined
+      : message;
+    if (outgoing !== undefined) this.#stream.send(outgoing, mayWait);
   }
 
   /** Sends delayed messages immediately. */
@@ -119,9 +118,9 @@ export class SchedulerStream {
    * @throws Any error from `onMessages`, after aborting the comm.
    */
   async read(onMessages: OnMessages): Promise<StreamEnd> {
-    if (!this.#isPython) return await handleStream(this.#comm, onMessages, workerCommandParts);
-    const { translate } = new DaskCommands();
-    return await handleStream(this.#comm, (batch) => onMessages(translate(batch)), workerCommandParts);
+    const dask = this.#dask;
+    const receive: OnMessages = dask ? (batch) => onMessages(dask.fromScheduler(batch)) : onMessages;
+    return await handleStream(this.#comm, receive, workerCommandParts);
   }
 
   /** Flushes all queued messages, then closes the stream. */

@@ -8,7 +8,7 @@ import { SchedulerStream } from "./scheduler_stream.ts";
 /** A clock whose timers never fire. */
 const STILL = { timer: () => () => {}, every: () => () => {} } as unknown as Clock;
 
-/** Returns the number of batches that are written when a worker says that it freed a result. */
+/** Returns the number of batches that are written when a worker reports a freed result. */
 async function batchesTo(peerInfo: object): Promise<number> {
   let batches = 0;
   const comm = {
@@ -27,6 +27,6 @@ async function batchesTo(peerInfo: object): Promise<number> {
   return batches;
 }
 
-Deno.test("Word that a result was freed waits for other messages, unless the scheduler is Dask's own", async () => {
+Deno.test("release-worker-data is delayed for batching, except with Dask's Python scheduler", async () => {
   assertEquals([await batchesTo({ javascript: {} }), await batchesTo({})], [0, 1]);
 });

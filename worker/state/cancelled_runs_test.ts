@@ -7,7 +7,7 @@ import { WorkerState } from "./worker_state.ts";
 const X = "x" as Key;
 const stimulus_id = "test";
 
-/** A machine, and the time at which it gets stimuli. */
+/** A state machine with a simulated clock. */
 class Driver {
   readonly state: WorkerState;
   now = 100;
@@ -22,14 +22,14 @@ class Driver {
     });
   }
 
-  /** What stimuli lead to, as short lines. */
+  /** Handles stimuli, and returns the instructions as short strings. */
   feed(...stimuli: Stimulus[]): string[] {
     const { instructions, nextDeadline } = this.state.handle(stimuli, this.now);
     this.nextDeadline = nextDeadline;
     return instructions.map(describe);
   }
 
-  /** Lets time pass until something is due. */
+  /** Advances the clock to the next deadline. */
   wait(): string[] {
     assert(this.nextDeadline < Infinity, "Nothing is due");
     this.now = this.nextDeadline;
@@ -64,7 +64,7 @@ const withdrawn = (key: string, run_id = 1): Stimulus => {
   return { op: "execution-withdrawn", key: key as Key, run_id, stimulus_id };
 };
 
-Deno.test("A cancelled task that runs on takes its thread from the count, and is abandoned after its grace", () => {
+Deno.test("A cancelled task that keeps running lowers the thread count, and is abandoned after its grace period", () => {
   const driver = new Driver();
   assertEquals(driver.feed(compute("x")), ["execute x"]);
   assertEquals(driver.feed(FREE_X, compute("y", 2)), ["withdraw x"]);
@@ -76,7 +76,7 @@ Deno.test("A cancelled task that runs on takes its thread from the count, and is
   assertEquals(driver.state.heldThreads(driver.now), {});
 });
 
-Deno.test("A cancelled task that ends soon is no news to the scheduler", () => {
+Deno.test("A cancelled task that finishes promptly is not reported to the scheduler", () => {
   const driver = new Driver();
   driver.feed(compute("x"));
   driver.feed(FREE_X);
@@ -85,7 +85,7 @@ Deno.test("A cancelled task that ends soon is no news to the scheduler", () => {
   assertEquals(driver.nextDeadline, Infinity);
 });
 
-Deno.test("A cancelled task that is wanted again before it was told to end goes on", () => {
+Deno.test("A cancelled task that is requested again before its interrupt keeps running", () => {
   const driver = new Driver();
   driver.feed(compute("x"));
   driver.feed(FREE_X);
@@ -97,7 +97,7 @@ Deno.test("A cancelled task that is wanted again before it was told to end goes 
   assertEquals(driver.nextDeadline, driver.now + 0.1, "its time begins anew");
 });
 
-Deno.test("A task that is wanted again after it was told to end has to, and runs again", () => {
+Deno.test("A task that is requested again after its interrupt still stops, and runs again", () => {
   const driver = new Driver();
   driver.feed(compute("x"));
   driver.feed(FREE_X);
@@ -110,7 +110,7 @@ Deno.test("A task that is wanted again after it was told to end has to, and runs
   assertEquals(driver.nextDeadline, Infinity);
 });
 
-Deno.test("A lost thread gets no tasks, and takes them again when it is won back", () => {
+Deno.test("A lost thread gets no tasks until it is recovered", () => {
   const driver = new Driver(2);
   driver.feed(compute("x"));
   driver.feed(FREE_X);
@@ -135,7 +135,7 @@ Deno.test("A worker gives back recalled tasks that have not begun, and keeps the
   assertEquals(driver.state.counts(), { executing: 1 });
 });
 
-Deno.test("The grace of a cancelled task grows with those cancelled with it that have seceded, and stays when they end", () => {
+Deno.test("The grace period grows with the number of seceded tasks cancelled together, and does not shrink", () => {
   const driver = new Driver();
   const keys = Array.from({ length: 600 }, (_, i) => `waiting-${i}` as Key);
   for (const key of keys) {

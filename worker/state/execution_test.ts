@@ -15,7 +15,7 @@ import {
 } from "../../tests/support/worker_fixture.ts";
 import { FeedAhead } from "./feed_ahead.ts";
 
-Deno.test("A failure says what the task took, if it had begun and ended", () => {
+Deno.test("A failure reports the task's run time, if it had started", () => {
   const times = [[null, null, []], [1, 3, [{ action: "compute", start: 1, stop: 3 }]], [
     1,
     null,
@@ -28,7 +28,7 @@ Deno.test("A failure says what the task took, if it had begun and ended", () => 
   }
 });
 
-Deno.test("A task that runs again tells only the times of that run, though a dependent has kept it known", () => {
+Deno.test("A rerun reports only its own timings, even if a dependent kept the task known", () => {
   const state = make();
   feed(state, compute("x"), succeeded("x"), compute("y", { x: [HERE] }), succeeded("y"), free("x"));
   feed(state, compute("x", {}, { run_id: 2 }));
@@ -37,7 +37,7 @@ Deno.test("A task that runs again tells only the times of that run, though a dep
   ]);
 });
 
-Deno.test("A result is sent along if a client began to wait for it while the task ran", () => {
+Deno.test("A result is inlined if a client started waiting for it while the task ran", () => {
   const result = Uint8Array.of(1);
   for (const [before, after] of [[false, true], [true, false], [false, false]] as const) {
     const state = make();
@@ -48,10 +48,10 @@ Deno.test("A result is sent along if a client began to wait for it while the tas
   }
 });
 
-Deno.test("Only tasks that are less urgent are taken back for an urgent one, and each is once", () => {
+Deno.test("Only lower-priority tasks are withdrawn for a high-priority one, each once", () => {
   const state = make();
   const given = (key: string, ...priority: number[]) => compute(key, {}, { priority });
-  feed(state, given("first", 0), succeeded("first", { start: 1, stop: 1.001 })); // the thread is fed ahead
+  feed(state, given("first", 0), succeeded("first", { start: 1, stop: 1.001 })); // turns on prefetching
   feed(state, given("as urgent", -5, 1), given("plain", 0, 2), given("freed", 0, 3), free("freed"));
   assertInstructions(feed(state, given("urgent", -5, 4)), [
     { op: "withdraw", key: "plain" },
@@ -59,9 +59,9 @@ Deno.test("Only tasks that are less urgent are taken back for an urgent one, and
   ]);
 });
 
-Deno.test("No less urgent task is fed ahead behind a step of a chain, unless that takes long", () => {
+Deno.test("No lower-priority task is prefetched behind a chain step, unless the step is long", () => {
   const state = make();
-  feed(state, compute("first"), succeeded("first", { start: 1, stop: 1.001 })); // the thread is fed ahead
+  feed(state, compute("first"), succeeded("first", { start: 1, stop: 1.001 })); // turns on prefetching
   const urgent = { priority: [-1] };
   const tasks = [
     compute("a", {}, urgent),
@@ -72,7 +72,7 @@ Deno.test("No less urgent task is fed ahead behind a step of a chain, unless tha
   assertInstructions(state.handle([], clock.now += 1).instructions, [{ op: "execute", key: "x" }]);
 });
 
-Deno.test("Less urgent tasks are fed ahead beside a step of a chain once they prove short", () => {
+Deno.test("Lower-priority tasks are prefetched next to a chain step once they prove short", () => {
   const state = make({ nthreads: 2 });
   feed(state, compute("a", {}, { priority: [-1] }), compute("b", { a: [] }, { priority: [-1] }));
   feed(state, compute("c", { b: [] }, { priority: [-1] }), succeeded("a", { start: 1, stop: 1.001 }));
@@ -82,7 +82,7 @@ Deno.test("Less urgent tasks are fed ahead beside a step of a chain once they pr
   assertEquals(state.counts().executing, 3);
 });
 
-Deno.test("A task that was freed is not taken back again when the worker pauses", () => {
+Deno.test("A freed task is not withdrawn again when the worker pauses", () => {
   const state = make();
   assertInstructions(feed(state, compute("x"), free("x")), [{ op: "withdraw", key: "x" }]);
   assertEquals(feed(state, simple("pause")), []);
@@ -90,14 +90,14 @@ Deno.test("A task that was freed is not taken back again when the worker pauses"
   assertEquals(state.executingTask("x" as Key), undefined);
 });
 
-Deno.test("A pause leaves a task its thread while it may be reading its inputs", () => {
+Deno.test("A pause does not withdraw a task that may be reading its inputs", () => {
   const state = make();
-  feed(state, compute("x"), succeeded("x", { start: 1, stop: 1.001 })); // the thread is fed ahead
+  feed(state, compute("x"), succeeded("x", { start: 1, stop: 1.001 })); // turns on prefetching
   feed(state, compute("reads", { x: [] }), compute("behind", { x: [] }));
   assertInstructions(feed(state, simple("pause")), [{ op: "withdraw", key: "behind" }]);
 });
 
-Deno.test("A task whose input is being made here waits for that, and begins at once", () => {
+Deno.test("A task whose input is being computed locally waits for it, then starts immediately", () => {
   const state = make();
   feed(state, compute("x"));
   assertEquals(feed(state, compute("y", { x: [HERE] })), []);
@@ -107,14 +107,14 @@ Deno.test("A task whose input is being made here waits for that, and begins at o
   }]);
 });
 
-Deno.test("A task that was sent ahead is dropped with what it waits for, and nothing is asked for", () => {
+Deno.test("A task that was sent ahead of its input is dropped with that input, and nothing is fetched", () => {
   const state = make();
   feed(state, compute("x"), compute("y", { x: [HERE] }), failed("x"));
   assertEquals(feed(state, free("y", "x")), []);
   assertEquals(state.counts(), {});
 });
 
-Deno.test("The executor can't give back what it does not have, with the story of the task", () => {
+Deno.test("An outcome for a task that is not in the executor throws, with the task's story", () => {
   const state = make();
   feed(state, compute("x"), succeeded("x"), compute("y"));
   const again = { op: "execute-reschedule", stimulus_id: "again" } as const;
@@ -124,14 +124,14 @@ Deno.test("The executor can't give back what it does not have, with the story of
   assertThrows(() => feed(state, succeeded("y", { run_id: 7 })), AssertionError, "had another run than 7");
 });
 
-Deno.test("Failures tell how long tasks take, too", () => {
+Deno.test("Failures also feed the estimate of task durations", () => {
   const state = make();
   feed(state, compute("x"), { ...failed("x"), start: 1, stop: 1.001 });
   feed(state, compute("a"), compute("b"), compute("c"));
   assertEquals(state.counts(), { error: 1, executing: 3 });
 });
 
-Deno.test("A thread is fed ahead with as many tasks as have room for their inputs in memory", () => {
+Deno.test("A thread prefetches only as many tasks as their inputs' memory allows", () => {
   const state = make();
   const short = { start: 1, stop: 1.0001 };
   const inputs = ["a", "b", "c", "d"] as Key[];
@@ -159,7 +159,7 @@ Deno.test("A thread that is free gets a task, however large its inputs are", () 
   assertEquals(state.counts(), { memory: 3, "long-running": 1, executing: 2 });
 });
 
-Deno.test("FeedAhead feeds threads with 20 ms of work, less at once after a long task, more only slowly", () => {
+Deno.test("FeedAhead prefetches 20 ms of work, backs off at once after a long task, and recovers slowly", () => {
   const ahead = new FeedAhead(2);
   const slots = (...durations: number[]): number => {
     for (const seconds of durations) ahead.add(seconds);
@@ -174,7 +174,7 @@ Deno.test("FeedAhead feeds threads with 20 ms of work, less at once after a long
   for (const none of [0, -1]) assertThrows(() => new FeedAhead(none), AssertionError, "at least one thread");
 });
 
-Deno.test("A worker goes on after a task if another takes its result, or if it has work for a while", () => {
+Deno.test("goesOnAfter is true if a local task uses the result, or the worker has a backlog", () => {
   const goesOn = (seconds: number, ...waiting: ReturnType<typeof compute>[]): boolean => {
     const state = make();
     feed(state, compute("x"), ...waiting, succeeded("x", { start: 0, stop: seconds }));
@@ -188,7 +188,7 @@ Deno.test("A worker goes on after a task if another takes its result, or if it h
   assertEquals([goesOn(1, ...others(1)), goesOn(1, ...others(2))], [false, true]);
 });
 
-Deno.test("A task that leaves its thread makes room for the large inputs of those that are fed ahead", () => {
+Deno.test("A task that leaves its thread makes room for the large inputs of prefetched tasks", () => {
   const state = make();
   const data = new Map(["a", "b", "c"].map((key) => [key as Key, 30e6]));
   const first = succeeded("first", { start: 1, stop: 1.0001 });

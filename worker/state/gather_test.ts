@@ -31,7 +31,7 @@ function acquire(whoHas: Record<string, Address[]>, nbytes: Record<string, numbe
   return { op: "acquire-replicas", who_has: whoHas, nbytes, stimulus_id: "acquire" };
 }
 
-Deno.test("A worker asks for as many bytes as the limit leaves, beside those that are on their way", () => {
+Deno.test("A worker requests only as many bytes as the limit leaves after those in flight", () => {
   for (const [nbytes, isAsked] of [[40, true], [41, false]] as const) {
     const state = make({ transferIncomingBytesLimit: 100 });
     feed(state, acquire({ x: [PEER] }, { x: 60 }));
@@ -41,7 +41,7 @@ Deno.test("A worker asks for as many bytes as the limit leaves, beside those tha
   }
 });
 
-Deno.test("A worker asks for results of no bytes, and for a first one that is larger than a request may be", () => {
+Deno.test("A worker requests empty results, and a first result that exceeds the request size limit", () => {
   const state = make({ transferMessageBytesLimit: 25 });
   const whoHas = { x: [PEER], y: [OTHER], z: [THIRD] };
   assertInstructions(feed(state, acquire(whoHas, { x: 0, y: 0, z: 30 })).toSorted(byBytes), [
@@ -63,7 +63,7 @@ Deno.test("A small result does not overtake a more urgent one that has to wait f
   ]);
 });
 
-Deno.test("A task says how long it waited for the results of others", () => {
+Deno.test("A task reports the transfer time of its inputs", () => {
   const state = make();
   feed(state, compute("z", { x: [PEER], y: [PEER] }));
   const came = { ...gathered(PEER, "x", "y"), start: 1000, stop: 1002 };
@@ -76,13 +76,13 @@ Deno.test("A task says how long it waited for the results of others", () => {
   ]);
 });
 
-Deno.test("A worker counts a result of unknown size for a kilobyte", () => {
+Deno.test("A worker assumes 1 KiB for a result of unknown size", () => {
   for (const stimulus of [acquire({ x: [PEER] }), compute("y", { x: [PEER] }, { nbytes: {} })]) {
     assertInstructions(feed(make(), stimulus), [{ op: "gather-dep", totalNbytes: 1024 }]);
   }
 });
 
-Deno.test("A worker asks another holder while a peer is busy, and is due when the first peer has rested", () => {
+Deno.test("A worker asks another holder while a peer is busy, and sets a deadline for the back-off", () => {
   const state = make();
   feed(state, compute("y", { x: [PEER, OTHER] }));
   const [first] = Object.keys(state.snapshot().in_flight_workers) as Address[];
@@ -94,7 +94,7 @@ Deno.test("A worker asks another holder while a peer is busy, and is due when th
   assertEquals(state.handle([], clock.now).nextDeadline, rested);
 });
 
-/** Goes to the next deadline. Returns the milliseconds until then. */
+/** Advances to the next deadline. Returns the milliseconds until then. */
 function awaitDeadline(state: ReturnType<typeof make>): number {
   const before = clock.now;
   clock.now = state.handle([], before).nextDeadline;
@@ -102,7 +102,7 @@ function awaitDeadline(state: ReturnType<typeof make>): number {
   return Math.round(1000 * (clock.now - before));
 }
 
-Deno.test("A worker pauses longer with each refusal in a row", () => {
+Deno.test("A worker backs off longer with each consecutive busy reply", () => {
   const state = make();
   feed(state, compute("y", { x: [PEER] }));
   const pause = () => feed(state, busy(PEER)) && awaitDeadline(state);
@@ -111,7 +111,7 @@ Deno.test("A worker pauses longer with each refusal in a row", () => {
   assertEquals(pause(), 10);
 });
 
-Deno.test("A worker believes the scheduler's latest word on who holds what, of tasks that it knows", () => {
+Deno.test("A worker applies the scheduler's latest who_has to the tasks that it knows", () => {
   const state = make();
   feed(state, simple("pause"), compute("y", { x: [PEER, OTHER] }));
   const refresh = (holders: Address[]): Stimulus => {
@@ -125,7 +125,7 @@ Deno.test("A worker believes the scheduler's latest word on who holds what, of t
   assertInstructions(feed(state, simple("unpause")), [{ op: "gather-dep", worker: PEER }]);
 });
 
-Deno.test("Workers do not all ask the same of several peers that are as good", () => {
+Deno.test("Workers spread their requests over equally good peers", () => {
   const asked = new Set<string>();
   for (let i = 0; i < 20; i++) {
     const state = make({ address: `tls://10.0.1.1:${i}` as Address, transferIncomingBytesLimit: 10 });
@@ -135,7 +135,7 @@ Deno.test("Workers do not all ask the same of several peers that are as good", (
   assertEquals(asked, new Set([PEER, OTHER]));
 });
 
-Deno.test("A worker does not complain of results that it no longer wants, or that are here", () => {
+Deno.test("A worker sends no fetch-failed for results that it no longer needs, or already has", () => {
   const state = make();
   feed(state, acquire({ here: [PEER] }), gathered(PEER, "here"));
   feed(state, acquire({ x: [PEER], freed: [PEER] }), free("freed"));
@@ -146,7 +146,7 @@ Deno.test("A worker does not complain of results that it no longer wants, or tha
   ]);
 });
 
-Deno.test("A worker says what a peer did not give, and who asked for it", () => {
+Deno.test("A worker reports which results a peer did not send, and to whom", () => {
   const state = make();
   feed(state, acquire({ x: [PEER] }));
   const refresh = { op: "refresh-who-has", who_has: { x: [PEER] }, stimulus_id: "refresh" } as const;
@@ -157,7 +157,7 @@ Deno.test("A worker says what a peer did not give, and who asked for it", () => 
   }]);
 });
 
-Deno.test("A result that was to be computed after its transfer, and is wanted as a copy again, is one", () => {
+Deno.test("A resumed transfer that is requested as a replica again yields a replica", () => {
   const state = make();
   feed(state, compute("y", { x: [PEER] }), free("x"), compute("x", {}, { run_id: 2 }));
   assertEquals(state.stateOf("x" as Key), "resumed");
@@ -166,8 +166,8 @@ Deno.test("A result that was to be computed after its transfer, and is wanted as
   assertInstructions(feed(state, gathered(PEER, "x")), [{ op: "add-keys", keys: ["x"] }, { op: "execute" }]);
 });
 
-Deno.test("What a cancelled transfer or run brings is not taken for a later task with the same name", () => {
-  // A token is made of the keys of inputs, so it comes again with an input whose key was chosen again.
+Deno.test("The result of a cancelled transfer or run is not used for a later task with the same key", () => {
+  // A hashed key depends on the keys of its inputs, so it recurs when a user reuses an input's key.
   for (const key of ["x", `x-${"0".repeat(32)}`]) {
     const [reads, readsLater] = [compute("y", { [key]: [PEER] }), compute("z", { [key]: [OTHER] })];
     const lives: readonly (readonly [Stimulus[], end: Stimulus, next: string])[] = [
@@ -196,7 +196,7 @@ Deno.test("A result that is dropped is fetched again for tasks that wait for a t
   assertEquals(running.frees, 1, "it counts as an order to free");
 });
 
-Deno.test("A quiet free-keys is confirmed only for results that were fetched, or given by a client", () => {
+Deno.test("A quiet free-keys is confirmed only for results that were fetched or scattered", () => {
   const confirmed = (more: { readonly quiet?: true }) => {
     const state = make();
     feed(state, compute("computed"), compute("given", {}, { priority: [9] }), acquire({ fetched: [PEER] }));

@@ -3,7 +3,7 @@ import type { Key } from "../../protocol/messages/types/common.ts";
 import { LargeInputs } from "./large_inputs.ts";
 import { TaskState } from "./task_state.ts";
 
-Deno.test("LargeInputs looks at no more inputs of a task than it needs to see that there is no room", () => {
+Deno.test("LargeInputs stops scanning a task's inputs as soon as they do not fit", () => {
   const ts = new TaskState("sum" as Key, [0], 0);
   const seen = new Set<number>();
   for (let i = 0; i < 1000; i++) {
@@ -27,7 +27,7 @@ Deno.test("LargeInputs counts inputs that are large only together, unless they a
   assertEquals([tasksThatFit(1, 250_000), tasksThatFit(2000, 1000)], [Infinity, Infinity]);
 });
 
-Deno.test("LargeInputs has room for tasks that add little to a table which fills it", () => {
+Deno.test("LargeInputs admits tasks that add little to a shared input that fills the budget", () => {
   const table = Array.from({ length: 20 }, () => ({ nbytes: 4e6 }));
   const taskWith = (nbytes: number) => ({ dependencies: [...table, { nbytes }] }) as unknown as TaskState;
   const inputs = new LargeInputs();

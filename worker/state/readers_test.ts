@@ -23,7 +23,7 @@ import { transition } from "./transitions.ts";
 
 const X = "x" as Key;
 
-Deno.test("WorkerState tells readers what it does and has", () => {
+Deno.test("WorkerState's getters report its tasks and results", () => {
   const state = make();
   feed(state, compute("x", {}, { attempt: 2 }), compute("y", { z: [PEER] }));
   assertEquals([state.address, state.transferIncomingCount], [HERE, 1]);
@@ -38,7 +38,7 @@ Deno.test("WorkerState tells readers what it does and has", () => {
   assertEquals([[...state.data()].length, state.frees], [1, 2]);
 });
 
-Deno.test("WorkerState.story notes what was said of tasks, and by which stimulus", () => {
+Deno.test("WorkerState.story records each task's events, with their stimulus", () => {
   const state = make();
   const about = (op: "recall-tasks" | "remove-replicas", key: string): Stimulus => {
     return { op, keys: [key as Key], stimulus_id: op };
@@ -68,7 +68,7 @@ Deno.test("WorkerState.story notes what was said of tasks, and by which stimulus
   ]);
 });
 
-Deno.test("TaskState.describe names what goes on and what is wanted, as Dask does", () => {
+Deno.test("TaskState.describe shows the previous and next states, as Dask does", () => {
   const describe = (fields: Partial<TaskState>) => Object.assign(new TaskState(X, [0], 0), fields).describe();
   assertEquals(describe({ state: State.WAITING }), "waiting");
   assertEquals(describe({ state: State.CANCELLED, previous: State.EXECUTING }), "cancelled(executing)");
@@ -76,7 +76,7 @@ Deno.test("TaskState.describe names what goes on and what is wanted, as Dask doe
   assertEquals(describe(resumed), "resumed(flight->waiting)");
 });
 
-Deno.test("transition refuses a way that no row has and that does not lead by way of released", () => {
+Deno.test("transition rejects a pair of states that is neither in the table nor reachable via released", () => {
   const m = new WorkerMachine({ address: HERE, nthreads: 1 });
   const ts = m.ensureTask(X, [0]);
   const error = assertThrows(() => transition(m, ts, State.EXECUTING, null), InvalidTransition);

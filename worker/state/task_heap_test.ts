@@ -47,7 +47,7 @@ Deno.test("TaskHeap is a set: a task is in once, and removed once", () => {
   assertEquals([...heap.tasks()], [b]);
 });
 
-Deno.test("TaskHeap keeps a task's place when its priority changes while it is in", () => {
+Deno.test("TaskHeap keeps a task's position when its priority changes in the heap", () => {
   const heap = new TaskHeap();
   const tasks = [1, 2, 3, 4, 5, 6, 7].map((priority) => task([priority]));
   for (const each of tasks) heap.add(each);

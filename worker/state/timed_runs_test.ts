@@ -8,7 +8,7 @@ import { WorkerState } from "./worker_state.ts";
 const X = "x" as Key;
 const stimulus_id = "test";
 
-/** A machine, and the time at which it gets stimuli. */
+/** A state machine with a simulated clock. */
 class Driver {
   readonly state = new WorkerState({
     address: "tls://h:1" as Address,
@@ -25,7 +25,7 @@ class Driver {
     return instructions.map(({ op }) => op);
   }
 
-  /** Lets time pass until something is due. */
+  /** Advances the clock to the next deadline. */
   wait(): Instruction["op"][] {
     assert(this.nextDeadline < Infinity, "Nothing is due");
     this.now = this.nextDeadline;
@@ -68,7 +68,7 @@ const FAILED: Stimulus = {
   stimulus_id,
 };
 
-Deno.test("A run is told to end when its time is over, and ended when its grace is", () => {
+Deno.test("A run is interrupted at its timeout, and abandoned after its grace period", () => {
   const driver = new Driver();
   assertEquals(driver.feed(compute(5)), ["execute"]);
   assertEquals(driver.wait(), ["ask-age"]);
@@ -80,7 +80,7 @@ Deno.test("A run is told to end when its time is over, and ended when its grace 
   assertEquals(driver.nextDeadline, Infinity);
 });
 
-Deno.test("The time of a run counts from its begin, not from when the executor got it", () => {
+Deno.test("A timeout counts from the start of the run, not from submission to the executor", () => {
   const driver = new Driver();
   driver.feed(compute(5));
   driver.wait();
@@ -106,7 +106,7 @@ Deno.test("A run that ends in time, or is cancelled, has no deadline", () => {
   assertEquals(other.wait(), ["abandon"]);
 });
 
-Deno.test("A run that is wanted again keeps its time-out", () => {
+Deno.test("A run that is requested again keeps its timeout", () => {
   const driver = new Driver();
   driver.feed(compute(5));
   driver.feed({ op: "free-keys", keys: [X], stimulus_id });
@@ -114,7 +114,7 @@ Deno.test("A run that is wanted again keeps its time-out", () => {
   assertEquals(driver.nextDeadline, 107);
 });
 
-Deno.test("Time-outs are seconds or texts; what is neither is a note of a program", () => {
+Deno.test("Timeouts are seconds or duration strings; other values are treated as user annotations", () => {
   const cases: readonly (readonly [unknown, number])[] = [
     [2, 102],
     ["200ms", 100.2],
@@ -131,7 +131,7 @@ Deno.test("Time-outs are seconds or texts; what is neither is a note of a progra
   }
 });
 
-Deno.test("The grace of a run grows with the tasks that have seceded, and whose time is over with its own", () => {
+Deno.test("The grace period grows with the number of seceded tasks that time out together", () => {
   const abandonedAt = (theirTimeout: number) => {
     const driver = new Driver();
     for (let i = 0; i < 400; i++) {

@@ -38,7 +38,7 @@ function ops(instructions: readonly Instruction[]): string[] {
   );
 }
 
-Deno.test("WorkerState keeps a value that it was given, tells nobody, and frees it", () => {
+Deno.test("WorkerState keeps a scattered value without reporting it, and frees it", () => {
   const state = make();
   assertEquals(ops(state.handle([given("x")], 1).instructions), []);
   assertEquals([state.stateOf(X), state.nbytes], ["memory", 8]);
@@ -50,21 +50,21 @@ Deno.test("WorkerState keeps a value that it was given, tells nobody, and frees 
   assertEquals(state.nbytes, 0);
 });
 
-Deno.test("WorkerState begins tasks that miss a value as soon as it is given", () => {
+Deno.test("WorkerState starts tasks that wait for a value as soon as it is scattered", () => {
   const state = make();
   assertEquals(ops(state.handle([compute("y", { x: [] })], 1).instructions), []);
   assertEquals(state.stateOf(X), "missing");
   assertEquals(ops(state.handle([given("x")], 2).instructions), ["execute y"]);
 });
 
-Deno.test("WorkerState refuses a value that it computes", () => {
+Deno.test("WorkerState rejects a scattered value that it is computing", () => {
   const state = make();
   state.handle([compute("x")], 1);
   assertEquals(ops(state.handle([given("x")], 2).instructions), ["drop-data x"]);
   assertEquals(state.stateOf(X), "executing");
 });
 
-Deno.test("WorkerState keeps a value that is given while it is gathered, whatever becomes of the transfer", () => {
+Deno.test("WorkerState keeps a value that is scattered while being fetched, whatever the transfer's outcome", () => {
   const cancel: Stimulus = { op: "free-keys", keys: ["y" as Key], stimulus_id: "free" };
   for (const isCancelled of [false, true]) {
     for (const data of [new Map<Key, number>(), new Map([[X, 8]])]) {
@@ -79,7 +79,7 @@ Deno.test("WorkerState keeps a value that is given while it is gathered, whateve
   }
 });
 
-Deno.test("WorkerState goes through a transfer once for all of its values that are given together", () => {
+Deno.test("WorkerState scans a transfer only once for a batch of scattered values", () => {
   const keys = Array.from({ length: 200 }, (_, i) => `x-${i}` as Key);
   const state = make();
   state.handle([compute("y", Object.fromEntries([...keys, X].map((key) => [key, [PEER]])))], 1);

@@ -27,7 +27,7 @@ import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import { heldThreads, tellThreads } from "./cancelled_runs.ts";
 import { ensureComputing } from "./compute.ts";
 import { nextDeadline } from "./deadlines.ts";
-import type { WorkerEffects } from "./effects.ts";
+import type { Instruction } from "./instruction.ts";
 import { ensureCommunicating } from "./gather.ts";
 import { WorkerMachine, type WorkerStateOptions } from "./machine.ts";
 import { snapshot, type WorkerStateSnapshot } from "./snapshot.ts";
@@ -42,6 +42,14 @@ export type { WorkerStateOptions, WorkerStateSnapshot };
  * With more than this many seconds of ready work, delaying `task-finished` does not leave the worker idle.
  */
 const BACKLOG_SECONDS = 0.02;
+
+/** The return value of `WorkerState.handle`. */
+export interface WorkerEffects {
+  /** The driver must carry out all of these, in order, before it passes in the next stimulus. */
+  readonly instructions: readonly Instruction[];
+  /** Time at which a `tick` is due, in the unit of `now`; `Infinity` if never. */
+  readonly nextDeadline: number;
+}
 
 /** The state machine of one worker. */
 export class WorkerState {

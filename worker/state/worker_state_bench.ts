@@ -1,5 +1,7 @@
 /**
- * What the state machine costs per task, without a shell.
+ * The state machine's cost per task, without a driver. Measured with Deno 2.9.6 on a shared machine with two
+ * cores: 1 µs for the whole life of a trivial task, from `compute-task` to `free-keys`, in batches of 32; 4
+ * µs with three dependencies that peers hold.
  *
  * Measured with Deno 2.9.6 on a shared machine with two cores: 1 µs for the whole life of a trivial task,
  * from `compute-task` to `free-keys`, in batches of 32; 4 µs with three dependencies that peers hold.

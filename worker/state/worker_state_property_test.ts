@@ -10,9 +10,9 @@ import { State, STATE_NAMES } from "./task_state.ts";
 import { TRANSITIONS } from "./transitions.ts";
 import { WorkerState } from "./worker_state.ts";
 
-// Random stimuli against a shell that keeps the contract of WorkerState: it stores results before it tells of
-// them, and ends each execution and each transfer once, in any order and in any way. The scheduler is not
-// modelled: what it asks may make no sense.
+// Random stimuli from a model driver that keeps the contract of WorkerState: it stores results before it
+// reports them, and ends each execution and transfer exactly once, in any order and with any outcome. The
+// scheduler is not modelled, so its requests may make no sense.
 
 const SEED = 20260801;
 const RUNS = 1000;
@@ -22,7 +22,7 @@ const KEYS = 7;
 const RUN_SPEC: RunSpec = ["f".repeat(64) as FunctionHash, Uint8Array.of(0x90), []];
 const ERROR = new Serialized({ serializer: "pickle" }, []);
 
-/** Seconds that tasks take; several of the shorter ones are handed out per thread. */
+/** Task durations in seconds; several of the shorter tasks are prefetched per thread. */
 const DURATIONS = [1, 0.0024, 0.001];
 
 function keyOf(index: number): Key {
@@ -31,9 +31,9 @@ function keyOf(index: number): Key {
 
 interface Execution {
   readonly runId: number;
-  /** Whether the thread has begun. */
+  /** Whether the thread has started the task. */
   begun: boolean;
-  /** Why it was told to end. */
+  /** Why the task was interrupted. */
   stopReason?: "cancelled" | "timeout";
 }
 
@@ -41,18 +41,18 @@ class Shell {
   readonly state: WorkerState;
   now = 0;
   nextDeadline = Infinity;
-  /** Peers that said that they are busy. */
+  /** Peers that replied "busy". */
   readonly restingUntil = new Map<Address, number>();
-  /** Keys whose frames are here. */
+  /** Keys of the stored results. */
   readonly store = new Set<Key>();
   /** Executions that have not ended. */
   readonly running = new Map<Key, Execution>();
   readonly transfers = new Map<Address, readonly Key[]>();
   readonly finished = new Set<Key>();
-  /** Threads that the scheduler counts on. */
+  /** The thread count last reported to the scheduler. */
   toldThreads: number;
   abandoned = 0;
-  /** What was fed, for the message of a failure. */
+  /** The stimuli so far, for failure messages. */
   readonly events: string[] = [];
   #runId = 0;
   #batch: Stimulus[] | undefined;
@@ -78,7 +78,7 @@ class Shell {
     else this.#batch.push(event);
   }
 
-  /** Handles what the steps feed in one turn. */
+  /** Handles the stimuli of `steps` as one batch. */
   together(some: readonly Step[]): void {
     const batch: Stimulus[] = this.#batch = [];
     this.events.push("together:");
@@ -183,7 +183,7 @@ class Shell {
     if (key !== undefined) this.end(key, outcome, pick);
   }
 
-  /** Ends an execution as an executor may: one that was told to end has no result. */
+  /** Ends an execution as an executor might: an interrupted one has no result. */
   end(key: Key, wanted: number, pick: number): void {
     const execution = this.running.get(key);
     if (execution === undefined) return;
@@ -204,7 +204,7 @@ class Shell {
     }
   }
 
-  /** A task that has begun leaves its slot. */
+  /** Makes a started task secede. */
   secede(pick: number): void {
     const key = [...this.running.keys()][pick % Math.max(1, this.running.size)];
     const execution = key === undefined ? undefined : this.running.get(key);
@@ -235,8 +235,7 @@ class Shell {
   }
 
   /**
-   * Gives values, which a shell does by a call of its own: what is refused is dropped before anything else
-   * happens.
+   * Scatters values in a separate batch, as the driver does, so that rejected ones are dropped immediately.
    */
   give(keys: readonly Key[]): void {
     if (this.#batch !== undefined) return;
@@ -244,14 +243,15 @@ class Shell {
     this.feed({ op: "update-data", data: new Map(keys.map((key) => [key, 9])), stimulus_id: "given" });
   }
 
-  /** Lets time pass, perhaps until something is due. */
+  /** Advances the clock, possibly to the next deadline. */
   wait(seconds: number): void {
     this.now += seconds;
     if (this.now >= this.nextDeadline) this.feed({ op: "tick", stimulus_id: "tick" });
   }
 
   /**
-   * Ends everything that goes on: as `outcomes` say, then well. Answers as a scheduler would that knows all.
+   * Ends all executions and transfers: first with `outcomes`, then successfully. Answers as an omniscient
+   * scheduler would.
    */
   settle(outcomes: readonly (readonly [pick: number, outcome: number, mask: number])[] = []): void {
     for (let turn = 0; turn < 1000; turn++) {
@@ -281,7 +281,7 @@ function describe(event: Stimulus): string {
   return JSON.stringify(rest, (_, value) => value instanceof Map ? [...value] : value);
 }
 
-/** Runs `body`; a failure tells what was fed. */
+/** Runs `body`, adding the stimuli so far to any failure. */
 function withStory(shell: Shell, body: () => void): void {
   try {
     body();
@@ -399,7 +399,7 @@ testProperty(
     withStory(shell, () => {
       for (const act of some) act(shell);
       shell.feed({ op: "unpause", stimulus_id: "end" });
-      // What went on is wanted no more, and comes to its end after the new work was asked for.
+      // The operation in progress is cancelled, and ends after the new work was requested.
       shell.freeAll();
       shell.finished.clear();
       const last = KEYS - 1;
@@ -421,7 +421,7 @@ function rows(): string[] {
   return all.sort();
 }
 
-Deno.test("WorkerState takes every row of its table of transitions, and no step that is no row", () => {
+Deno.test("WorkerState exercises every row of its transition table, and no other transition", () => {
   const taken = new Set<string>();
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 3 }), steps, (nthreads, some) => {

@@ -25,7 +25,7 @@ import {
 } from "../../tests/support/worker_fixture.ts";
 import type { Stimulus } from "./stimulus.ts";
 
-Deno.test("WorkerState runs a task, tells its result, and drops it when it is freed", () => {
+Deno.test("WorkerState runs a task, reports its result, and drops it when it is freed", () => {
   const state = make();
   assertEquals(feed(state, compute("x")), [{
     op: "execute",
@@ -63,7 +63,7 @@ Deno.test("WorkerState runs a task, tells its result, and drops it when it is fr
   assertEquals(state.nbytes, 0);
 });
 
-Deno.test("WorkerState sends a small result along if a client waits for it, and only then", () => {
+Deno.test("WorkerState inlines a small result only if a client waits for it", () => {
   const result = Uint8Array.of(42);
   for (const inline_result of [true, false]) {
     const state = make();
@@ -75,7 +75,7 @@ Deno.test("WorkerState sends a small result along if a client waits for it, and 
   }
 });
 
-Deno.test("WorkerState tells a task's error and runs it again when it is asked to", () => {
+Deno.test("WorkerState reports a task's error, and reruns it on request", () => {
   const state = make();
   assertInstructions(feed(state, compute("x"), failed("x")), [
     { op: "task-erred", status: "error", key: "x", run_id: 1, exception: ERROR, exception_text: "Error: no" },
@@ -92,7 +92,7 @@ Deno.test("WorkerState hands out as many tasks as it has slots, by priority", ()
     op: "execute",
     key: "x2",
   }]);
-  // Threads are fed ahead with 20 ms of work: two of these per thread.
+  // Threads prefetch 20 ms of work: two of these per thread.
   assertInstructions(feed(state, succeeded("x1", { start: 1, stop: 1.0096 })), [
     { op: "task-finished", key: "x1" },
     { op: "execute", key: "x3" },
@@ -100,23 +100,23 @@ Deno.test("WorkerState hands out as many tasks as it has slots, by priority", ()
     { op: "execute", key: "x5" },
   ]);
   assertEquals([state.snapshot().executing.length, state.snapshot().ready.length], [4, 1]);
-  // A long one ends that.
+  // One long task stops the prefetching.
   assertInstructions(feed(state, succeeded("x2")), [{ op: "task-finished", key: "x2" }]);
   feed(state, succeeded("x3"));
   assertInstructions(feed(state, succeeded("x4")), [{ op: "task-finished" }, { op: "execute", key: "x6" }]);
 });
 
-Deno.test("WorkerState hands out the first by priority of all tasks that it was given in a turn", () => {
+Deno.test("WorkerState starts the highest-priority task of a batch first", () => {
   const state = make();
   const late = compute("late", {}, { priority: [0, 2] }), early = compute("early", {}, { priority: [0, 1] });
   assertInstructions(state.handle([late, early], clock.now).instructions, [{ op: "execute", key: "early" }]);
 });
 
-Deno.test("WorkerState takes back what its threads were fed if something more urgent is ready", () => {
+Deno.test("WorkerState withdraws prefetched tasks when a higher-priority one is ready", () => {
   const state = make();
   const given = (key: string, ...priority: number[]) => compute(key, {}, { priority });
   feed(state, given("first", 0, 0));
-  feed(state, succeeded("first", { start: 1, stop: 1.001 })); // so short that the thread is fed ahead
+  feed(state, succeeded("first", { start: 1, stop: 1.001 })); // short enough to turn on prefetching
   feed(state, given("begun", 0, 1), given("x", 0, 2), given("y", 0, 3));
   assertInstructions(feed(state, given("urgent", -5, 4)), [
     { op: "withdraw", key: "begun" },
@@ -129,7 +129,7 @@ Deno.test("WorkerState takes back what its threads were fed if something more ur
   assertInstructions(back, [{ op: "execute", key: "x" }, { op: "execute", key: "y" }]);
 });
 
-Deno.test("WorkerState withdraws a task that is freed, and runs the next when it came back", () => {
+Deno.test("WorkerState withdraws a freed task, and runs the next once it is back", () => {
   const state = make();
   feed(state, compute("x"), compute("y"));
   assertEquals(feed(state, free("x")), [{ op: "withdraw", key: "x" as Key }]);
@@ -149,7 +149,7 @@ Deno.test("WorkerState runs a withdrawn task again if it was asked for meanwhile
   ]);
 });
 
-Deno.test("WorkerState has a withdrawn task wait if a dependency is gone meanwhile, and runs another", () => {
+Deno.test("WorkerState makes a withdrawn task wait if it has lost a dependency, and runs another", () => {
   const state = make();
   feed(state, compute("y", { x: [PEER] }), gathered(PEER, "x"), compute("z"), free("x"));
   assertEquals(state.stateOf("y" as Key), "executing");
@@ -157,14 +157,14 @@ Deno.test("WorkerState has a withdrawn task wait if a dependency is gone meanwhi
   assertEquals(state.counts(), { waiting: 1, missing: 1, executing: 1 });
 });
 
-Deno.test("WorkerState fetches a withdrawn task that is wanted from elsewhere", () => {
+Deno.test("WorkerState fetches a withdrawn task's result if it is now needed from a peer", () => {
   const state = make();
   feed(state, compute("x"), free("x"), compute("y", { x: [PEER] }));
   assertEquals(state.stateOf("x" as Key), "resumed");
   assertInstructions(feed(state, withdrawn("x")), [{ op: "gather-dep", worker: PEER, keys: ["x"] }]);
 });
 
-Deno.test("WorkerState still runs what it was fetching, though nobody waits for that any more", () => {
+Deno.test("WorkerState still computes a task that it was fetching, even if no dependent waits for it", () => {
   const state = make();
   feed(state, compute("y", { x: [PEER] }), free("x"), compute("x", {}, { run_id: 2 }), free("y"));
   assertEquals(state.stateOf("x" as Key), "resumed");
@@ -176,14 +176,14 @@ Deno.test("WorkerState still runs what it was fetching, though nobody waits for 
   assertInstructions(feed(state, failure), [{ op: "execute", key: "x", run_id: 2 }]);
 });
 
-Deno.test("WorkerState gives back what it is to run after a transfer", () => {
+Deno.test("WorkerState gives back a task that was to run after its transfer", () => {
   const state = make();
   feed(state, compute("y", { x: [PEER] }), free("x"), compute("x", {}, { run_id: 2 }));
   const recall: Stimulus = { op: "recall-tasks", keys: ["x" as Key], stimulus_id: "recall" };
   assertInstructions(feed(state, recall), [{ op: "reschedule", key: "x", run_id: 2 }]);
 });
 
-Deno.test("WorkerState takes back what has not begun when it is paused, and hands it out again after", () => {
+Deno.test("WorkerState withdraws unstarted tasks on pause, and restarts them on unpause", () => {
   const state = make({ nthreads: 2 });
   const withdrawals = [{ op: "withdraw", key: "x" }, { op: "withdraw", key: "short" }];
   const tasks = ["x", "short", "y"].map((key, place) => compute(key, {}, { priority: [0, place] }));
@@ -200,7 +200,7 @@ Deno.test("WorkerState takes back what has not begun when it is paused, and hand
   }]);
 });
 
-Deno.test("WorkerState drops results that nobody wants any more when they come", () => {
+Deno.test("WorkerState drops results that are no longer needed when they arrive", () => {
   const state = make();
   feed(state, compute("x"), free("x"));
   assertEquals(feed(state, succeeded("x")), [{ op: "drop-data", key: "x" as Key }]);
@@ -209,7 +209,7 @@ Deno.test("WorkerState drops results that nobody wants any more when they come",
   assertEquals(state.taskCount, 0);
 });
 
-Deno.test("WorkerState.handle asks a peer once for what all stimuli need", () => {
+Deno.test("WorkerState.handle sends a peer one request for a whole batch of stimuli", () => {
   const state = make();
   const { instructions } = state.handle(
     [compute("a", { x: [PEER] }), compute("b", { y: [PEER] })],
@@ -224,7 +224,7 @@ Deno.test("WorkerState.handle asks a peer once for what all stimuli need", () =>
   assertEquals(state.transferIncomingBytes, 0);
 });
 
-Deno.test("WorkerState.handle does not fetch what is freed in the same turn", () => {
+Deno.test("WorkerState.handle does not fetch a key that is freed in the same batch", () => {
   const state = make();
   assertEquals(state.handle([compute("a", { x: [PEER] }), free("a")], clock.now).instructions, []);
   assertEquals(state.taskCount, 0);
@@ -283,7 +283,7 @@ Deno.test("WorkerState asks another holder if a peer fails, and the scheduler if
   }
 });
 
-Deno.test("WorkerState tells the scheduler at once of a peer that it will never reach, with all that it needs of it", () => {
+Deno.test("WorkerState immediately reports a permanently unreachable peer, with all keys needed from it", () => {
   const state = make({ transferMessageBytesLimit: 1 });
   feed(state, compute("z", { x: [PEER], w: [PEER], v: [OTHER] }));
   const fault = { reason: "nobody is there", isFinal: true };
@@ -298,7 +298,7 @@ Deno.test("WorkerState tells the scheduler at once of a peer that it will never 
   assertEquals(state.snapshot().missing.toSorted(), ["w", "x"] as Key[]);
 });
 
-Deno.test("WorkerState tells the scheduler of a holder that does not give a result, whatever the reason", () => {
+Deno.test("WorkerState reports a holder that does not send a result, whatever the reason", () => {
   const give = [
     gathered(PEER),
     { op: "gather-failure", worker: PEER, stimulus_id: "failed" },
@@ -315,7 +315,7 @@ Deno.test("WorkerState tells the scheduler of a holder that does not give a resu
   }
 });
 
-Deno.test("WorkerState lets a busy peer rest", () => {
+Deno.test("WorkerState backs off from a busy peer", () => {
   const state = make();
   feed(state, compute("y", { x: [PEER] }));
   assertInstructions(feed(state, { op: "gather-busy", worker: PEER, stimulus_id: "busy" }), [
@@ -352,7 +352,7 @@ Deno.test("WorkerState has a ready task wait again if its dependency is removed"
   ]);
 });
 
-Deno.test("WorkerState goes on gathering a freed key that a task still waits for", () => {
+Deno.test("WorkerState keeps fetching a freed key that a task still waits for", () => {
   const state = make();
   feed(state, compute("y", { x: [PEER] }));
   assertEquals(feed(state, free("x")), []);
@@ -377,7 +377,7 @@ Deno.test("WorkerState acquires and removes replicas", () => {
   assertEquals(state.taskCount, 0);
 });
 
-Deno.test("WorkerState tells again of a result that it is asked to compute", () => {
+Deno.test("WorkerState reports an existing result again when asked to compute it", () => {
   const state = make();
   feed(state, compute("x"), succeeded("x"));
   assertInstructions(feed(state, compute("x", {}, { run_id: 9 })), [
@@ -405,7 +405,7 @@ Deno.test("WorkerState gives back resources however a task ends", () => {
   }
 });
 
-/** Feeds tasks that need resources, in this order. Returns those that begin. */
+/** Assigns tasks that require resources, in this order. Returns those that start. */
 function needing(state: ReturnType<typeof make>, tasks: Record<string, Record<string, number>>): string[] {
   const stimuli = Object.entries(tasks).map(([key, resource_restrictions], i) =>
     compute(key, {}, { resource_restrictions, priority: [0, i] })
@@ -415,7 +415,7 @@ function needing(state: ReturnType<typeof make>, tasks: Record<string, Record<st
 
 const begun = (said: ReturnType<typeof feed>) => said.flatMap((one) => one.op === "execute" ? [one.key] : []);
 
-Deno.test("WorkerState loses no part of a resource by rounding", () => {
+Deno.test("WorkerState does not lose resources to rounding errors", () => {
   const state = make({ nthreads: 30, resources: { GPU: 1 } });
   for (const count of [10, 20, 3]) {
     const tasks = Object.fromEntries(
@@ -428,7 +428,7 @@ Deno.test("WorkerState loses no part of a resource by rounding", () => {
   }
 });
 
-Deno.test("WorkerState lets a task pass those that wait for other resources, and no others", () => {
+Deno.test("WorkerState lets a task overtake only those that wait for other resources", () => {
   const state = make({ nthreads: 9, resources: { GPU: 2, DB: 1, NET: 1 } });
   const tasks = { a: { GPU: 1 }, both: { GPU: 2, NET: 1 }, b: { GPU: 1 }, net: { NET: 1 }, db: { DB: 1 } };
   assertEquals(needing(state, tasks), ["a", "db"]);
@@ -447,7 +447,7 @@ Deno.test("WorkerState runs the more urgent of a plain task and one that needs r
   }
 });
 
-Deno.test("WorkerState begins no request beyond the limit of their number once enough is under way", () => {
+Deno.test("WorkerState applies the limit on concurrent requests once enough bytes are in flight", () => {
   const state = make({ transferIncomingCountLimit: 2 });
   const peers = [2, 3, 4, 5].map((n) => `tls://10.0.0.${n}:1` as Address);
   const whoHas = Object.fromEntries(peers.map((peer, index) => [`x${index}`, [peer]]));
@@ -456,7 +456,7 @@ Deno.test("WorkerState begins no request beyond the limit of their number once e
   assertEquals(state.transferIncomingCount, 2);
 });
 
-Deno.test("WorkerState asks this host before others, then who has most", () => {
+Deno.test("WorkerState prefers peers on this host, then those with the most needed results", () => {
   const state = make({ transferIncomingBytesLimit: 30 });
   const remote = [2, 3, 4, 5, 6, 7].map((n) => `tls://10.0.0.${n}:1` as Address);
   const local = "tls://10.0.0.1:99" as Address;
@@ -484,7 +484,7 @@ Deno.test("WorkerState keeps a result that comes together with a dependent that 
   }
 });
 
-Deno.test("WorkerState drops what a peer sends without being asked", () => {
+Deno.test("WorkerState drops results that a peer sends unrequested", () => {
   const state = make();
   feed(state, compute("y", { x: [PEER] }));
   const instructions = feed(state, gathered(PEER, "x", "z"));
@@ -501,7 +501,7 @@ Deno.test("WorkerState counts tasks by state", () => {
   assertEquals(state.executing(clock.now), {});
 });
 
-Deno.test("WorkerState refuses an end of something that did not begin, with the story", () => {
+Deno.test("WorkerState rejects the outcome of a run or transfer that never started, with the story", () => {
   const state = make();
   feed(state, compute("x"), succeeded("x"));
   const error = assertThrows(() => feed(state, succeeded("x")), AssertionError);

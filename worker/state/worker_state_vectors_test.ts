@@ -10,7 +10,7 @@ import type { Stimulus } from "./stimulus.ts";
 import { VIA_RELEASED } from "./transitions.ts";
 import { WorkerState } from "./worker_state.ts";
 
-// Traces of Dask's own state machine: what each stimulus made it do, and the whole state afterwards.
+// Traces of Dask's own state machine: the instructions for each stimulus, and the whole state afterwards.
 
 type Json = Record<string, unknown>;
 
@@ -67,7 +67,7 @@ function replay(vector: Vector): void {
     const varies = (field: string): boolean =>
       UNORDERED.has(vector.id) || (step.varies?.some((entry) => entry.field === field) ?? false);
     const busy = state.snapshot().busy_workers;
-    // What Dask has events for is due now.
+    // Dask's timer events correspond to a tick at the next deadline.
     now = step.event in DUE && nextDeadline < Infinity ? nextDeadline : now + 0.001;
     const effects = state.handle([stimulusOf(step)], now);
     nextDeadline = effects.nextDeadline;
@@ -149,7 +149,7 @@ const OPS: Readonly<Record<string, Stimulus["op"]>> = {
   UnpauseEvent: "unpause",
 };
 
-/** Events that Dask's worker makes itself when some time has passed. */
+/** Events that Dask's worker generates from timers. */
 const DUE = { RetryBusyWorkerEvent: true, FindMissingEvent: true };
 
 /** Dask logs a transition by way of `released`, too. */
@@ -220,10 +220,10 @@ function order<T>(items: readonly T[], sorted: boolean): T[] {
 }
 
 const ORDERED = new Set(["priority", "ready", "constrained"]);
-// The recorder shows the total under this name.
+// The trace recorder writes the total under this name.
 const INCOMPARABLE = new Set(["available_resources", "resource_restrictions"]);
 
-/** Drops what is empty, and sorts what has no order. */
+/** Drops empty fields, and sorts unordered ones. */
 function comparable(value: unknown): unknown {
   if (Array.isArray(value)) {
     return value.map(comparable).toSorted((a, b) => JSON.stringify(a) < JSON.stringify(b) ? -1 : 1);

@@ -36,10 +36,13 @@ import { Transfers } from "../../../worker/driver/transfers.ts";
 import type { Profile } from "./profile.ts";
 import { Parts } from "./setting.ts";
 import type { Random } from "../../../internal/random.ts";
-import type { WorkerEffects } from "../../../worker/state/effects.ts";
 import type { Instruction } from "../../../worker/state/instruction.ts";
 import type { Stimulus } from "../../../worker/state/stimulus.ts";
-import { WorkerState, type WorkerStateOptions } from "../../../worker/state/worker_state.ts";
+import {
+  type WorkerEffects,
+  WorkerState,
+  type WorkerStateOptions,
+} from "../../../worker/state/worker_state.ts";
 
 /** A bug. */
 export interface PlantedBug {

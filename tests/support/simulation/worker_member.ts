@@ -11,6 +11,7 @@ import { MemoryStore } from "../../../worker/memory/memory_store.ts";
 import type { WorkerState } from "../../../worker/state/worker_state.ts";
 import { WorkerCredentials } from "../../../worker/driver/credentials.ts";
 import { WorkerShell } from "../../../worker/shell.ts";
+import { startWorkerShell } from "../../../worker/startup.ts";
 import { PythonWorkerSpeech } from "./python_worker.ts";
 import type { Role } from "../../../testing/world/role.ts";
 import { SCHEDULER_ADDRESS } from "./scheduler_member.ts";
@@ -118,7 +119,7 @@ export class WorkerMember {
     const { role } = this;
     try {
       const options = { host, port, name, nthreads, protocol: "tcp", config } as const;
-      this.#worker = await WorkerShell.start(
+      this.#worker = await startWorkerShell(
         SCHEDULER_ADDRESS,
         options,
         await WorkerCredentials.load(options), // without TLS, there is nothing to close

@@ -7,7 +7,7 @@ const ALIVE = { op: "alive", memory: 1 } as const;
 const TICK = { op: "tick" } as const;
 const KILLED = { op: "exit", code: 137, signal: "SIGKILL" } as const;
 
-/** A supervisor after some stimuli; `say` returns what is to be done, without what is logged. */
+/** A supervisor after some stimuli; `say` sends more, and returns their effects except for log lines. */
 function supervise(...stimuli: NannyStimulus[]): { say(...stimuli: NannyStimulus[]): unknown[] } {
   const supervisor = new Supervisor(OPTIONS);
   const say = (...some: NannyStimulus[]) => {
@@ -42,7 +42,7 @@ Deno.test("Supervisor starts a process, and another one when it dies", () => {
   }
 });
 
-Deno.test("Supervisor tells a process that it replaces one, and whether that one got a signal", () => {
+Deno.test("Supervisor marks a process as a replacement, and notes whether its predecessor got a signal", () => {
   const supervisor = new Supervisor(OPTIONS);
   const spawned = (...stimuli: readonly NannyStimulus[]) =>
     stimuli.flatMap((one) => supervisor.handle(one)).filter(({ op }) => op === "spawn");
@@ -52,7 +52,7 @@ Deno.test("Supervisor tells a process that it replaces one, and whether that one
   assertEquals(spawned(UP, exit(0)), [{ ...spawn, followsSignalled: false }]);
 });
 
-Deno.test("Supervisor starts what dies again and again less and less often, until it lives for a while", () => {
+Deno.test("Supervisor backs off from a crash loop, until a worker stays up", () => {
   const { say } = supervise(UP);
   const pauses = [0, 2, 4, 8, 16, 32, 60, 60];
   for (const pause of pauses) {
@@ -67,7 +67,7 @@ Deno.test("Supervisor starts what dies again and again less and less often, unti
   assertEquals(say(KILLED), ["spawn"]);
 });
 
-Deno.test("Supervisor ends as a worker does that could not start, is used wrongly, or lost its scheduler", () => {
+Deno.test("Supervisor exits with the worker's code after a failed start, a usage error or a lost scheduler", () => {
   for (const code of [1, 2, 3]) {
     const { say } = code === 1 ? supervise() : supervise(UP);
     assertEquals(say(exit(code)), [`end ${code}`]);
@@ -75,18 +75,18 @@ Deno.test("Supervisor ends as a worker does that could not start, is used wrongl
   }
 });
 
-Deno.test("Supervisor ends with 0 after a worker that was told to end for good", () => {
+Deno.test("Supervisor exits with 0 after the worker was closed permanently", () => {
   assertEquals(supervise(UP, { op: "leaving" }).say(exit(0)), ["end 0"]);
 });
 
-Deno.test("Supervisor kills a process without signs of life, and starts another", () => {
+Deno.test("Supervisor kills a process that sends no heartbeats, and starts another", () => {
   const { say } = supervise(UP, ALIVE);
   assertEquals(say(...ticks(3), ALIVE, ...ticks(3)), []);
   assertEquals(say(TICK), ["kill"]);
   assertEquals(say(KILLED), ["spawn"]);
 });
 
-Deno.test("Supervisor lets modules load for ten minutes before the first sign of life", () => {
+Deno.test("Supervisor allows ten minutes for loading modules before the first heartbeat", () => {
   const { say } = supervise();
   assertEquals(say(...ticks(600)), []);
   assertEquals(say(TICK), ["kill"]);
@@ -97,7 +97,7 @@ Deno.test("Supervisor kills a process that uses too much memory, if there is a l
   assertEquals(say({ op: "alive", memory: 950 }), []);
   assertEquals(say({ op: "alive", memory: 951 }, { op: "alive", memory: 952 }), ["memory-exceeded", "kill"]);
   assertEquals(say(KILLED), ["spawn"]);
-  assertEquals(say({ op: "alive", memory: 2000 }), []); // not known yet
+  assertEquals(say({ op: "alive", memory: 2000 }), []); // the limit is not known yet
   assertEquals(say({ op: "up", memoryLimit: 0 }, { op: "alive", memory: 1e12 }), []);
 });
 
@@ -109,11 +109,11 @@ Deno.test("Supervisor restarts on demand: asks first, then kills, and starts ano
   assertEquals(say(UP, restart, ...ticks(3)), ["ask"]);
   assertEquals(say(TICK), ["kill"]);
   assertEquals(say(KILLED), ["spawn"]);
-  say(KILLED, KILLED); // the next start is in a while
+  say(KILLED, KILLED); // the next start is delayed by the back-off
   assertEquals(say(restart), ["spawn"]);
 });
 
-Deno.test("Supervisor that is told to close ends with 0, however its worker ends, and starts none", () => {
+Deno.test("Supervisor exits with 0 when asked to close, however the worker exits, and does not restart it", () => {
   const close = { op: "close", isGraceful: true } as const;
   for (const end of [exit(0), exit(1), exit(3), KILLED]) {
     const { say } = supervise(UP);
@@ -125,7 +125,7 @@ Deno.test("Supervisor that is told to close ends with 0, however its worker ends
   assertEquals(say(close), ["end 0"]);
 });
 
-Deno.test("Supervisor gives a graceful end 15 seconds, and after a second word 4", () => {
+Deno.test("Supervisor allows 15 seconds for a graceful close, and 4 after a second request", () => {
   const { say } = supervise(UP);
   assertEquals(say({ op: "close", isGraceful: true }, ...ticks(14)), ["ask gracefully"]);
   assertEquals(say(TICK), ["kill"]);
@@ -137,16 +137,16 @@ Deno.test("Supervisor gives a graceful end 15 seconds, and after a second word 4
   assertEquals(other(TICK), ["kill"]);
 });
 
-Deno.test("Supervisor that was asked for a restart takes no exit code for the worker's own failure", () => {
+Deno.test("Supervisor ignores the worker's exit code after a requested restart", () => {
   const restart = { op: "restart", reason: "test" } as const;
   assertEquals(supervise(UP, restart).say(exit(1)), ["spawn"]);
   const { say } = supervise(restart, UP); // it came up too late
   assertEquals(say(...ticks(4)), ["kill"]);
-  // What ended it is the signal, whatever code there is.
+  // The signal takes precedence over the exit code.
   assertEquals(supervise(UP).say({ op: "exit", code: 1, signal: "SIGABRT" }), ["spawn"]);
 });
 
-Deno.test("Supervisor tells the operator what happened, and what it does", () => {
+Deno.test("Supervisor logs what happened and what it does", () => {
   const logOf = (...stimuli: NannyStimulus[]) => {
     const supervisor = new Supervisor(OPTIONS);
     const effects = [{ op: "start" } as const, UP, ...stimuli].flatMap((one) => supervisor.handle(one));
@@ -170,7 +170,7 @@ Deno.test("Supervisor tells the operator what happened, and what it does", () =>
   ]);
 });
 
-Deno.test("Supervisor starts no process before it is told to, however long that takes", () => {
+Deno.test("Supervisor spawns no process before the start stimulus", () => {
   const supervisor = new Supervisor(OPTIONS);
   for (const early of [...ticks(3), { op: "restart", reason: "early" } as const]) {
     assertEquals(supervisor.handle(early), []);
@@ -178,7 +178,7 @@ Deno.test("Supervisor starts no process before it is told to, however long that 
   assertEquals(supervisor.handle({ op: "start" }).map(short), ["spawn"]);
 });
 
-Deno.test("Supervisor takes an end with 0 for a death if the worker was never up", () => {
+Deno.test("Supervisor counts exit code 0 as a death if the worker never registered", () => {
   const { say } = supervise();
   assertEquals(say(exit(0)), ["spawn"]);
   assertEquals(say(exit(0), TICK), []);
@@ -186,11 +186,11 @@ Deno.test("Supervisor takes an end with 0 for a death if the worker was never up
   assertEquals(say(UP, exit(0), UP, exit(0)), ["spawn", "spawn"], "as at the end of a short lifetime");
 });
 
-Deno.test("Supervisor takes an end with 1 for a crash if the worker was up", () => {
+Deno.test("Supervisor counts exit code 1 as a crash if the worker had registered", () => {
   assertEquals(supervise(UP).say(exit(1)), ["spawn"]);
 });
 
-Deno.test("Supervisor tries again, less and less often, if the system has no room for the next process", () => {
+Deno.test("Supervisor retries with back-off if a respawn fails for lack of system resources", () => {
   const refused = { op: "spawn-failed", reason: "No room", mayPass: true } as const;
   const supervisor = new Supervisor(OPTIONS);
   for (const one of [{ op: "start" }, UP, KILLED] as const) supervisor.handle(one);

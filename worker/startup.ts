@@ -1,0 +1,128 @@
+/**
+ * Worker start-up: validates the options, finds the scheduler, opens the listener, starts the executor, and
+ * registers. If a step fails, everything created before it is closed.
+ *
+ * @module
+ */
+
+import { systemPlatform } from "../comm/core/platform.ts";
+import { SchedulerSearch } from "../comm/core/scheduler_search.ts";
+import { linkSettings } from "../comm/core/secure.ts";
+import { accessGuard } from "../comm/rpc/guard.ts";
+import { serve } from "../comm/rpc/handlers.ts";
+import { Server } from "../comm/rpc/server.ts";
+import { Deadline } from "../internal/async/deadline.ts";
+import { TimeoutError } from "../internal/errors.ts";
+import { WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
+import type { Key } from "../protocol/messages/types/common.ts";
+import { currentConfig } from "../runtime/config/load.ts";
+import { getLogger } from "../runtime/config/logging.ts";
+import type { PluginWorker } from "../runtime/plugins/plugins.ts";
+import { preloadPlugins } from "../runtime/plugins/preload.ts";
+import { TaskLinkServer } from "./actors/task_links.ts";
+import type { WorkerCredentials } from "./driver/credentials.ts";
+import { chooseExecutor } from "./driver/executors.ts";
+import { executorSettings, type WorkerOptions, workerSettings } from "./driver/options.ts";
+import { Transfers } from "./driver/transfers.ts";
+import type { StartExecutor } from "./executor/executor.ts";
+import { WorkerMemory } from "./memory/worker_memory.ts";
+import { workerOperations } from "./operations.ts";
+import { checkAddresses, contactOf, listenForPeers } from "./registration/listening.ts";
+import { type WorkerParts, WorkerShell } from "./shell.ts";
+
+const logger = getLogger("distributed.worker");
+
+/**
+ * Starts a worker, and registers it with the scheduler at `address`.
+ *
+ * @throws {CommAuthError} If one side rejects the other's certificate.
+ * @throws {TimeoutError} If no scheduler answered within `deathTimeout`.
+ * @throws {SecurityError} If the certificates are unusable, or `requireEncryption` forbids plain text.
+ */
+export async function startWorkerShell(
+  address: string | undefined,
+  options: WorkerOptions,
+  credentials: WorkerCredentials,
+  parts: WorkerParts = {},
+): Promise<WorkerShell> {
+  const { platform = systemPlatform } = parts;
+  const { config = currentConfig() } = options;
+  const startExecutor = parts.startExecutor ?? await chooseExecutor(options, config);
+  const settings = workerSettings(options, config);
+  const links = { ...credentials.links, ...linkSettings("worker", config), limits: settings.limits };
+  const wishes = checkAddresses(address, options, links, config);
+  const preloads = await preloadPlugins<PluginWorker>(options, config, "distributed.worker", logger);
+  const { signal, deathTimeout: timeout } = options;
+
+  await using stack = new AsyncDisposableStack();
+  const nthreads = options.nthreads ?? navigator.hardwareConcurrency;
+  const self: { shell?: WorkerShell } = {}; // set below; requests can arrive earlier
+  const onLost = (key: Key) => self.shell?.performer.lose(key);
+  const memory = parts.makeStore === undefined
+    ? stack.use(await WorkerMemory.open(settings.memory, nthreads, platform.clock, onLost))
+    : undefined;
+  const store = parts.makeStore?.() ?? (memory as WorkerMemory).store;
+
+  using search = new SchedulerSearch(wishes.scheduler, { signal, timeout, links, platform, logger });
+  const comm = await search.reach();
+  stack.defer(() => comm.abort());
+
+  const transfers = new Transfers(platform.clock);
+  const handlers = workerOperations(
+    store,
+    () => self.shell,
+    (data, comm) => self.shell?.performer.takeData(data, comm) ?? { nbytes: {} },
+    settings.transfersMax,
+    transfers,
+  );
+  const server = stack.use(
+    new Server({
+      name: "Worker",
+      platform,
+      silenceTimeout: links.silenceTimeout,
+      limits: settings.limits,
+      takesChannels: true,
+      operations: serve(WORKER_OPERATIONS, handlers),
+      blockedHandlers: settings.blockedHandlers,
+      access: accessGuard({ role: "worker", context: links.context }),
+    }),
+  );
+  const listener = await listenForPeers(server, comm, wishes);
+  const contact = await contactOf(listener, options, platform.clock);
+
+  const startThreads: StartExecutor = (given) =>
+    startExecutor({
+      address: contact,
+      ...executorSettings(settings),
+      memoryBytes: memory?.limit ?? 0,
+      scheduler: comm.peerAddress,
+      serveLinks: (answer, permissions) =>
+        new TaskLinkServer(() => credentials.ofTasks.options(), answer, permissions),
+      callActor: (...args) => self.shell?.actorRoutes.call(...args),
+      onConsole: (line) => self.shell?.tellConsole(line),
+      ...given,
+    });
+  const executor = stack.use(
+    await startThreads({
+      nthreads,
+      tasksPerThread: settings.tasksPerThread,
+      onOutcomes: (batch) => self.shell?.onOutcomes(batch),
+      onSecede: (key, seconds) => self.shell?.onSecede(key, seconds),
+      onThreads: (threads) => self.shell?.onThreads(threads),
+    }),
+  );
+
+  const network = { links, comm, server, listener, contact, credentials, transfers };
+  const resources = { platform, settings, ...network, executor, startThreads, store, memory };
+  const shell = self.shell = stack.use(new WorkerShell(options, resources, parts));
+  // Registration gets a fresh deadline, because starting the threads can take a while.
+  const gaveUp = (ms: number) =>
+    new TimeoutError(
+      `"${comm.peerAddress}" took the link, but did not answer within ${ms / 1000} s. ` +
+        `Can it reach this worker at "${contact}"? It tries before it answers`,
+    );
+  using deadline = new Deadline({ signal, timeout }, gaveUp, platform.clock);
+  await shell.register(deadline, [...preloads, ...options.plugins ?? []], signal);
+  stack.move();
+  return shell;
+}
