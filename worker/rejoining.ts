@@ -79,7 +79,7 @@ export class RejoiningWorker {
     this.#clock = parts.platform?.clock ?? systemClock;
     this.#shell = shell;
     this.#lifetime = new Lifetime(lifetime, () => {
-      logger.info("The worker's lifetime is over");
+      logger.info("The worker's lifetime has expired");
       void RejoiningWorker.closeGracefully([this]);
     }, this.#clock);
     if (meter() !== undefined) {
@@ -205,7 +205,7 @@ export class RejoiningWorker {
       } catch (error) {
         if (this.#end.signal.aborted) return undefined;
         if (this.#clock.now() >= end) {
-          const text = `${lost.message}. It was not found again: ${messageOf(error)}`;
+          const text = `${lost.message}. Reconnecting failed: ${messageOf(error)}`;
           logger.error(text);
           throw new DistributedError("SCHEDULER_LOST", text, { cause: error });
         }

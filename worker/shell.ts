@@ -471,14 +471,14 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       this.#isMember = false;
       if (this.#closing === undefined) this.#onLost(error);
     } catch (error) {
-      logger.error(`Closing: the scheduler said something unusable: ${messageOf(error)}`);
+      logger.error(`Closing: invalid message from the scheduler: ${messageOf(error)}`);
       this.#finish.reject(error);
     }
     this.closeSoon();
   }
 
   #onLost(cause: unknown): void {
-    const why = cause === undefined ? "it ended the link" : messageOf(cause);
+    const why = cause === undefined ? "it closed the connection" : messageOf(cause);
     this.lost = new Error(`Lost the scheduler at "${this.schedulerAddress}": ${why}`, { cause });
     logger.error(`Connection to scheduler broken. Closing: ${why}`);
   }

@@ -42,7 +42,7 @@ export async function addShipped<Host, Plugin extends AnyPlugin<Host>>(
     return replyOf(await plugins.add(makePlugin(bytes) as Promise<Plugin>, name));
   } catch (error) {
     // Log it too, because no client waits for the reply when a worker or nanny joins later.
-    logger.error(`Plugin ${name} is left out: ${messageOf(error)}`);
+    logger.error(`Plugin ${name} was not added: ${messageOf(error)}`);
     return replyOf(error);
   }
 }

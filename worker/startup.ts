@@ -118,8 +118,8 @@ export async function startWorkerShell(
   // Registration gets a fresh deadline, because starting the threads can take a while.
   const gaveUp = (ms: number) =>
     new TimeoutError(
-      `"${comm.peerAddress}" took the link, but did not answer within ${ms / 1000} s. ` +
-        `Can it reach this worker at "${contact}"? It tries before it answers`,
+      `"${comm.peerAddress}" accepted the connection, but did not answer within ${ms / 1000} s. ` +
+        `Can it reach this worker at "${contact}"? It checks that before it answers`,
     );
   using deadline = new Deadline({ signal, timeout }, gaveUp, platform.clock);
   await shell.register(deadline, [...preloads, ...options.plugins ?? []], signal);

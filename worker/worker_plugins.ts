@@ -29,7 +29,7 @@ export class WorkerPlugins {
       // The scheduler would disconnect on an invalid topic. Log rather than throw, because a throw inside a
       // plugin's timer would crash the worker.
       if (isName(topic)) worker.logEvent(topic, copyOf(message));
-      else logger.error(`An event of a plugin is left out: its topic must be ${NAME.wanted}`);
+      else logger.error(`Dropping an event from a plugin: its topic must be ${NAME.wanted}`);
     };
     this.#set = new PluginSet("Worker", { ...worker, logEvent }, logger, clock);
     this.#source = source;
@@ -53,7 +53,7 @@ export class WorkerPlugins {
     if (isPickle(plugin)) {
       // Dask's scheduler sends its "shuffle" plugin to every worker, so that one deserves no warning.
       const level = name === "shuffle" ? "debug" : "warning";
-      logger[level](`Plugin ${name} is left out: only workers of Python can run it`);
+      logger[level](`Plugin ${name} was not added: only Python workers can run it`);
       return { status: "OK" };
     }
     const reply = await addShipped(this.#set, name, plugin, this.#refusal, logger);

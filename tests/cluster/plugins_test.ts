@@ -196,7 +196,7 @@ Deno.test("A worker that joins later logs a plugin that can't be made, as no cli
     throw new RangeError("too far");
   }));
   await cluster.worker("w");
-  assertMatch(log.lines.join("\n"), /Plugin unmade is left out: too far/);
+  assertMatch(log.lines.join("\n"), /Plugin unmade was not added: too far/);
 });
 
 Deno.test("Plugins of clients are refused where tasks have permissions of their own", async () => {

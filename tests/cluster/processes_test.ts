@@ -124,7 +124,7 @@ Deno.test("LocalCluster.start refuses permissions of tasks in threads", async ()
     () => LocalCluster.start({ nWorkers: 1, protocol: "inproc", taskPermissions: "none" }),
     TypeError,
   );
-  assertMatch(error.message, /add --executor processes, or executor: "processes"/);
+  assertMatch(error.message, /add --executor processes, or the option executor: "processes"/);
 });
 
 Deno.test("Client.actor keeps its state in a process, with its permissions", async () => {

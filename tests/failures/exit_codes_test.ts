@@ -54,7 +54,7 @@ Deno.test("worker.ts that does not find its lost scheduler again ends with 3, an
   scheduler.kill("SIGKILL");
   assertEquals((await worker.ended).code, 3, worker.stderr);
   const errors = worker.stderr.split("\n").filter((line) => line.includes(" - ERROR - "));
-  assertMatch(errors.at(-1) ?? "", /Lost the scheduler at "tls:\S+": .+ not found again: .*refused/i);
+  assertMatch(errors.at(-1) ?? "", /Lost the scheduler at "tls:\S+": .+ Reconnecting failed: .*refused/i);
 });
 
 Deno.test("worker.ts registers again with a scheduler that comes back at its address, and ends with 0 when told", async () => {

@@ -290,7 +290,7 @@ Deno.test("Client cancels, retries and places tasks, and ends waits, on Dask's o
   const [deno] = Object.entries(workers).find(([, worker]) => "runtime" in worker) ?? [];
   assert(deno !== undefined);
   const misplaced = client.with({ workers: [deno] }).python("lambda: 1")();
-  await assertRejects(() => misplaced.result(LONG), TaskError, "for workers of Python");
+  await assertRejects(() => misplaced.result(LONG), TaskError, "This is a Python task");
   await readsReplacedDataset(client, address);
   await keepsItems(client, address);
   await keepsNoLock(client);

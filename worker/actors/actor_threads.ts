@@ -183,7 +183,7 @@ export class ActorThreads {
   /** Empty shared threads, each with the function that cancels its close timer. */
   readonly #idle = new Map<ActorThread, () => void>();
   readonly #ending = new Scope({
-    onError: (error) => logger.error(`A thread of actors did not close: ${messageOf(error)}`),
+    onError: (error) => logger.error(`Failed to close an actor thread: ${messageOf(error)}`),
   });
   #hasWarned = false;
 
@@ -208,7 +208,7 @@ export class ActorThreads {
       this.#hasWarned = true;
       logger.warning(
         `This worker has ${ownThreads} actors with a thread each. "${key}" and further ones share threads, so ` +
-          'one that computes holds up others. "distributed.worker.actor-threads" sets the number',
+          'a busy actor delays the others. "distributed.worker.actor-threads" sets the number',
       );
     }
     return this.#shared.values().find((thread) => thread.takes(key)) ?? this.#start(this.#shared);

@@ -125,8 +125,8 @@ export class RunThreads {
 
   #losePatience(): void {
     this.#refuseWaiting(
-      `this worker's ${this.#threads} threads for client.run are taken, and no call has ended for ` +
-        `${PATIENCE_MS / 1000} s. Give such calls a timeout, and use tasks for work that takes long`,
+      `this worker's ${this.#threads} threads for client.run are busy, and no call has finished for ` +
+        `${PATIENCE_MS / 1000} s. Give such calls a timeout, and use tasks for long-running work`,
     );
   }
 

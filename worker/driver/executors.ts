@@ -75,10 +75,10 @@ export function processLimitsOf(
   const tasksPerProcess = wishes.tasksPerProcess ?? config.wholeNumber(`${WORKER}.tasks-per-process`, 1);
   const inThreads = executorKindOf(wishes, config) === "threads";
   if (inThreads && permissions !== undefined) {
-    throw needsProcesses("Tasks can't have permissions of their own in threads, which share the worker's");
+    throw needsProcesses("Task permissions require the process executor, because threads share the worker's permissions");
   }
   if (inThreads && tasksPerProcess !== undefined) {
-    throw needsProcesses("Tasks in threads have no processes to be replaced");
+    throw needsProcesses("A limit on tasks per process requires the process executor");
   }
   return { permissions, tasksPerProcess };
 }
@@ -96,7 +96,7 @@ export async function chooseExecutor(wishes: ExecutorChoice, config: Config): Pr
   const limits = processLimitsOf(wishes, config);
   const sampling = samplingOf(config);
   if (executorKindOf(wishes, config) === "processes") {
-    if (sampling !== undefined) throw noProfiler("looks at threads alone, and tasks run in processes");
+    if (sampling !== undefined) throw noProfiler("works only with threads, but tasks run in processes: use threads");
     const command = await denoCommand(); // fail now rather than after a scheduler is found
     const { ProcessExecutor } = await import("../executor/processes/process_executor.ts");
     return (options) => ProcessExecutor.start({ ...options, command, ...limits });
@@ -118,7 +118,7 @@ function checkReadable(): void {
 function noProfiler(reason: string): DistributedError {
   return new DistributedError(
     "NO_PROFILER",
-    `"${WORKER}.profile.low-level" has V8 look at the stacks of tasks. That ${reason}; or leave the setting out`,
+    `"${WORKER}.profile.low-level" makes V8 sample the stacks of tasks. That ${reason}, or remove the setting`,
   );
 }
 
@@ -132,7 +132,7 @@ function samplingOf(config: Config): Sampling | undefined {
   const name = `${WORKER}.profile`;
   if (!hasProfile(config) || config.boolean(`${name}.low-level`) !== true) return undefined;
   if (Deno.permissions.querySync({ name: "sys" }).state !== "granted") {
-    throw noProfiler("needs --allow-sys, because it is Deno's inspector: add it to the worker's flags");
+    throw noProfiler("needs --allow-sys, because it uses Deno's inspector: add it to the worker's flags");
   }
   return {
     interval: config.milliseconds(`${name}.interval`) ?? 10,
@@ -146,7 +146,7 @@ function samplingOf(config: Config): Sampling | undefined {
  */
 export function pluginRefusal(wishes: ExecutorChoice, config: Config): string | undefined {
   if (permissionsOf(wishes, config) === undefined) return undefined;
-  return "tasks have permissions of their own here, and plugins of clients would have all of the worker's; an " +
+  return "tasks are sandboxed here, but client plugins would get the worker's full permissions; an " +
     "operator can add plugins by --preload";
 }
 
@@ -166,7 +166,7 @@ export function executorKindOf({ executor }: ExecutorChoice, config: Config): "t
 }
 
 function needsProcesses(reason: string): TypeError {
-  return wrongArgument(`${reason}: add --executor processes, or executor: "processes" in a program`);
+  return wrongArgument(`${reason}: add --executor processes, or the option executor: "processes"`);
 }
 
 function permissionsOf({ taskPermissions }: ExecutorChoice, config: Config): Permissions | undefined {

@@ -35,7 +35,7 @@ Deno.test("chooseExecutor rejects process-only options with threads", async () =
   ];
   for (const [choice, config] of cases) {
     const error = await assertRejects(() => chooseExecutor(choice, config), TypeError);
-    assertMatch(error.message, /add --executor processes, or executor: "processes" in a program$/);
+    assertMatch(error.message, /add --executor processes, or the option executor: "processes"$/);
   }
 });
 

@@ -66,7 +66,7 @@ export class Operands {
   }
 
   #hold({ key, dependencies }: Execute, held: Held): Values {
-    assert(!this.#held.has(key), () => `Task "${key}" holds its operands twice`);
+    assert(!this.#held.has(key), () => `Task "${key}" holds its inputs twice`);
     assert(held.values.length === dependencies.length, () => {
       const lacking = dependencies.filter((name) => !held.values.some(([found]) => found === name));
       return `Task "${key}" needs "${lacking.join(`", "`)}", which is not here`;

@@ -49,7 +49,7 @@ const TASKS_PER_THREAD: Kind = whole(1, 1000);
 
 /** Validator for `memoryLimit`. */
 export const MEMORY_LIMIT: Kind = {
-  wanted: 'a number of bytes, or a text such as "4GiB", "0.5" or "auto"',
+  wanted: 'a number of bytes, or a string such as "4GiB", "0.5" or "auto"',
   accepts: isMemoryLimit,
 };
 
@@ -62,7 +62,7 @@ const HEAP_BYTES_MIN = 2 ** 24;
 
 /** Validator for `threadHeap`. */
 export const THREAD_HEAP: Kind = {
-  wanted: 'a number of bytes, or a text such as "4GiB", of at least 16 MiB',
+  wanted: 'a number of bytes, or a string such as "4GiB", of at least 16 MiB',
   accepts: (value) => bytesOf(value) >= HEAP_BYTES_MIN,
 };
 

@@ -48,7 +48,7 @@ const logger = getLogger("distributed.worker");
 
 /** The error message for a task that requests its own permissions on a worker without a sandbox. */
 const NO_SANDBOX =
-  "it is to have permissions of its own, and this worker runs tasks in threads, which share the " +
+  "it requests its own permissions, but this worker runs tasks in threads, which share the " +
   "worker's. Start workers with --executor processes for it";
 
 /** Fetches results from other workers. */
@@ -320,7 +320,7 @@ export class Performer {
     if (isNative(run_spec)) return run_spec;
     const { readTask } = this.#parts;
     if (readTask === undefined) {
-      throw new TypeError("it is serialized for another runtime, and this worker runs functions of Deno");
+      throw new TypeError("it is serialized for another runtime, but this worker only runs JavaScript functions");
     }
     const spec = readTask(run_spec);
     this.#packedFunctions.set(run_spec, spec[0]);

@@ -22,7 +22,7 @@ export class TaskSpans {
   readonly #tracing: Tracing;
   readonly #clock: Clock;
   readonly #worker: Address;
-  readonly #runs = Durations.open("dask_worker_task_run_seconds", "Time that functions ran");
+  readonly #runs = Durations.open("dask_worker_task_run_seconds", "Run time of task functions");
   /** Open spans of the tasks that are in the executor. */
   readonly #open = new TextMap<Key, OpenSpan>();
 

@@ -204,6 +204,6 @@ export class MemoryGuard implements Disposable {
   }
 }
 
-const NOTHING_TO_FREE = ", and has nothing that it could free";
+const NOTHING_TO_FREE = ", but has nothing left to free";
 const NO_DISK =
   ". Results can't be written to disk: give --local-directory FOLDER, and Deno --allow-write=FOLDER";

@@ -33,7 +33,7 @@ export function parseMemoryLimit(
   const isPart = number > 0 && number <= 1;
   if (isPart && total === undefined) {
     throw new RangeError(
-      `A memory limit of ${limit} is a part of the machine's memory, which is unknown: ` +
+      `A memory limit of ${limit} is a fraction of the machine's memory, which is unknown: ` +
         `give it as bytes, such as "4GiB", or add --allow-sys=systemMemoryInfo`,
     );
   }

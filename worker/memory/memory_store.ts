@@ -59,7 +59,7 @@ export class MemoryStore implements Store {
     this.#memory -= value.nbytes;
     if (this.recycler === undefined) noteDropped(value.nbytes);
     else this.recycler.release(value);
-    assert(this.#memory >= 0, "A store has fewer bytes than none");
+    assert(this.#memory >= 0, "The store's byte count is negative");
   }
 
   /** See {@linkcode Store.clear}. */

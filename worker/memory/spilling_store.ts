@@ -282,7 +282,7 @@ export class SpillingStore implements Store {
   #dropWritten(): void {
     for (const [key, value] of this.#readBack) {
       if (this.#memory <= this.#parts.target && this.#excess === 0) break;
-      assert(this.#large.has(key), "A result was read back, and is not in memory");
+      assert(this.#large.has(key), "A result that was read back is not in memory");
       this.#drop(key, value);
     }
     this.#excess = 0;
@@ -333,7 +333,7 @@ export class SpillingStore implements Store {
       }
     }
     if (isFull && batch.length === 0) {
-      throw new Error(`there are ${bytesText(written)} already, and max-spill is ${bytesText(maxSpill)}`);
+      throw new Error(`${bytesText(written)} are already on disk, and max-spill is ${bytesText(maxSpill)}`);
     }
     return batch;
   }
@@ -346,7 +346,7 @@ export class SpillingStore implements Store {
     this.#count(this.traffic.written, values, begun);
     for (const [i, [key, value]] of batch.entries()) {
       const spilled = written[i];
-      assert(spilled !== undefined, "A result was written, and is nowhere");
+      assert(spilled !== undefined, "A written result has no location on disk");
       this.recycler?.noteDone(value);
       if (this.#large.get(key) === value) {
         this.#spilled.set(key, spilled);
@@ -376,7 +376,7 @@ export class SpillingStore implements Store {
 
   /** Drops the in-memory copy of a result that is on disk. */
   #drop(key: Key, value: Serialized): void {
-    assert(this.#spilled.has(key), "A result leaves memory, and is not on disk");
+    assert(this.#spilled.has(key), "Evicting a result that is not on disk");
     this.#large.delete(key);
     this.#readBack.delete(key);
     this.#noteLeft(value);
@@ -390,7 +390,7 @@ export class SpillingStore implements Store {
     this.#excess = Math.max(this.#excess - nbytes, 0);
     if (this.recycler === undefined) noteDropped(nbytes);
     else this.recycler.release(value);
-    assert(this.#memory >= 0, "A store has fewer bytes than none");
+    assert(this.#memory >= 0, "The store's byte count is negative");
   }
 }
 

@@ -49,7 +49,7 @@ export class Trimmer implements Disposable {
     if (now < this.#restsUntil || (this.#helper === undefined && room < HELPER_BYTES)) return;
     this.#restsUntil = now + REST_MS;
     const thread = this.#helper?.thread ?? runtime.startThread(HELPER, (message) => {
-      logger.debug(`Free memory stays with the process: ${message}`);
+      logger.debug(`Cannot return free memory to the OS: ${message}`);
       this[Symbol.dispose]();
     });
     this.#helper?.cancelEnd();

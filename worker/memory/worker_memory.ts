@@ -121,7 +121,7 @@ export class WorkerMemory implements AsyncDisposable {
     const directory = canSpill ? await folderFor(settings) : "";
     if (directory !== "") {
       await removeLeftOvers(directory).catch((error) =>
-        logger.warning(`Cannot look for what others left in "${directory}": ${messageOf(error)}`)
+        logger.warning(`Cannot clean up leftovers of other workers in "${directory}": ${messageOf(error)}`)
       );
       if (settings.directory !== undefined) await makeParent(directory); // last: leftovers may fill the disk
     }
@@ -198,7 +198,7 @@ async function folderFor({ directory, temporaryDirectory }: MemorySettings): Pro
     if (await isAllowed(directory)) return directory;
     throw new Deno.errors.NotCapable(
       `Results can't be written to "${directory}" and read again: add --allow-read="${directory}" and ` +
-        `--allow-write="${directory}", or leave the folder out`,
+        `--allow-write="${directory}", or omit the local directory`,
     );
   }
   if (temporaryDirectory !== undefined) return await isAllowed(temporaryDirectory) ? temporaryDirectory : "";
@@ -209,7 +209,7 @@ async function folderFor({ directory, temporaryDirectory }: MemorySettings): Pro
     const folder = probe.replace(/[/\\][^/\\]*$/, "");
     return await isAllowed(folder) ? folder : "";
   } catch (error) {
-    logger.warning(`The system has no folder for results that memory has no room for: ${messageOf(error)}`);
+    logger.warning(`Spilling is off, because the system has no usable temporary directory: ${messageOf(error)}`);
     return "";
   }
 }

@@ -83,16 +83,16 @@ function ofWorker(worker: MeasuredWorker): Metric[] {
     gauge("tasks", "Number of tasks at worker", samplesBy("state", tasks)),
     counter(
       "failed_runs",
-      "Runs of tasks that failed, also of those that were tried again",
+      "Failed task runs, including those that were retried",
       performer.failedRuns,
     ),
     gauge("threads", "Number of worker threads", nthreads),
     gauge(
       "executor_threads",
-      "Threads by what they do; cancelled tasks that do not end hold theirs, and some can't be ended at all",
+      "Threads by state; held ones are occupied by cancelled tasks, and lost ones cannot be terminated",
       samplesBy("state", { busy, free: nthreads - held - busy, held, lost: numbers.lostThreads }),
     ),
-    gauge("latency_seconds", "Time that the scheduler took for the last heartbeat", numbers.latency),
+    gauge("latency_seconds", "Round-trip time of the last heartbeat", numbers.latency),
     gauge(
       "memory_bytes",
       "Memory breakdown",
@@ -138,6 +138,6 @@ function ofWorker(worker: MeasuredWorker): Metric[] {
       "Number of results that were written to disk, and read again",
       byActivity("count"),
     ),
-    counter("spill_time_seconds", "Time that this took", byActivity("seconds")),
+    counter("spill_time_seconds", "Time spent writing results to disk, and reading them again", byActivity("seconds")),
   ];
 }

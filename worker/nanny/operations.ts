@@ -85,7 +85,7 @@ async function within(
   signal: AbortSignal,
   act: (signal: AbortSignal | undefined) => Promise<void>,
 ): Promise<boolean> {
-  const late = new TimeoutError("It takes longer");
+  const late = new TimeoutError("The nanny operation timed out");
   using deadline = new Deadline({ signal, timeout: (seconds ?? Infinity) * 1000 }, () => late);
   try {
     await act(deadline.signal);

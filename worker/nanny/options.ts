@@ -62,7 +62,7 @@ const FLAG: Kind = {
 export const NANNY_OPTIONS: Kinds<NannyOptions> = {
   ...WORKER_OPTIONS,
   nannyPort: PORTS,
-  env: textsByName("a record of texts"),
+  env: textsByName("a record of strings"),
   lifetimeRestart: BOOLEAN,
   hangTimeout: TIMEOUT,
   preloadNanny: MODULES,
@@ -77,7 +77,7 @@ export function supervisorOptions({ hangTimeout }: NannyOptions, config: Config)
   const hangSeconds = timeoutMs(patience) / 1000;
   if (hangSeconds < 1) {
     const what = hangTimeout === undefined ? "distributed.nanny.hang-timeout" : "hangTimeout";
-    throw outOfRange(`"${what}" must be at least 1 s: a worker gives only two signs of life in a second`);
+    throw outOfRange(`"${what}" must be at least 1 s: a worker sends only two heartbeats per second`);
   }
   return {
     terminate: config.get(terminate) === false ? Infinity : config.number(terminate, 0) ?? Infinity,
@@ -119,7 +119,7 @@ export async function environmentOf(
     for (const [name, value] of Object.entries(config.section(section))) {
       if (value === null) continue;
       if (!["string", "number", "boolean"].includes(typeof value)) {
-        throw new ConfigError(`"${section}.${name}" must be a text (${config.origin(`${section}.${name}`)})`);
+        throw new ConfigError(`"${section}.${name}" must be a string (${config.origin(`${section}.${name}`)})`);
       }
       const { state } = await Deno.permissions.query({ name: "env", variable: name });
       if (state !== "granted" && !TRIM.includes(name) && !config.isGiven(`${section}.${name}`)) continue;

@@ -233,7 +233,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   /** Adds a plugin that a client sent, and restarts the worker if the plugin requests it. */
   async addPlugin(name: string, plugin: Uint8Array): Promise<PluginReply> {
     if (isPickle(plugin)) {
-      logger.warning(`Plugin ${name} is left out: only nannies of Python can run it`);
+      logger.warning(`Plugin ${name} was not added: only Python nannies can run it`);
       return { status: "OK" };
     }
     const refusal = pluginRefusal(this.#options, this.#made.config);
@@ -434,7 +434,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     );
     const msg = { worker, pid, rss: memory };
     this.#ask(SCHEDULER_OPERATIONS.log_event, { topic: [MEMORY_RESTART_TOPIC], msg }).catch((error) => {
-      logger.debug(`The scheduler was not told of it: ${messageOf(error)}`);
+      logger.debug(`Cannot report the memory restart to the scheduler: ${messageOf(error)}`);
     });
   }
 
@@ -460,7 +460,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     logger.info(`Closing Nanny at ${this.address}`);
     const error = code === 0 ? undefined : endError(code, this.#failure);
     this.#up.reject(
-      error ?? new DistributedError("NANNY_CLOSED", "The nanny closes, and its worker with it"),
+      error ?? new DistributedError("NANNY_CLOSED", "The nanny and its worker are closing"),
     );
     await this.#plugins.close();
     await this.#made.listener.close();
@@ -479,5 +479,5 @@ function endError(code: number, failure: string): DistributedError {
       `The worker lost its scheduler${failure === "" ? "" : `: ${failure}`}`,
     );
   }
-  return new DistributedError("WORKER_FAILED", failure === "" ? `The worker ended with ${code}` : failure);
+  return new DistributedError("WORKER_FAILED", failure === "" ? `The worker exited with code ${code}` : failure);
 }

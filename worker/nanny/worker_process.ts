@@ -114,7 +114,7 @@ async function obey(
   for (;;) {
     const message = await parent.next() as ToWorker | undefined;
     if (message === undefined) {
-      logger.error("Ending: the nanny is gone");
+      logger.error("Exiting: the nanny is gone");
       Deno.exit(ExitCode.crashed);
     }
     if (message.op === "close") void close(false);

@@ -136,7 +136,7 @@ export class DaskCommands {
       }
       default:
         if (isKnown(op)) commands.push(message);
-        else logger.warning(`Ignoring "${String(op)}" of Dask's scheduler, which this worker lacks`);
+        else logger.warning(`Ignoring "${String(op)}" from Dask's scheduler: this worker does not support it`);
     }
   }
 }

@@ -53,7 +53,7 @@ function bytesIn({ header, frames }: OpaqueSpec): Uint8Array {
   const value = pickle instanceof Uint8Array ? valueOf(pickle, frames) : undefined;
   if (value instanceof Uint8Array) return value;
   throw new TypeError(
-    "This worker runs functions of TypeScript, and the task is for workers of Python. Don't name this worker " +
+    "This is a Python task, but this worker only runs JavaScript and TypeScript. Don't name this worker " +
       'in "workers"',
   );
 }

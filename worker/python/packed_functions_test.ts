@@ -35,6 +35,6 @@ Deno.test("PackedFunctions gives each function to the executor once, and keeps t
 Deno.test("PackedFunctions rejects Python tasks", () => {
   const functions = new PackedFunctions({ addFunction: () => {}, removeFunctions: () => {} });
   for (const value of [new PyObject(new PyGlobal("dask._task_spec", "Task"), ["x"]), "text", null]) {
-    assertThrows(() => functions.read(pickled(value)), TypeError, "for workers of Python");
+    assertThrows(() => functions.read(pickled(value)), TypeError, "This is a Python task");
   }
 });

@@ -35,7 +35,7 @@ export function lifetimeOf(
   if (duration === undefined && (lifetimeStagger !== undefined || lifetimeRestart)) {
     const what = lifetimeRestart ? "restart after" : "stagger";
     throw wrongArgument(
-      `There is no lifetime of the worker to ${what}: add --lifetime, or lifetime in a program`,
+      `There is no worker lifetime to ${what}: set --lifetime, or the "lifetime" option`,
     );
   }
   return {

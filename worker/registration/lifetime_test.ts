@@ -52,7 +52,7 @@ Deno.test("lifetimeOf rejects stagger and restart without a lifetime", () => {
   const none = new Config();
   const lasting = none.with({ "distributed.worker.lifetime.duration": "1h" });
   for (const options of [{ lifetimeStagger: "5m" }, { lifetimeRestart: true }]) {
-    assertThrows(() => lifetimeOf(options, none), TypeError, "add --lifetime");
+    assertThrows(() => lifetimeOf(options, none), TypeError, "set --lifetime");
     assertEquals(lifetimeOf(options, lasting).lifetime, 3_600_000);
   }
   assertEquals(lifetimeOf({ lifetimeRestart: false }, none), { lifetime: undefined, lifetimeStagger: 0 });

@@ -79,14 +79,14 @@ function checkPair(options: WorkerOptions, links: LinkOptions): void {
   if (contactAddress !== undefined && listenAddress === undefined) {
     throw new AddressError(
       contactAddress,
-      `A contact address, "${contactAddress}", needs a listen address beside it`,
+      `A contact address, "${contactAddress}", requires a listen address`,
     );
   }
   if (listenAddress === undefined) return;
   if (host !== undefined || port !== undefined || protocol !== undefined) {
     throw new AddressError(
       listenAddress,
-      `The listen address "${listenAddress}" says host, port and protocol: leave those out`,
+      `The listen address "${listenAddress}" already includes host, port and protocol: omit those options`,
     );
   }
   checkWhole("listen on", listenAddress, links);
@@ -153,7 +153,7 @@ function ownPlace({ scheduler, options, config }: AddressWishes, port: number, c
 
 function allInUse(first: string, last: number, cause: unknown): Error {
   return addressInUse(
-    `Cannot listen on "${first}", nor on the next ports up to ${last}: other programs use all of them; choose ` +
+    `Cannot listen on "${first}", nor on the next ports up to ${last}: all are in use; choose ` +
       `other ports, or 0 for any`,
     cause,
   );

@@ -37,6 +37,6 @@ export function reasonToEnd({ lost, lostCount, failure }: Threads, nthreads: num
   const keys = [...lost.keys()].slice(0, NAMED).join(", ");
   const text = `${lostCount} cores are kept busy by tasks that can't be stopped (${keys}), and this worker ` +
     `has ${nthreads} threads`;
-  logger.error(`Closing: ${text}. They are free when this process has ended`);
+  logger.error(`Closing: ${text}. Exiting the process frees them`);
   return new DistributedError("CORES_LOST", text);
 }

@@ -58,7 +58,7 @@ export async function moveResults(
       stimulus_id: `${CLOSES_ANYWAY}-${clock.time()}`,
     }, AbortSignal.any([...signals]));
     const kept = workers.filter((worker) => !Object.hasOwn(retired, worker));
-    if (kept.length > 0) logger.warning(`Nobody could take the results of ${kept.join(", ")}`);
+    if (kept.length > 0) logger.warning(`No other worker could take the results of ${kept.join(", ")}`);
   } catch (error) {
     if (ends.every((end) => !end.aborted)) {
       logger.warning(`Closing without having moved all results: ${messageOf(error)}`);

@@ -70,7 +70,7 @@ export class SchedulerStream {
     const comm = this.#comm;
     const given = () => this.#dask?.prepareRegistration(registration, pool, signal) ?? registration;
     const reply = await askToRegister(comm, given, signal);
-    if (reply.status !== "OK") throw refused(comm, reply.message ?? "it does not say why");
+    if (reply.status !== "OK") throw refused(comm, reply.message ?? "no reason was given");
     this.#stopKeepAlive = this.#clock.every(this.#keepAliveMs, () => this.send({ op: "keep-alive" }));
     return reply;
   }
@@ -99,7 +99,7 @@ export class SchedulerStream {
    * @param mayWait Whether the message may be delayed, to be batched with others that will follow soon.
    */
   send(message: WorkerStreamMessage, mayWait = false): void { // hot: per task
-    assert(this.#stopKeepAlive !== undefined, "A worker speaks to its scheduler before it is registered");
+    assert(this.#stopKeepAlive !== undefined, "Message sent to the scheduler before registration");
     if (this.#stream.closed) return;
     const outgoing = this.#dask
       ? this.#dask.toScheduler(message) as WorkerStreamMessage | undefined
@@ -149,7 +149,7 @@ async function askToRegister(
     return await call(comm, SCHEDULER_OPERATIONS["register-worker"], await registration(), signal);
   } catch (cause) {
     if (!(cause instanceof MessageError || cause instanceof RpcError)) throw cause;
-    const why = `it is no scheduler, or does not take workers of this kind (${cause.message})`;
+    const why = `it is not a scheduler, or does not accept this kind of worker (${cause.message})`;
     throw refused(comm, why, { cause });
   }
 }

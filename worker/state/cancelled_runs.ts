@@ -32,7 +32,7 @@ export interface CancelledRun {
 
 /** Starts tracking `ts`, which was cancelled while in the executor. */
 export function beginCancelledRun(m: WorkerMachine, ts: TaskState): void {
-  assertTask(ts.executingRunId !== null, ts, "is a cancelled run, and the executor does not have it");
+  assertTask(ts.executingRunId !== null, ts, "is cancelled, but is not in the executor");
   m.timedRuns.delete(ts);
   // Already tracked if it was interrupted, requested again, and now cancelled a second time.
   if (m.cancelledRuns.has(ts)) return;
@@ -53,7 +53,7 @@ export function resumeCancelledRun(m: WorkerMachine, ts: TaskState): void {
 export function endCancelledRuns(m: WorkerMachine): void {
   let grace: number | undefined;
   for (const [ts, run] of m.cancelledRuns) {
-    assertTask(ts.executingRunId !== null, ts, "is a cancelled run, and does not run");
+    assertTask(ts.executingRunId !== null, ts, "is tracked as a cancelled run, but is not in the executor");
     if (!run.isTold && run.since + Math.min(TOLD_AFTER, m.cancelGrace) <= m.now) {
       run.isTold = true;
       run.grace = grace ??= currentGrace(m);
@@ -84,7 +84,7 @@ export function tellThreads(m: WorkerMachine): void { // hot: per batch
   }
   assert(
     m.cancelledRuns.size <= m.executing.size + m.longRunning.size,
-    "More runs were cancelled than there are",
+    "There are more cancelled runs than running tasks",
   );
   if (nthreads === m.toldThreads) return;
   m.toldThreads = nthreads;

@@ -20,7 +20,7 @@ export function ensureComputing(m: WorkerMachine): void { // hot: per batch
   for (; ts !== undefined && m.hasSlotFor(ts); ts = m.nextReady()) {
     m.takeSlot(ts);
     transition(m, ts, State.EXECUTING, null);
-    assertTask(ts.state === State.EXECUTING, ts, "was handed out, and does not run");
+    assertTask(ts.state === State.EXECUTING, ts, "was given a slot, but is not executing");
   }
 }
 
@@ -29,7 +29,7 @@ export function ensureComputing(m: WorkerMachine): void { // hot: per batch
  * tasks, all of which `urgent` would have to wait for. Tasks that have started are not affected.
  */
 function takeBackFor(m: WorkerMachine, urgent: TaskState): void {
-  assert(urgencyOf(urgent) < m.leastUrgent, "Tasks are taken back for one that is not more urgent");
+  assert(urgencyOf(urgent) < m.leastUrgent, "Withdrawing tasks for one whose priority is not higher");
   m.leastUrgent = urgencyOf(urgent);
   for (const ts of m.executing) {
     if (ts.state !== State.EXECUTING || urgencyOf(ts) <= m.leastUrgent) continue;

@@ -49,7 +49,7 @@ function findMissing(m: WorkerMachine): void {
   if (m.missing.size === 0) return;
   const keys: Key[] = [];
   for (const ts of m.missing) {
-    assertTask(ts.state === State.MISSING, ts, "is asked for, and not missing");
+    assertTask(ts.state === State.MISSING, ts, "is in the missing set, but not in state missing");
     keys.push(ts.key);
   }
   m.instructions.push({ op: "request-refresh-who-has", keys, stimulus_id: m.stimulusId });
@@ -61,7 +61,7 @@ export function nextDeadline(m: WorkerMachine): number { // hot: per batch
   else if (m.findMissingAt === Infinity) m.findMissingAt = m.now + FIND_MISSING_PAUSE;
   let next = m.findMissingAt;
   for (const until of m.busyWorkers.values()) if (until < next) next = until;
-  assert(!Number.isNaN(next), "A deadline is at no time");
+  assert(!Number.isNaN(next), "The next deadline is NaN");
   if (m.cancelledRuns.size > 0) next = Math.min(next, cancelledRunsDeadline(m));
   return m.timedRuns.size === 0 ? next : Math.min(next, timedRunsDeadline(m));
 }

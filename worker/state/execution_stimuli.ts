@@ -20,7 +20,7 @@ import { State, type TaskState } from "./task_state.ts";
 
 /** Records that a task has finished, and frees its slot. `seconds` is its run time, if known. */
 function executionDone(m: WorkerMachine, ts: TaskState, seconds: number | undefined): void { // hot: per task
-  assertTask(!ts.done, ts, "ends twice");
+  assertTask(!ts.done, ts, "finished twice");
   ts.done = true;
   m.executedCount++;
   if (seconds !== undefined) m.noteDuration(ts, seconds);
@@ -46,7 +46,7 @@ function unexpected(m: WorkerMachine, key: Key, what: string): AssertionError {
 export function executeSuccess(m: WorkerMachine, stimulus: ExecuteSuccess): TaskState { // hot: per task
   const { key, start, stop, nbytes } = stimulus;
   const ts = runningTask(m, key, stimulus.run_id);
-  assertTask(nbytes >= 0, ts, "has a result of less than no bytes");
+  assertTask(nbytes >= 0, ts, "has a negative result size");
   executionDone(m, ts, stop - start);
   if (ts.state === State.RESUMED && m.keysAreReused) {
     m.recommend(ts, State.RESCHEDULED); // discard: the peer's result under this key may differ
@@ -87,7 +87,7 @@ export function executeReschedule(m: WorkerMachine, stimulus: ExecuteReschedule)
 /** Handles a task that was withdrawn before it started, or was abandoned. */
 export function executionWithdrawn(m: WorkerMachine, stimulus: ExecutionWithdrawn): void {
   const ts = runningTask(m, stimulus.key, stimulus.run_id);
-  assertTask(!ts.done, ts, "comes back after it has ended");
+  assertTask(!ts.done, ts, "was withdrawn after it finished");
   m.note(ts, "withdrawn");
   m.freeSlot(ts);
   if (ts.state === State.EXECUTING && !ts.isRecalled) {

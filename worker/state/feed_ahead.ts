@@ -63,11 +63,11 @@ export class FeedAhead {
    * Records a task's duration. One long task cuts prefetching immediately; short ones restore it gradually.
    */
   add(seconds: number): void { // hot: per task
-    assert(!Number.isNaN(seconds), "A task took no time that is a number");
+    assert(!Number.isNaN(seconds), "A task's duration is NaN");
     if (!Number.isFinite(this.#mean) || seconds >= AHEAD_SECONDS) this.#mean = Math.max(seconds, 1e-6);
     else this.#mean += WEIGHT * (Math.max(seconds, 1e-6) - this.#mean);
     const ahead = Math.max(Math.floor(AHEAD_SECONDS / this.#mean), this.#mean < NEXT_SECONDS ? 2 : 0);
     this.slots = this.#nthreads * Math.max(this.#perThread, Math.min(AHEAD_MAX, ahead));
-    assert(this.slots >= this.#nthreads, "Threads are left without tasks");
+    assert(this.slots >= this.#nthreads, "There are fewer slots than threads");
   }
 }

@@ -68,7 +68,7 @@ function takeBest(candidates: Set<Candidate>): Candidate | undefined {
 
 function isBetter(a: Candidate, b: Candidate): boolean {
   const first = a.needed.peek(), second = b.needed.peek();
-  assert(first !== undefined && second !== undefined, "A peer is to be asked for nothing");
+  assert(first !== undefined && second !== undefined, "A candidate peer has no needed results");
   const difference = TaskHeap.compare(first, second) || Number(a.isRemote) - Number(b.isRemote) ||
     b.needed.size - a.needed.size || a.tieBreaker - b.tieBreaker;
   return difference < 0;
@@ -76,9 +76,9 @@ function isBetter(a: Candidate, b: Candidate): boolean {
 
 /** Starts one transfer, and returns its size in bytes; -1 if the limits allow none. */
 function gatherFrom(m: WorkerMachine, { worker, needed }: Candidate): number {
-  assert(worker !== m.address, () => `Worker "${worker}" is to gather from itself`);
-  assert(!m.inFlightWorkers.has(worker), () => `"${worker}" is to be asked while it is being asked`);
-  assert(!m.busyWorkers.has(worker), () => `"${worker}" is to be asked although it is busy`);
+  assert(worker !== m.address, () => `Worker "${worker}" would fetch from itself`);
+  assert(!m.inFlightWorkers.has(worker), () => `"${worker}" already has a request in flight`);
+  assert(!m.busyWorkers.has(worker), () => `"${worker}" would be asked although it is busy`);
   const tasks: TaskState[] = [];
   const keys: Key[] = [];
   let nbytes = 0;
@@ -99,7 +99,7 @@ function gatherFrom(m: WorkerMachine, { worker, needed }: Candidate): number {
   m.inFlightWorkers.set(worker, { tasks, nbytes, stale: undefined });
   m.transferIncomingCountTotal++;
   m.transferIncomingBytes += nbytes;
-  assert(m.transferIncomingBytes >= nbytes, "Less is under way than was asked of one peer");
+  assert(m.transferIncomingBytes >= nbytes, "The bytes in flight are fewer than those of one request");
   return nbytes;
 }
 

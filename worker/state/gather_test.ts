@@ -153,7 +153,7 @@ Deno.test("A worker reports which results a peer did not send, and to whom", () 
   for (let tries = 1; tries < 5; tries++) feed(state, gathered(PEER), refresh);
   assertInstructions(feed(state, gathered(PEER)), [{
     op: "fetch-failed",
-    reason: `worker ${PEER} does not give worker ${HERE} results that it should hold`,
+    reason: `worker ${PEER} did not send worker ${HERE} results that it should hold`,
   }]);
 });
 

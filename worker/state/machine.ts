@@ -206,16 +206,16 @@ export class WorkerMachine {
 
   /** Recommends a transition of `ts` to `finish`. It replaces an earlier recommendation for `ts`. */
   recommend(ts: TaskState, finish: State, payload: Payload = null): void {
-    assert(ts.state !== State.FORGOTTEN, "A forgotten task is recommended for something");
+    assert(ts.state !== State.FORGOTTEN, "Recommending a transition for a forgotten task");
     this.recommendations.add(ts, finish);
     ts.payload = payload;
   }
 
   /** Sets the state of `ts`, and updates the per-state counts. */
   setState(ts: TaskState, state: State): void { // hot: per transition
-    assert(state !== State.NONE && state !== State.RESCHEDULED, "That is no state to rest in");
+    assert(state !== State.NONE && state !== State.RESCHEDULED, "A task cannot stay in a transient state");
     const left = (this.counts[ts.state] ?? 0) - 1;
-    assert(left >= 0, "A task leaves a state in which there is none");
+    assert(left >= 0, "A state's task count is negative");
     this.counts[ts.state] = left;
     this.counts[state] = (this.counts[state] ?? 0) + 1;
     ts.state = state;
@@ -249,7 +249,7 @@ export class WorkerMachine {
 
   /** Records that `peer` holds the result of `ts`. */
   addHolder(ts: TaskState, peer: Address): void {
-    assertTask(peer !== this.address, ts, "is said to be held by this worker as by a peer");
+    assertTask(peer !== this.address, ts, "lists this worker as a peer that holds it");
     ts.addHolder(peer);
     const held = this.hasWhat.get(peer);
     if (held === undefined) this.hasWhat.set(peer, new Set([ts]));
@@ -273,7 +273,7 @@ export class WorkerMachine {
 
   /** Adds `ts` to the tasks that `peer` could be asked for. */
   addNeeded(ts: TaskState, peer: Address): void {
-    assertTask(ts.state === State.FETCH, ts, "is to be asked for, and not to be fetched");
+    assertTask(ts.state === State.FETCH, ts, "is added to dataNeeded, but is not in state fetch");
     let needed = this.dataNeeded.get(peer);
     if (needed === undefined) this.dataNeeded.set(peer, needed = new TaskHeap());
     needed.add(ts);
@@ -378,7 +378,7 @@ export class WorkerMachine {
   takeSlot(ts: TaskState): void { // hot: per task
     assertTask(this.running, ts, "gets a slot while the worker is paused");
     const heap = ts.state === State.READY ? this.ready : this.constrained;
-    assertTask(heap.remove(ts), ts, "gets a slot, and was not ready");
+    assertTask(heap.remove(ts), ts, "gets a slot, but was not ready");
     if (ts.resources !== null) this.resources.take(ts);
     this.executing.add(ts);
     this.largeInputs.add(ts);

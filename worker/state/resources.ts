@@ -44,7 +44,7 @@ export class Resources {
 
   /** Releases a task's resources. */
   giveBack(ts: TaskState): void {
-    assert(this.#holders > 0, "Resources are given back that nobody took");
+    assert(this.#holders > 0, "Releasing resources that no task holds");
     ts.holdsResources = false;
     if (--this.#holders > 0) this.#add(ts, 1);
     else this.available = new Map(this.total); // reset, so that rounding errors do not accumulate
@@ -87,7 +87,7 @@ export class ConstrainedTasks {
     const name = this.#places.get(ts);
     if (name === undefined) return false;
     const line = this.#lines.get(name);
-    assertTask(line?.remove(ts) === true, ts, "is not in its line");
+    assertTask(line?.remove(ts) === true, ts, "is not in its resource queue");
     if (line?.size === 0) this.#lines.delete(name);
     return this.#places.delete(ts);
   }

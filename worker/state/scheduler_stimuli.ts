@@ -180,6 +180,6 @@ export function removeWorker(m: WorkerMachine, worker: Address): void {
     m.removeHolder(ts, worker);
     if (ts.state === State.FETCH && ts.whoHas.size === 0) m.recommend(ts, State.MISSING);
   }
-  assert(!m.hasWhat.has(worker), () => `"${worker}" is gone, and still holds something`);
+  assert(!m.hasWhat.has(worker), () => `"${worker}" was removed, but is still listed as a holder`);
   m.dataNeeded.delete(worker);
 }

@@ -63,7 +63,7 @@ export class TaskHeap {
     const entry: Entry = { task, priority, generation, heapIndex: -1 };
     this.#byTask.set(task, entry);
     this.#entries.push(entry);
-    assert(this.#byTask.size === this.#entries.size, "A task was added to a heap, and not to its index");
+    assert(this.#byTask.size === this.#entries.size, "A task heap and its index differ in size");
   }
 
   /** The task with the highest priority. */
@@ -76,7 +76,7 @@ export class TaskHeap {
     const entry = this.#byTask.get(task);
     if (entry === undefined) return false;
     this.#byTask.delete(task);
-    assertTask(this.#entries.remove(entry), task, "has an entry, and is in no heap");
+    assertTask(this.#entries.remove(entry), task, "has an index entry, but is not in the heap");
     return true;
   }
 }

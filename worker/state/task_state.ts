@@ -239,7 +239,7 @@ export class TaskState implements HeapItem {
     const before = this.waitingForData.size;
     this.waitingForData = this.waitingForData.excluding(dependency);
     if (this.waitingForData.size < before) return;
-    assertTask(dependency.dependents.has(this), this, "is told of a result that it does not depend on");
+    assertTask(dependency.dependents.has(this), this, "stops waiting for a result that it does not depend on");
   }
 
   /** Clears the dependencies that this task waited for, and the reverse edges. */
@@ -252,7 +252,7 @@ export class TaskState implements HeapItem {
   removeDependent(dependent: TaskState): void {
     const before = this.dependents.size;
     this.dependents = this.dependents.excluding(dependent);
-    assertTask(this.dependents.size < before, dependent, "gives up a result that it does not depend on");
+    assertTask(this.dependents.size < before, dependent, "is removed as a dependent, but was not one");
   }
 
   /** Records that `peer` holds the result. */

@@ -47,7 +47,7 @@ function secondsOf(text: string): number {
 export function beginTimedRun(m: WorkerMachine, ts: TaskState): void { // hot: per task
   const timeout = ts.run?.timeout ?? Infinity;
   if (timeout === Infinity) return;
-  assertTask(ts.executingRunId !== null, ts, "has a time-out, and the executor does not have it");
+  assertTask(ts.executingRunId !== null, ts, "starts its timeout, but is not in the executor");
   m.timedRuns.set(ts, { dueAt: m.now + timeout, overSince: undefined, grace: m.cancelGrace });
 }
 
@@ -74,7 +74,7 @@ export function executionAge(m: WorkerMachine, { key, seconds }: ExecutionAge): 
   const timed = ts === undefined ? undefined : m.timedRuns.get(ts);
   if (ts === undefined || timed === undefined || timed.overSince !== undefined) return;
   const left = (ts.run?.timeout ?? Infinity) - (seconds ?? 0);
-  assert(!Number.isNaN(left), "A task has been running for no time that is a number");
+  assert(!Number.isNaN(left), "A task's remaining run time is NaN");
   if (left > 0) {
     timed.dueAt = m.now + left;
     return;

@@ -19,10 +19,10 @@ const NO_PRIORITY = [] as const;
 /** Finishes a transfer, and returns its tasks: those in `FLIGHT`, or cancelled or resumed from that state. */
 function gatherDone(m: WorkerMachine, worker: Address): readonly TaskState[] {
   const transfer = m.inFlightWorkers.get(worker);
-  assert(transfer !== undefined, () => `A transfer from "${worker}" ended that was not under way`);
+  assert(transfer !== undefined, () => `A transfer from "${worker}" ended, but was not in flight`);
   m.inFlightWorkers.delete(worker);
   m.transferIncomingBytes -= transfer.nbytes;
-  assert(m.transferIncomingBytes >= 0, "More bytes came than were under way");
+  assert(m.transferIncomingBytes >= 0, "The count of bytes in flight is negative");
   for (const ts of transfer.tasks) {
     assert(
       ts.comingFrom === worker,
@@ -63,7 +63,7 @@ export function gatherSuccess(m: WorkerMachine, stimulus: GatherSuccess): void {
       m.recommend(ts, State.MEMORY);
     }
   }
-  const reason = `worker ${worker} does not give worker ${m.address} results that it should hold`;
+  const reason = `worker ${worker} did not send worker ${m.address} results that it should hold`;
   tellScheduler(m, worker, missing, { reason, isFinal: false });
 }
 
@@ -75,7 +75,7 @@ export function gatherSuccess(m: WorkerMachine, stimulus: GatherSuccess): void {
 export function updateData(m: WorkerMachine, stimulus: UpdateData): void {
   const left = new Set<Transfer>();
   for (const [key, nbytes] of stimulus.data) {
-    assert(nbytes >= 0, () => `"${key}" was given with ${nbytes} bytes`);
+    assert(nbytes >= 0, () => `"${key}" was scattered with ${nbytes} bytes`);
     const ts = m.ensureTask(key, NO_PRIORITY);
     ts.wasAdded = true;
     if (ts.state === State.FLIGHT || ts.state === State.CANCELLED) leaveTransfer(m, ts, left);
@@ -95,7 +95,7 @@ export function updateData(m: WorkerMachine, stimulus: UpdateData): void {
 function leaveTransfer(m: WorkerMachine, ts: TaskState, left: Set<Transfer>): void {
   if (ts.comingFrom === null) return;
   const transfer = m.inFlightWorkers.get(ts.comingFrom);
-  assert(transfer !== undefined, () => `"${ts.key}" comes by a transfer that is not under way`);
+  assert(transfer !== undefined, () => `"${ts.key}" belongs to a transfer that is not in flight`);
   left.add(transfer);
   m.purge(ts);
   m.setState(ts, State.RELEASED);
@@ -104,7 +104,7 @@ function leaveTransfer(m: WorkerMachine, ts: TaskState, left: Set<Transfer>): vo
 /** Handles a busy peer: it is asked again later. */
 export function gatherBusy(m: WorkerMachine, worker: Address): void {
   rest(m, worker);
-  assert(m.busyWorkers.has(worker), () => `"${worker}" is busy, and gets no rest`);
+  assert(m.busyWorkers.has(worker), () => `"${worker}" is busy, but has no back-off`);
   const keys: Key[] = [];
   for (const ts of gatherDone(m, worker)) {
     m.recommend(ts, State.FETCH);

@@ -115,7 +115,7 @@ export function runTransitions(m: WorkerMachine): void { // hot: per task
     }
   }
   makeTransitions(m);
-  assert(m.releasedNeeded.length === 0, "What was gathered again was released again");
+  assert(m.releasedNeeded.length === 0, "A refetched dependency was released again");
 }
 
 function isNeeded(ts: TaskState): boolean {
@@ -159,7 +159,7 @@ export function transition(m: WorkerMachine, ts: TaskState, finish: State, paylo
 function viaReleased(m: WorkerMachine, ts: TaskState, finish: State, payload: Payload): void {
   transition(m, ts, State.RELEASED, null);
   const next = takeRecommendation(m, ts); // discard it: the task must reach `finish`, not be forgotten
-  assertTask(next === State.NONE || next === State.FORGOTTEN, ts, "is released, and is to go elsewhere");
+  assertTask(next === State.NONE || next === State.FORGOTTEN, ts, "has an unexpected recommendation after its release");
   transition(m, ts, finish, payload);
 }
 

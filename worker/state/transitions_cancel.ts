@@ -25,7 +25,7 @@ export function cancelledFetch(m: WorkerMachine, ts: TaskState): void {
     else restore(m, ts, State.FLIGHT);
     return;
   }
-  assertTask(!ts.done, ts, "is to be fetched at the end of its execution");
+  assertTask(!ts.done, ts, "moves from cancelled to fetch after its execution ended");
   ts.next = State.FETCH;
   m.setState(ts, State.RESUMED);
 }
@@ -35,7 +35,7 @@ export function cancelledFetch(m: WorkerMachine, ts: TaskState): void {
  * transfer has to end first.
  */
 export function cancelledWaiting(m: WorkerMachine, ts: TaskState): void {
-  assertTask(!ts.done, ts, "is to wait at the end of what was cancelled");
+  assertTask(!ts.done, ts, "moves from cancelled to waiting after its run or transfer ended");
   if (ts.previous !== State.FLIGHT) {
     resumeCancelledRun(m, ts);
     restore(m, ts, ts.previous);
@@ -51,7 +51,7 @@ export function cancelledWaiting(m: WorkerMachine, ts: TaskState): void {
  * latest request expects.
  */
 export function resumedMemory(m: WorkerMachine, ts: TaskState, payload: Payload): void {
-  assertTask(ts.done, ts, "is in memory before what went on has ended");
+  assertTask(ts.done, ts, "is in memory before its run or transfer ended");
   const expected = ts.next;
   ts.previous = State.NONE;
   ts.next = State.NONE;
@@ -64,7 +64,7 @@ export function resumedMemory(m: WorkerMachine, ts: TaskState, payload: Payload)
  * The cancelled execution or transfer failed: moves on to the `next` state, without reporting the failure.
  */
 export function resumedNext(m: WorkerMachine, ts: TaskState): void {
-  assertTask(ts.done, ts, "goes on before what was cancelled has ended");
+  assertTask(ts.done, ts, "moves on before its cancelled run or transfer ended");
   const { next } = ts;
   ts.done = false;
   restore(m, ts, State.RELEASED);
@@ -80,7 +80,7 @@ export function resumedFetch(m: WorkerMachine, ts: TaskState): void {
 
 /** A resumed task is cancelled again. */
 export function resumedReleased(m: WorkerMachine, ts: TaskState): void {
-  assertTask(!ts.done, ts, "is released at the end of what was cancelled");
+  assertTask(!ts.done, ts, "is cancelled again after its run or transfer ended");
   ts.next = State.NONE;
   toCancelled(m, ts);
 }

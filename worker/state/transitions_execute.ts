@@ -21,7 +21,7 @@ const UNKNOWN_TYPE: Uint8Array = Uint8Array.of(0x80, 4, 0x8c, 6, 0x6f, 0x62, 0x6
 
 /** Makes a task wait for its missing inputs, and recommends fetching them. */
 export function releasedWaiting(m: WorkerMachine, ts: TaskState): void { // hot: per task
-  assertTask(ts.run !== null, ts, "is to wait, and has nothing to run");
+  assertTask(ts.run !== null, ts, "is waiting, but has no run spec");
   for (const dependency of ts.dependencies) {
     if (dependency.state === State.MEMORY) continue;
     ts.addWaitingFor(dependency);
@@ -55,7 +55,7 @@ export function waitingConstrained(m: WorkerMachine, ts: TaskState): void {
 /** Sends a task to the executor. */
 export function readyExecuting(m: WorkerMachine, ts: TaskState): void { // hot: per task
   const { run } = ts;
-  assertTask(run !== null, ts, "is ready and has nothing to run");
+  assertTask(run !== null, ts, "is ready, but has no run spec");
   assertTask(m.executing.has(ts), ts, "is to be run without a slot");
   assertTask(ts.executingRunId === null, ts, "is run twice at a time");
   m.setState(ts, State.EXECUTING);
@@ -81,14 +81,14 @@ export function readyExecuting(m: WorkerMachine, ts: TaskState): void { // hot: 
 function keysOf(tasks: readonly TaskState[]): readonly Key[] {
   if (tasks.length === 0) return NO_KEYS;
   return tasks.map((ts) => {
-    assertTask(ts.state === State.MEMORY, ts, "is to be given to the executor, and is not here");
+    assertTask(ts.state === State.MEMORY, ts, "is an input of a starting task, but is not in memory");
     return ts.key;
   });
 }
 
 /** Requeues a task that was withdrawn from the executor before it started. Not in Dask. */
 export function executingReady(m: WorkerMachine, ts: TaskState): void {
-  assertTask(!m.executing.has(ts), ts, "is ready, and the executor has it");
+  assertTask(!m.executing.has(ts), ts, "is ready, but is still in the executor");
   if (isComplete(ts)) {
     m.setState(ts, State.WAITING);
     waitingReady(m, ts);
@@ -112,7 +112,7 @@ export function executingMemory(m: WorkerMachine, ts: TaskState, payload: Payloa
 
 /** Frees the slot of a task that seceded. The task keeps its resources. */
 export function executingLongRunning(m: WorkerMachine, ts: TaskState, payload: Payload): void {
-  assertTask(payload?.op === "secede", ts, "leaves its slot without a word");
+  assertTask(payload?.op === "secede", ts, "is long-running without a secede stimulus");
   assertTask(m.executing.delete(ts), ts, "leaves a slot that it does not have");
   m.largeInputs.delete(ts);
   m.longRunning.add(ts);
@@ -134,7 +134,7 @@ export function sendLongRunning(m: WorkerMachine, ts: TaskState, seconds: number
 
 /** Asks the scheduler to assign the task again, because it asked to be rescheduled or was recalled. */
 export function executingRescheduled(m: WorkerMachine, ts: TaskState): void {
-  assertTask(ts.done, ts, "is placed anew before it has ended");
+  assertTask(ts.done, ts, "is rescheduled before it has ended");
   const message: Reschedule = { op: "reschedule", key: ts.key, stimulus_id: m.stimulusId };
   m.instructions.push(ts.isRecalled ? { ...message, run_id: ts.runId } : message);
   toReleased(m, ts);
@@ -165,7 +165,7 @@ export function executingError(m: WorkerMachine, ts: TaskState, payload: Payload
  * withdrawn if it has not started, and interrupted if it does not finish soon.
  */
 export function executingReleased(m: WorkerMachine, ts: TaskState): void {
-  assertTask(ts.executingRunId !== null, ts, "is executing, and the executor does not have it");
+  assertTask(ts.executingRunId !== null, ts, "is executing, but is not in the executor");
   ts.previous = ts.state;
   toCancelled(m, ts);
   beginCancelledRun(m, ts);
@@ -174,8 +174,8 @@ export function executingReleased(m: WorkerMachine, ts: TaskState): void {
 
 /** Moves a task to `MEMORY`, and recommends `READY` for dependents that now have all their inputs. */
 export function toMemory(m: WorkerMachine, ts: TaskState): void { // hot: per task
-  assertTask(ts.nbytes >= 0, ts, "is here, and has no size");
-  assertTask(ts.executingRunId === null, ts, "is here, and the executor has it");
+  assertTask(ts.nbytes >= 0, ts, "is in memory, but has no size");
+  assertTask(ts.executingRunId === null, ts, "is in memory, but is still in the executor");
   m.setState(ts, State.MEMORY);
   m.nbytes += ts.nbytes;
   ts.run = null; // the arguments are not needed any more
@@ -190,9 +190,9 @@ export function toMemory(m: WorkerMachine, ts: TaskState): void { // hot: per ta
 
 /** Sends `task-finished` for `ts` to the scheduler. */
 export function sendTaskFinished(m: WorkerMachine, ts: TaskState, payload: Payload): void { // hot: per task
-  assertTask(ts.state === State.MEMORY, ts, "is said to be finished, and its result is not here");
+  assertTask(ts.state === State.MEMORY, ts, "is reported as finished, but is not in memory");
   const success = payload?.op === "execute-success" ? payload : null;
-  assertTask(success === payload, ts, "is said to be finished, and ended otherwise");
+  assertTask(success === payload, ts, "is reported as finished, but did not succeed");
   const message = finishedMessage(ts, success === null ? ts.runId : success.run_id, m.stimulusId);
   if (ts.inlineResult && success?.result !== undefined) message.result = success.result;
   m.instructions.push(message);

@@ -17,7 +17,7 @@ export function toFetch(m: WorkerMachine, ts: TaskState): void {
     m.recommend(ts, State.MISSING);
     return;
   }
-  assertTask(ts.comingFrom === null, ts, "is to be fetched while it is on its way");
+  assertTask(ts.comingFrom === null, ts, "is queued for fetching while in flight");
   m.setState(ts, State.FETCH);
   ts.done = false;
   for (const worker of ts.whoHas) m.addNeeded(ts, worker);
@@ -26,7 +26,7 @@ export function toFetch(m: WorkerMachine, ts: TaskState): void {
 /** Moves a task with no known holder to `MISSING`. */
 export function toMissing(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.whoHas.size === 0, ts, "is missing although peers hold it");
-  assertTask(!m.inFlightTasks.has(ts), ts, "is missing while it is on its way");
+  assertTask(!m.inFlightTasks.has(ts), ts, "is missing while in flight");
   m.setState(ts, State.MISSING);
   m.missing.add(ts);
   ts.done = false;
@@ -34,7 +34,7 @@ export function toMissing(m: WorkerMachine, ts: TaskState): void {
 
 /** Marks a task as being fetched from `comingFrom`. */
 export function fetchFlight(m: WorkerMachine, ts: TaskState): void {
-  assertTask(ts.comingFrom !== null, ts, "is gathered from nowhere");
+  assertTask(ts.comingFrom !== null, ts, "is in flight without a source peer");
   m.setState(ts, State.FLIGHT);
   ts.done = false;
   m.inFlightTasks.add(ts);
@@ -64,7 +64,7 @@ export function flightReleased(m: WorkerMachine, ts: TaskState): void {
 /** Fetches a missing result that has a known holder again. */
 export function missingFetch(m: WorkerMachine, ts: TaskState): void {
   if (ts.whoHas.size === 0) return;
-  assert(m.missing.delete(ts), "A task that is missing is not among those");
+  assert(m.missing.delete(ts), "A missing task is not in the missing set");
   toFetch(m, ts);
 }
 
@@ -84,7 +84,7 @@ export function receiveData(m: WorkerMachine, ts: TaskState): void {
 
 /** Reports a new replica to the scheduler. */
 export function sendAddKeys(m: WorkerMachine, ts: TaskState): void {
-  assertTask(ts.state === State.MEMORY, ts, "is said to be here, and is not");
+  assertTask(ts.state === State.MEMORY, ts, "is reported as a replica, but is not in memory");
   ts.wasAdded = true;
   // Batch all keys of one stimulus into one message; Dask sends one per key.
   if (m.addedKeys === null) {

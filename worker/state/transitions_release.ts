@@ -54,7 +54,7 @@ export function memoryReleased(m: WorkerMachine, ts: TaskState): void {
   for (const dependent of ts.dependents.list) {
     if (dependent.isReady()) {
       const heap = dependent.state === State.READY ? m.ready : m.constrained;
-      assert(heap.remove(dependent), "A task is ready, and is not among those");
+      assert(heap.remove(dependent), "A ready task is not in its queue");
       m.setState(dependent, State.WAITING);
     }
     if (dependent.state === State.WAITING) dependent.addWaitingFor(ts);
@@ -64,7 +64,7 @@ export function memoryReleased(m: WorkerMachine, ts: TaskState): void {
 
 /** Cancels a task. Its execution or transfer continues, and the result is dropped. */
 export function toCancelled(m: WorkerMachine, ts: TaskState): void {
-  assertTask(ts.previous !== State.NONE, ts, "is cancelled, and nothing goes on");
+  assertTask(ts.previous !== State.NONE, ts, "is cancelled without a run or transfer in progress");
   assertTask(!ts.done, ts, "is cancelled after it has ended");
   m.setState(ts, State.CANCELLED);
   if (ts.waiters.size > 0) m.releasedNeeded.push(ts);

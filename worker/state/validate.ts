@@ -27,12 +27,12 @@ export function validateMachine(m: WorkerMachine): void {
   }
   for (let state = 0; state < counts.length; state++) {
     assert(m.counts[state] === counts[state], () => {
-      return `${m.counts[state]} tasks are counted as "${stateName(state as State)}", but it is ${
+      return `${m.counts[state]} tasks are counted as "${stateName(state as State)}", but there are ${
         counts[state]
       }`;
     });
   }
-  assert(m.nbytes === nbytes, () => `All results have ${nbytes} bytes, but it is counted as ${m.nbytes}`);
+  assert(m.nbytes === nbytes, () => `All results have ${nbytes} bytes, but the counter says ${m.nbytes}`);
   validateCollections(m);
   validatePeers(m);
   validateResources(m);
@@ -59,24 +59,24 @@ function validateLinks(m: WorkerMachine, ts: TaskState): void {
   assert(ts.recommended === State.NONE && ts.payload === null, "It has a recommendation");
   for (const worker of ts.whoHas) {
     assert(worker !== m.address, "This worker is among the peers that hold it");
-    assert(m.hasWhat.get(worker)?.has(ts), () => `"${worker}" holds it, but not the other way round`);
+    assert(m.hasWhat.get(worker)?.has(ts), () => `"${worker}" holds it, but hasWhat does not list it`);
   }
   for (const dependency of ts.dependencies) {
     assert(m.tasks.get(dependency.key) === dependency, () => `Dependency "${dependency.key}" is not known`);
-    assert(dependency.dependents.has(ts), () => `Dependency "${dependency.key}" does not know of it`);
+    assert(dependency.dependents.has(ts), () => `Dependency "${dependency.key}" has no edge back to it`);
   }
   for (const dependent of ts.dependents) {
     assert(m.tasks.get(dependent.key) === dependent, () => `Dependent "${dependent.key}" is not known`);
-    assert(dependent.dependencies.includes(ts), () => `Dependent "${dependent.key}" does not know of it`);
+    assert(dependent.dependencies.includes(ts), () => `Dependent "${dependent.key}" has no edge back to it`);
     assert(ts.state === State.MEMORY || !dependent.isReady(), () => `Dependent "${dependent.key}" is ready`);
   }
   for (const dependency of ts.waitingForData) {
-    assert(dependency.dependents.has(ts), () => `It waits for "${dependency.key}", no dependency`);
-    assert(dependency.waiters.has(ts), () => `"${dependency.key}" does not know that it waits`);
+    assert(dependency.dependents.has(ts), () => `It waits for "${dependency.key}", which is not a dependency`);
+    assert(dependency.waiters.has(ts), () => `"${dependency.key}" does not list it as a waiter`);
     assert(dependency.state !== State.MEMORY, () => `It waits for "${dependency.key}", which is here`);
   }
   for (const waiter of ts.waiters) {
-    assert(ts.dependents.has(waiter), () => `"${waiter.key}" waits for it and is no dependent`);
+    assert(ts.dependents.has(waiter), () => `"${waiter.key}" waits for it, but is not a dependent`);
   }
 }
 
@@ -85,17 +85,17 @@ function validateByState(m: WorkerMachine, ts: TaskState): void {
   assert((ts.state === State.READY) === m.ready.has(ts), "Its state and the heap of ready tasks disagree");
   assert(
     (ts.state === State.CONSTRAINED) === m.constrained.has(ts),
-    "Its state and the constrained disagree",
+    "Its state and the constrained queue disagree",
   );
-  assert((ts.state === State.MISSING) === m.missing.has(ts), "Its state and the missing disagree");
-  assert(isGoing(ts, State.EXECUTING) === m.executing.has(ts), "Its state and the executing disagree");
+  assert((ts.state === State.MISSING) === m.missing.has(ts), "Its state and the missing set disagree");
+  assert(isGoing(ts, State.EXECUTING) === m.executing.has(ts), "Its state and the executing set disagree");
   assert(
     isGoing(ts, State.LONG_RUNNING) === m.longRunning.has(ts),
-    "Its state and the long-running disagree",
+    "Its state and the long-running set disagree",
   );
   const isRun = m.executing.has(ts) || m.longRunning.has(ts);
-  assert(isRun === (ts.executingRunId !== null), "Its run and the executing disagree");
-  assert(isGoing(ts, State.FLIGHT) === m.inFlightTasks.has(ts), "Its state and the ones in flight disagree");
+  assert(isRun === (ts.executingRunId !== null), "Its executingRunId and the sets of running tasks disagree");
+  assert(isGoing(ts, State.FLIGHT) === m.inFlightTasks.has(ts), "Its state and the in-flight set disagree");
   switch (ts.state) {
     case State.WAITING:
       return validateWaiting(ts);
@@ -119,18 +119,18 @@ function validateByState(m: WorkerMachine, ts: TaskState): void {
     case State.MEMORY:
       return validateMemory(ts);
     case State.CANCELLED:
-      assert(ts.next === State.NONE, "It is cancelled and something is wanted");
+      assert(ts.next === State.NONE, "It is cancelled, but has a next state");
       return validateGoing(m, ts);
     case State.RESUMED:
-      assert(ts.next === (ts.previous === State.FLIGHT ? State.WAITING : State.FETCH), "Its next is odd");
+      assert(ts.next === (ts.previous === State.FLIGHT ? State.WAITING : State.FETCH), "Its next state does not match its previous one");
       return validateGoing(m, ts);
     case State.RELEASED:
-      assert(ts.dependents.size > 0, "It is not forgotten");
-      return assert(ts.waitingForData.size === 0, "It waits");
+      assert(ts.dependents.size > 0, "It has no dependents, but is not forgotten");
+      return assert(ts.waitingForData.size === 0, "It still waits for inputs");
     case State.ERROR:
-      return assert(ts.waitingForData.size === 0, "It waits");
+      return assert(ts.waitingForData.size === 0, "It still waits for inputs");
     default:
-      assert(false, "That is no state to rest in");
+      assert(false, "A task cannot stay in a transient state");
   }
 }
 
@@ -139,49 +139,49 @@ function isGoing(ts: TaskState, state: State): boolean {
   if (ts.state === State.CANCELLED || ts.state === State.RESUMED) return ts.previous === state;
   assert(
     ts.previous === State.NONE && ts.next === State.NONE,
-    "It is not cancelled and has a previous or a next",
+    "It is not cancelled, but has a previous or next state",
   );
   return ts.state === state;
 }
 
 function validateWaiting(ts: TaskState): void {
-  assert(ts.run !== null, "It has nothing to run");
-  assert(ts.waitingForData.size > 0, "It waits for nothing");
+  assert(ts.run !== null, "It has no run spec");
+  assert(ts.waitingForData.size > 0, "It has no missing inputs");
   for (const dependency of ts.dependencies) {
     const here = dependency.state === State.MEMORY;
     assert(
       here !== ts.waitingForData.has(dependency),
-      () => `Whether it waits for "${dependency.key}" is wrong`,
+      () => `Its waitingForData disagrees with the state of "${dependency.key}"`,
     );
   }
 }
 
 function validateRunnable(ts: TaskState): void {
-  assert(ts.run !== null, "It has nothing to run");
-  assert(ts.waitingForData.size === 0, "It waits");
+  assert(ts.run !== null, "It has no run spec");
+  assert(ts.waitingForData.size === 0, "It still waits for inputs");
 }
 
 function validateFetch(m: WorkerMachine, ts: TaskState): void {
-  assert(ts.whoHas.size > 0, "Nobody holds it");
+  assert(ts.whoHas.size > 0, "It has no holders");
   for (const worker of ts.whoHas) {
-    assert(m.dataNeeded.get(worker)?.has(ts), () => `It is not among what "${worker}" is needed for`);
+    assert(m.dataNeeded.get(worker)?.has(ts), () => `It is not in dataNeeded of "${worker}"`);
   }
 }
 
 function validateFlight(m: WorkerMachine, ts: TaskState): void {
-  assert(ts.comingFrom !== null, "It comes from nowhere");
-  assert(m.inFlightWorkers.get(ts.comingFrom)?.tasks.includes(ts), "Its transfer does not know of it");
+  assert(ts.comingFrom !== null, "It has no source peer");
+  assert(m.inFlightWorkers.get(ts.comingFrom)?.tasks.includes(ts), "Its transfer does not list it");
 }
 
 function validateMemory(ts: TaskState): void {
   assert(ts.nbytes >= 0, "Its result has no size");
-  assert(ts.waitingForData.size === 0, "It waits");
+  assert(ts.waitingForData.size === 0, "It still waits for inputs");
   assert(ts.run === null, "It keeps its arguments");
 }
 
 function validateGoing(m: WorkerMachine, ts: TaskState): void {
   if (ts.previous === State.FLIGHT) validateFlight(m, ts);
-  else assert(ts.run !== null, "It has nothing to run");
+  else assert(ts.run !== null, "It has no run spec");
 }
 
 function validateCollections(m: WorkerMachine): void {
@@ -199,7 +199,7 @@ function validateCollections(m: WorkerMachine): void {
 
 function validatePeers(m: WorkerMachine): void {
   for (const [worker, held] of m.hasWhat) {
-    assert(worker !== m.address && held.size > 0, () => `"${worker}" has no place among the peers`);
+    assert(worker !== m.address && held.size > 0, () => `"${worker}" is in hasWhat, but is this worker or holds nothing`);
     for (const ts of held) {
       assert(m.tasks.get(ts.key) === ts, () => `"${worker}" holds "${ts.key}", which is forgotten`);
       assert(ts.whoHas.has(worker), () => `"${ts.key}" does not know that "${worker}" holds it`);
@@ -209,7 +209,7 @@ function validatePeers(m: WorkerMachine): void {
     for (const ts of needed.tasks()) {
       assert(
         ts.state === State.FETCH && ts.whoHas.has(worker),
-        () => `"${ts.key}" is not needed of "${worker}"`,
+        () => `"${ts.key}" should not be in dataNeeded of "${worker}"`,
       );
     }
   }
@@ -221,11 +221,11 @@ function validatePeers(m: WorkerMachine): void {
     tasks += transfer.tasks.length;
   }
   assert(m.transferIncomingBytes === nbytes, () => {
-    return `Transfers have ${nbytes} bytes, but it is counted as ${m.transferIncomingBytes}`;
+    return `Transfers have ${nbytes} bytes, but the counter says ${m.transferIncomingBytes}`;
   });
   assert(
     m.inFlightTasks.size === tasks,
-    () => `${tasks} tasks are in flight, but ${m.inFlightTasks.size} say so`,
+    () => `Transfers list ${tasks} tasks, but the in-flight set has ${m.inFlightTasks.size}`,
   );
 }
 

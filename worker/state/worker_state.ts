@@ -74,7 +74,7 @@ export class WorkerState {
     ensureComputing(m);
     ensureCommunicating(m);
     tellThreads(m);
-    assert(m.recommendations.pop() === undefined, "Transitions are left when all is said");
+    assert(m.recommendations.pop() === undefined, "Recommendations remain after all stimuli were handled");
     if (m.validate) validateMachine(m);
     const { instructions } = m;
     m.instructions = [];

@@ -517,7 +517,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "a task is run twice",
     seeds: 5,
-    sign: /twice at a time|holds its operands twice/,
+    sign: /twice at a time|holds its inputs twice/,
     make: () => new WorkerBug(runsTwice),
   },
   {

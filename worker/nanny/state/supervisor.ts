@@ -211,7 +211,7 @@ export class Supervisor {
     } else {
       const most = this.#hasLoaded ? this.#options.hangSeconds : LOADING_SECONDS;
       if (this.#silence <= most) return;
-      this.#log("warning", `Worker gave no sign of life for ${most} s. Restarting...`);
+      this.#log("warning", `Worker sent no heartbeat for ${most} s. Restarting...`);
       this.#kill();
     }
   }
@@ -229,7 +229,7 @@ export class Supervisor {
     // Deno also exits with 1 when it panics. A registered worker never uses that code itself.
     const isPanic = code === ExitCode.refused && this.#phase === "running";
     if (!wasTold && signal === null && FINAL_CODES.includes(code) && !isPanic) {
-      this.#log("error", `Worker ended with ${code}, and is not started again`);
+      this.#log("error", `Worker exited with code ${code}, and will not be restarted`);
       return this.#end(code);
     }
     const how = signal === null ? `exited with status ${code}` : `was killed by ${signal}`;

@@ -159,8 +159,8 @@ Deno.test("Supervisor logs what happened and what it does", () => {
     "warning: Restarting worker in 2 s: it died 2 times in a row",
   ]);
   assertEquals(logOf(KILLED, UP, exit(0)).slice(2), ["info: Restarting worker"]); // its lifetime was over
-  assertEquals(logOf(exit(3)), ["error: Worker ended with 3, and is not started again"]);
-  assertEquals(logOf(ALIVE, ...ticks(4)), ["warning: Worker gave no sign of life for 3 s. Restarting..."]);
+  assertEquals(logOf(exit(3)), ["error: Worker exited with code 3, and will not be restarted"]);
+  assertEquals(logOf(ALIVE, ...ticks(4)), ["warning: Worker sent no heartbeat for 3 s. Restarting..."]);
   assertEquals(logOf({ op: "restart", reason: "why" }, exit(0)), [
     "info: Nanny asking worker to close. Reason: why",
   ]);
