@@ -29,21 +29,21 @@ import { type MeasuredWorker, workerMetrics } from "./monitoring/prometheus.ts";
 const logger = getLogger("distributed.worker");
 
 /** Number of log lines on the status page. */
-const LINES = 100;
+const LOG_LINES = 100;
 
 /** The view of a registered worker that the HTTP routes read. */
-export interface ShownWorker extends MeasuredWorker, ServedWorker {
+export interface HttpWorkerView extends MeasuredWorker, ServedWorker {
   /** The reason why the worker is not accepting tasks; undefined if it is ready. */
   readonly whyNotReady: string | undefined;
 }
 
 /** The HTTP listeners of one worker. They stay open when the worker re-registers. */
 export class WorkerHttp implements AsyncDisposable {
-  readonly #sides: HttpSides;
+  readonly #listeners: HttpSides;
   readonly #ticks: Ticks;
 
   private constructor(sides: HttpSides, ticks: Ticks) {
-    this.#sides = sides;
+    this.#listeners = sides;
     this.#ticks = ticks;
   }
 
@@ -55,7 +55,7 @@ export class WorkerHttp implements AsyncDisposable {
   static async start(
     options: WorkerOptions,
     credentials: WorkerCredentials,
-    worker: () => ShownWorker | undefined,
+    worker: () => HttpWorkerView | undefined,
   ): Promise<WorkerHttp> {
     const { config = currentConfig() } = options;
     const limits = linkLimits(config, options.limits);
@@ -70,17 +70,17 @@ export class WorkerHttp implements AsyncDisposable {
 
   /** HTTP ports, keyed by Dask's service names. */
   get services(): Readonly<Record<string, number>> {
-    return this.#sides.services;
+    return this.#listeners.services;
   }
 
   /** Logs the HTTP URLs, using the host of the worker's `address`. */
   announce(address: string): void {
-    this.#sides.announce(logger, parseAddress(address).host);
+    this.#listeners.announce(logger, parseAddress(address).host);
   }
 
   /** Stops listening and closes all connections. Idempotent. */
   async close(): Promise<void> {
-    await this.#sides.close();
+    await this.#listeners.close();
     this.#ticks[Symbol.dispose]();
   }
 
@@ -91,7 +91,7 @@ export class WorkerHttp implements AsyncDisposable {
 }
 
 function workerRoutes(
-  worker: () => ShownWorker | undefined,
+  worker: () => HttpWorkerView | undefined,
   ticks: Ticks,
   credentials: Credentials,
   namespace: string,
@@ -126,7 +126,7 @@ function workerRoutes(
 
 /** Renders the status page. Only administrators see the log, which can contain arguments and results. */
 function statusPage(
-  worker: ShownWorker | undefined,
+  worker: HttpWorkerView | undefined,
   whyNotReady: string | undefined,
   access: ClientAccess,
 ): Response {
@@ -134,7 +134,7 @@ function statusPage(
   if (worker === undefined) return htmlPage("Dask worker", "", markup`<p>The worker is ${state}.</p>`, 503);
   const { nthreads, memoryLimit, schedulerAddress, numbers: { state: machine, store, usage } } = worker;
   const limit = memoryLimit === null ? "" : ` of ${bytesText(memoryLimit)}`;
-  const lines = recentLines("distributed.worker", LINES).map(([, line]) => line);
+  const lines = recentLines("distributed.worker", LOG_LINES).map(([, line]) => line);
   const log = access === "administer" ? markup`<h2>Log</h2>\n<pre>${lines.join("\n")}</pre>` : "";
   return htmlPage(
     `Dask worker ${worker.name}`,

@@ -38,7 +38,7 @@ const PONG = new TextEncoder().encode("pong");
  * Maximum bytes read from disk for one request. Results stay in memory until they are sent, so a client that
  * gathers everything could otherwise exhaust it. Same as `distributed.worker.transfer.message-bytes-limit`.
  */
-const READ_AT_ONCE = 50_000_000;
+const DISK_READ_BYTES_MAX = 50_000_000;
 
 /** Maximum bytes of results inlined in one reply. They are copied synchronously, and keys may repeat. */
 const REPLY_INLINE_BYTES = 2 ** 20;
@@ -94,7 +94,7 @@ export interface ServedWorker {
 export function workerOperations(
   store: Store,
   worker: () => ServedWorker | undefined,
-  takeData: (data: ReadonlyMap<Key, Serialized>, giver?: Comm) => Omit<UpdateWorkerDataReply, "status">,
+  takeData: (data: ReadonlyMap<Key, Serialized>, sender?: Comm) => Omit<UpdateWorkerDataReply, "status">,
   transfersMax: number,
   transfers: Transfers = new Transfers(systemClock),
 ): Handlers<typeof WORKER_OPERATIONS> {
@@ -196,12 +196,12 @@ class DataServer {
   ): Promise<GetDataReply | typeof DONT_REPLY | ReadAhead> {
     if (this.#isBusyFor(comm)) return { status: "busy" };
     // Check before reading from disk, because a rejected worker retries several times a second.
-    if (who !== null && keys.some((key) => this.#transfers.isTaken(key))) return { status: "busy" };
+    if (who !== null && keys.some((key) => this.#transfers.isSaturated(key))) return { status: "busy" };
     const unread = keys.length > 1 ? this.#store.unread?.(keys) ?? 0 : 0;
-    const most = Math.min(READ_AT_ONCE, Math.ceil(TRANSFER_SHARE * (this.#memoryLimit() || Infinity)));
-    if (unread > most && !isPython(comm.peerInfo)) {
+    const maxBytes = Math.min(DISK_READ_BYTES_MAX, Math.ceil(TRANSFER_SHARE * (this.#memoryLimit() || Infinity)));
+    if (unread > maxBytes && !isPython(comm.peerInfo)) {
       // The peer reacts by splitting the request in two. Python peers would not, so they are exempt.
-      await comm.write(errorReply(tooLarge("bytes", unread, most)));
+      await comm.write(errorReply(tooLarge("bytes", unread, maxBytes)));
       return DONT_REPLY;
     }
     const taken = this.#store.take(keys);

@@ -34,10 +34,10 @@ const REJOIN_MS = 30_000;
 /**
  * Milliseconds between attempts that fail immediately, for example because the scheduler rejects the worker.
  */
-const PAUSE_MS = 500;
+const RETRY_MS = 500;
 
 /** Resources that outlive a single registration. */
-interface Lasting {
+interface SharedResources {
   readonly http: WorkerHttp | undefined;
   readonly credentials: WorkerCredentials;
 }
@@ -60,7 +60,7 @@ export class RejoiningWorker {
   readonly #lifetime: Lifetime;
   readonly #http: WorkerHttp | undefined;
   /** Aborted when the worker is asked to close. */
-  readonly #end = new AbortController();
+  readonly #closeRequest = new AbortController();
   readonly #exporting = new DisposableStack();
 
   private constructor(
@@ -69,7 +69,7 @@ export class RejoiningWorker {
     parts: WorkerParts,
     shell: WorkerShell,
     lifetime: LifetimeOptions,
-    { http, credentials }: Lasting,
+    { http, credentials }: SharedResources,
   ) {
     this.#http = http;
     this.#credentials = credentials;
@@ -87,7 +87,7 @@ export class RejoiningWorker {
       const read = () => workerMetrics(this.#shell, ticks, credentials.own.facts());
       this.#exporting.use(ExportedNumbers.open(read, () => ({ worker: this.#shell.name })));
     }
-    this.finished = this.#live();
+    this.finished = this.#run();
     this.finished.catch(() => {}); // avoids an unhandled rejection if nobody awaits it
   }
 
@@ -144,7 +144,7 @@ export class RejoiningWorker {
     workers: readonly RejoiningWorker[],
     options?: LeaveOptions,
   ): Promise<void> {
-    for (const worker of workers) worker.#end.abort();
+    for (const worker of workers) worker.#closeRequest.abort();
     await WorkerShell.closeGracefully(workers.map((worker) => worker.#shell), options);
     await Promise.all(workers.map((worker) => worker.close()));
   }
@@ -161,14 +161,14 @@ export class RejoiningWorker {
 
   /** Leaves the cluster and closes the worker. Idempotent. */
   async close(): Promise<void> {
-    this.#end.abort();
+    this.#closeRequest.abort();
     await this.#shell.close();
     await this.finished.catch(() => {}); // errors are reported through `finished`, not by `close`
   }
 
-  async #live(): Promise<void> {
+  async #run(): Promise<void> {
     try {
-      await this.#liveOn();
+      await this.#runRegistrations();
     } finally {
       this.#lifetime[Symbol.dispose]();
       this.#exporting.dispose();
@@ -177,15 +177,15 @@ export class RejoiningWorker {
     }
   }
 
-  async #liveOn(): Promise<void> {
+  async #runRegistrations(): Promise<void> {
     for (;;) {
       await this.#shell.finished;
       const { lost } = this.#shell;
-      if (lost === undefined || this.#end.signal.aborted) return;
+      if (lost === undefined || this.#closeRequest.signal.aborted) return;
       const next = await this.#rejoin(lost);
       if (next === undefined) return;
       this.#shell = next;
-      if (this.#end.signal.aborted) await next.close(); // closed just after the start succeeded
+      if (this.#closeRequest.signal.aborted) await next.close(); // closed just after the start succeeded
       else this.onRejoin();
     }
   }
@@ -203,7 +203,7 @@ export class RejoiningWorker {
       try {
         return await this.#startAgain(Math.max(end - this.#clock.now(), 1));
       } catch (error) {
-        if (this.#end.signal.aborted) return undefined;
+        if (this.#closeRequest.signal.aborted) return undefined;
         if (this.#clock.now() >= end) {
           const text = `${lost.message}. Reconnecting failed: ${messageOf(error)}`;
           logger.error(text);
@@ -215,7 +215,7 @@ export class RejoiningWorker {
         cause = error;
       }
       // the next attempt notices an abort
-      await this.#clock.sleep(PAUSE_MS, this.#end.signal).catch(() => {});
+      await this.#clock.sleep(RETRY_MS, this.#closeRequest.signal).catch(() => {});
     }
   }
 
@@ -227,7 +227,7 @@ export class RejoiningWorker {
         ...this.#options,
         config: reloadConfig(config),
         deathTimeout,
-        signal: this.#end.signal,
+        signal: this.#closeRequest.signal,
       },
       this.#credentials,
       this.#parts,

@@ -72,7 +72,7 @@ import type { Transfers } from "./driver/transfers.ts";
 const logger = getLogger("distributed.worker");
 
 /** Milliseconds to wait for the stream to break after writing to a scheduler that may be gone. */
-const FORGOTTEN_MS = 1000;
+const STREAM_PROBE_MS = 1000;
 
 /** The reason for a disconnect when the scheduler restarts its workers and expects them to register again. */
 export class Restarted extends Error {
@@ -174,13 +174,13 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   /** Whether a client has subscribed to the console output of tasks. */
   #isConsoleWanted = false;
   /** Whether the worker is registered, and so must unregister when it closes. */
-  #isMember = false;
+  #isRegistered = false;
   /** Set once the worker is retiring. From then on, the scheduler is expected to forget it. */
   #leaving: LeaveOptions | undefined;
   /** Number of threads that cannot be terminated. */
   #lostThreads = 0;
   /** The error that `finished` rejects with when the worker closes itself because it lost threads. */
-  #reason: Error | undefined;
+  #exitError: Error | undefined;
 
   /** Takes ownership of `resources`. Use `startWorkerShell`, which also registers the worker. */
   constructor(options: WorkerOptions, resources: WorkerResources, parts: WorkerParts) {
@@ -288,7 +288,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
           signal,
         ),
       onUnknown: (isLost) => this.#onUnknown(isLost),
-      mostMs: this.#pool.liveness.beatMs(comm),
+      maxIntervalMs: this.#pool.liveness.beatMs(comm),
     });
   }
 
@@ -322,7 +322,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   /** The reason why the worker is not accepting tasks; undefined if it is ready. */
   get whyNotReady(): string | undefined {
     if (this.#closing !== undefined) return this.lost === undefined ? "closing" : "looking for a scheduler";
-    return this.#isMember ? this.#status.pause : "registering";
+    return this.#isRegistered ? this.#status.pause : "registering";
   }
 
   /** The data sources for Prometheus metrics and the status page. */
@@ -346,7 +346,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
 
   /** Moves the results of `workers` to other workers, then closes `workers`; see `Worker.closeGracefully`. */
   static async closeGracefully(workers: readonly WorkerShell[], options?: LeaveOptions): Promise<void> {
-    const leaving = workers.filter((worker) => worker.#isMember && worker.#closing === undefined);
+    const leaving = workers.filter((worker) => worker.#isRegistered && worker.#closing === undefined);
     const [first] = leaving;
     if (first !== undefined) await first.#askToRetire(leaving, options);
     await Promise.all(workers.map((worker) => worker.close()));
@@ -389,18 +389,18 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   async register(deadline: Deadline, plugins: readonly WorkerPlugin[], signal?: AbortSignal): Promise<void> {
     this.#watchScheduler();
     const reply = await this.#stream.register(this.#report.registration(), this.#pool, deadline.signal);
-    this.#isMember = true;
+    this.#isRegistered = true;
     logStart(this, String(this.#memory ?? "no limit"));
     this.#scope.add(() => this.#read());
     this.#heartbeats.start(reply);
     await this.plugins.start(plugins, reply["worker-plugins"] ?? {}, signal);
-    this.#tellStatus("running"); // the scheduler sends tasks from now on
+    this.#sendStatus("running"); // the scheduler sends tasks from now on
     this.#memory?.watch({
       hasNanny: this.#nanny !== null,
       used: () => processUsage().memory,
       isBusy: () => Object.keys(this.performer.executing()).length > 0,
       onScarce: () => [this.#executor, this.#actors].forEach((threads) => threads.collectGarbage()),
-      onPause: (isPaused) => this.#status.setShort(isPaused),
+      onPause: (isPaused) => this.#status.setLowMemory(isPaused),
     });
   }
 
@@ -427,13 +427,13 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       address,
       // The scheduler answers a registration immediately, so silence counts only until then. If the stream
       // dies later, a heartbeat reply reveals it.
-      isRegular: () => !this.#isMember,
+      isRegular: () => !this.#isRegistered,
       patience: () => SCHEDULER_PATIENCE,
       signs: () => this.#heartbeats.answers + (comm.receivedBytes ?? 0),
     });
   }
 
-  #tellStatus(status: WorkerStatus): void {
+  #sendStatus(status: WorkerStatus): void {
     const stimulus_id = `worker-status-change-${this.name}`;
     this.#stream.send({ op: "worker-status-change", status, stimulus_id });
   }
@@ -442,11 +442,11 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   #changeStatus(status: WorkerStatus): void {
     const op = status === "running" ? "unpause" : "pause";
     this.performer.handle([{ op, stimulus_id: this.performer.stimulusId(op) }]);
-    this.#tellStatus(status);
+    this.#sendStatus(status);
   }
 
   /** Forwards a line of a task's console output to the scheduler, if a client has subscribed. */
-  tellConsole(line: ConsoleLine): void {
+  forwardConsole(line: ConsoleLine): void {
     if (!this.#isConsoleWanted || this.#closing !== undefined) return;
     this.#stream.send({ op: "log-event", topic: [CONSOLE_TOPIC], msg: { ...line, key: keyText(line.key) } });
   }
@@ -454,7 +454,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   async #read(): Promise<void> {
     const commands = new Commands(this.performer, {
       onClose: (reason) => {
-        this.#isMember = false;
+        this.#isRegistered = false;
         if (this.#closing === undefined) logger.info(`Told to close: ${reason}`);
         if (reason === RESTART) this.lost = new Restarted();
         this.closeSoon();
@@ -463,12 +463,12 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
         this.#pool.remove(peer); // fails pending fetches, so that they try other holders
         this.actorRoutes.remove(peer);
       },
-      onStatus: (status) => this.#status.setWished(status),
+      onStatus: (status) => this.#status.setRequested(status),
       onConsole: (isWanted) => this.#isConsoleWanted = isWanted,
     });
     try {
       const { error } = await this.#stream.read(commands.receive);
-      this.#isMember = false;
+      this.#isRegistered = false;
       if (this.#closing === undefined) this.#onLost(error);
     } catch (error) {
       logger.error(`Closing: invalid message from the scheduler: ${messageOf(error)}`);
@@ -495,7 +495,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#leaving = {};
     this.#stream.send({ op: "keep-alive" });
     this.#scope.add(async (signal) => {
-      await this.#platform.clock.sleep(FORGOTTEN_MS, signal);
+      await this.#platform.clock.sleep(STREAM_PROBE_MS, signal);
       logger.warning("Closing: the scheduler does not know this worker, which was retired");
       this.closeSoon();
     });
@@ -516,9 +516,9 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   onThreads(threads: Threads): void {
     this.performer.onThreads(threads);
     this.#lostThreads = threads.lostCount;
-    if (this.#reason !== undefined) return;
-    this.#reason = reasonToEnd(threads, this.nthreads);
-    if (this.#reason !== undefined) void WorkerShell.closeGracefully([this], { timeout: MOVING_MS });
+    if (this.#exitError !== undefined) return;
+    this.#exitError = reasonToEnd(threads, this.nthreads);
+    if (this.#exitError !== undefined) void WorkerShell.closeGracefully([this], { timeout: MOVING_MS });
   }
 
   /** Handles a bug: closes the worker, because continuing could give wrong results. */
@@ -545,7 +545,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.performer.close();
     if (!this.plugins.isEmpty) await this.plugins.close();
     await this.#listener.close();
-    await this.#leave();
+    await this.#unregister();
     this.#scope.abort();
     this.#stream.abort();
     await Promise.all([this.#executor.close(), this.#actors.close(), this.#runThreads.close()]);
@@ -553,16 +553,16 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     await Promise.all([this.#pool.close(), this.actorRoutes.close()]);
     await this.#scope.idle();
     await this.#memory?.[Symbol.asyncDispose]();
-    if (this.#reason === undefined) this.#finish.resolve();
-    else this.#finish.reject(this.#reason);
+    if (this.#exitError === undefined) this.#finish.resolve();
+    else this.#finish.reject(this.#exitError);
   }
 
   /** Unregisters, so that the scheduler does not count the exit as a crash. */
-  async #leave(): Promise<void> {
-    if (!this.#isMember || this.#stream.comm.closed || this.#leaving?.blamesTasks === true) return;
+  async #unregister(): Promise<void> {
+    if (!this.#isRegistered || this.#stream.comm.closed || this.#leaving?.blamesTasks === true) return;
     await sayGoodbye(this.schedulerAddress, this.#platform.clock, async (signal) => {
-      const goodbye = { address: this.address, stimulus_id: `worker-close-${this.name}` };
-      await this.#pool.call(this.schedulerAddress, SCHEDULER_OPERATIONS.unregister, goodbye, signal);
+      const request = { address: this.address, stimulus_id: `worker-close-${this.name}` };
+      await this.#pool.call(this.schedulerAddress, SCHEDULER_OPERATIONS.unregister, request, signal);
       await this.#stream.end(signal);
     });
   }

@@ -50,7 +50,7 @@ export async function startWorkerShell(
   const startExecutor = parts.startExecutor ?? await chooseExecutor(options, config);
   const settings = workerSettings(options, config);
   const links = { ...credentials.links, ...linkSettings("worker", config), limits: settings.limits };
-  const wishes = checkAddresses(address, options, links, config);
+  const addresses = checkAddresses(address, options, links, config);
   const preloads = await preloadPlugins<PluginWorker>(options, config, "distributed.worker", logger);
   const { signal, deathTimeout: timeout } = options;
 
@@ -63,7 +63,7 @@ export async function startWorkerShell(
     : undefined;
   const store = parts.makeStore?.() ?? (memory as WorkerMemory).store;
 
-  using search = new SchedulerSearch(wishes.scheduler, { signal, timeout, links, platform, logger });
+  using search = new SchedulerSearch(addresses.scheduler, { signal, timeout, links, platform, logger });
   const comm = await search.reach();
   stack.defer(() => comm.abort());
 
@@ -87,7 +87,7 @@ export async function startWorkerShell(
       access: accessGuard({ role: "worker", context: links.context }),
     }),
   );
-  const listener = await listenForPeers(server, comm, wishes);
+  const listener = await listenForPeers(server, comm, addresses);
   const contact = await contactOf(listener, options, platform.clock);
 
   const startThreads: StartExecutor = (given) =>
@@ -99,7 +99,7 @@ export async function startWorkerShell(
       serveLinks: (answer, permissions) =>
         new TaskLinkServer(() => credentials.ofTasks.options(), answer, permissions),
       callActor: (...args) => self.shell?.actorRoutes.call(...args),
-      onConsole: (line) => self.shell?.tellConsole(line),
+      onConsole: (line) => self.shell?.forwardConsole(line),
       ...given,
     });
   const executor = stack.use(
@@ -116,12 +116,12 @@ export async function startWorkerShell(
   const resources = { platform, settings, ...network, executor, startThreads, store, memory };
   const shell = self.shell = stack.use(new WorkerShell(options, resources, parts));
   // Registration gets a fresh deadline, because starting the threads can take a while.
-  const gaveUp = (ms: number) =>
+  const timedOut = (ms: number) =>
     new TimeoutError(
       `"${comm.peerAddress}" accepted the connection, but did not answer within ${ms / 1000} s. ` +
         `Can it reach this worker at "${contact}"? It checks that before it answers`,
     );
-  using deadline = new Deadline({ signal, timeout }, gaveUp, platform.clock);
+  using deadline = new Deadline({ signal, timeout }, timedOut, platform.clock);
   await shell.register(deadline, [...preloads, ...options.plugins ?? []], signal);
   stack.move();
   return shell;

@@ -88,7 +88,7 @@ export class ActorRoutes {
     };
     try {
       if (permissions !== undefined) checkNet(request.worker, permissions);
-      if (!await this.#isDirect(request.worker)) return await this.#callByLink(request, pass, signal);
+      if (!await this.#isDirect(request.worker)) return await this.#callRemote(request, pass, signal);
       const answer = this.#parts.actors.call(request.actor, request.calls, signal, RESULT_BYTES);
       for await (const part of answer) pass(part);
     } catch (error) {
@@ -114,7 +114,7 @@ export class ActorRoutes {
     return context !== undefined && this.#caller.admit(context, EXECUTE.access, now);
   }
 
-  async #callByLink(
+  async #callRemote(
     { worker, actor, calls }: TaskCalls,
     onPart: OnPart,
     signal: AbortSignal,

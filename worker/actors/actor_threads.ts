@@ -25,7 +25,7 @@ export const ACTORS_PER_THREAD = 500;
  * Maximum number of actors that a thread constructs concurrently. Each needs memory, and its timeout keeps
  * running while the others compute.
  */
-const MAKINGS_MAX = 16;
+const CONSTRUCTIONS_MAX = 16;
 /** Milliseconds that an empty shared thread is kept for new actors. */
 const IDLE_MS = 1000;
 
@@ -55,7 +55,7 @@ export interface ActorThreadsParts {
 }
 
 /** Receives the outcome of a request. */
-type Taker = (outcome: ExecutionOutcome) => void;
+type OutcomeHandler = (outcome: ExecutionOutcome) => void;
 
 /** A single-threaded executor that hosts actors, with its pending requests. */
 export class ActorThread {
@@ -68,10 +68,10 @@ export class ActorThread {
   #actors = 0;
   /** Number of dropped actors whose calls may still be blocking the thread. */
   #orphaning = 0;
-  readonly #takers = new TextMap<Key, Taker>();
+  readonly #handlers = new TextMap<Key, OutcomeHandler>();
   /** Actor constructions that are running (`#making`) and queued (`#toMake`). */
   readonly #making = new TextSet<Key>();
-  readonly #toMake = new TextMap<Key, readonly [ExecutionRequest, Taker]>();
+  readonly #toMake = new TextMap<Key, readonly [ExecutionRequest, OutcomeHandler]>();
   #count = 0;
 
   constructor({ start, onSecede }: ActorThreadsParts, isShared: boolean) {
@@ -82,7 +82,7 @@ export class ActorThread {
       keepsState: true,
       isIrreplaceable: isShared,
       onSecede: (key, seconds) => {
-        this.endTurn(key); // it may be waiting for an actor queued behind it
+        this.endConstruction(key); // it may be waiting for an actor queued behind it
         onSecede(key, seconds);
       },
       onOutcomes: (outcomes) => outcomes.forEach((outcome) => this.#take(outcome)),
@@ -91,7 +91,7 @@ export class ActorThread {
 
   /** Whether any request is pending. */
   get hasRequests(): boolean {
-    return this.#takers.size > 0;
+    return this.#handlers.size > 0;
   }
 
   /** Whether the thread hosts no actors. */
@@ -115,7 +115,7 @@ export class ActorThread {
   }
 
   #has(key: Key): boolean {
-    return this.#takers.has(key) || this.#toMake.has(key);
+    return this.#handlers.has(key) || this.#toMake.has(key);
   }
 
   /** Whether the construction of this actor is still queued. */
@@ -130,8 +130,8 @@ export class ActorThread {
   }
 
   /** Sends requests to the executor, which must have started. `take` receives their outcomes. */
-  execute(requests: readonly ExecutionRequest[], take: Taker): void {
-    for (const { key } of requests) this.#takers.set(key, take);
+  execute(requests: readonly ExecutionRequest[], take: OutcomeHandler): void {
+    for (const { key } of requests) this.#handlers.set(key, take);
     this.executor?.execute(requests);
   }
 
@@ -147,21 +147,21 @@ export class ActorThread {
     });
   }
 
-  /** Queues a request that constructs an actor. It occupies a construction slot until {@linkcode endTurn}. */
-  make(request: ExecutionRequest, take: Taker): void {
+  /** Queues a request that constructs an actor. It occupies a construction slot until {@linkcode endConstruction}. */
+  make(request: ExecutionRequest, take: OutcomeHandler): void {
     this.#toMake.set(request.key, [request, take]);
-    this.#beginTurns();
+    this.#startConstructions();
   }
 
   /** Frees an actor's construction slot, or cancels its construction if that is still queued. */
-  endTurn(key: Key): void {
+  endConstruction(key: Key): void {
     this.#toMake.delete(key);
-    if (this.#making.delete(key)) this.#beginTurns();
+    if (this.#making.delete(key)) this.#startConstructions();
   }
 
-  #beginTurns(): void {
+  #startConstructions(): void {
     for (const [key, [request, take]] of this.#toMake) {
-      if (this.#making.size >= MAKINGS_MAX) return;
+      if (this.#making.size >= CONSTRUCTIONS_MAX) return;
       this.#toMake.delete(key);
       this.#making.add(key);
       this.execute([request], take);
@@ -169,8 +169,8 @@ export class ActorThread {
   }
 
   #take(outcome: ExecutionOutcome): void {
-    const take = this.#takers.get(outcome.key);
-    this.#takers.delete(outcome.key);
+    const take = this.#handlers.get(outcome.key);
+    this.#handlers.delete(outcome.key);
     take?.(outcome);
   }
 }

@@ -28,7 +28,7 @@ const LOST: ActorReply = { status: "lost" };
 const UNKNOWN = { kind: "unknown" } as const;
 
 /** Milliseconds that finished replies wait for the next call, so that they can be sent together. */
-const PATIENCE_MS = 2;
+const LINGER_MS = 2;
 /** A partial reply is sent once it holds this many bytes of results. */
 const PART_BYTES = 2 ** 20;
 /**
@@ -153,7 +153,7 @@ export class Actors implements AsyncDisposable {
         series = actor.call(calls.slice(first, first + Math.max(count, 1)));
       }
       const next = orAborted(this.#takeReplies(key, actor, series), signal);
-      if (replies.length > 0 && (bytes >= PART_BYTES || !await this.#isSoon(next))) {
+      if (replies.length > 0 && (bytes >= PART_BYTES || !await this.#settlesSoon(next))) {
         next.catch(() => {}); // awaited below
         yield { replies, hasMore: true };
         replies = [];
@@ -169,10 +169,10 @@ export class Actors implements AsyncDisposable {
     yield { replies, hasMore: false };
   }
 
-  /** Returns whether `call` settles within `PATIENCE_MS`. */
-  async #isSoon(call: Promise<unknown>): Promise<boolean> {
+  /** Returns whether `call` settles within `LINGER_MS`. */
+  async #settlesSoon(call: Promise<unknown>): Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>();
-    const cancel = this.#parts.clock.timer(PATIENCE_MS, () => resolve(false));
+    const cancel = this.#parts.clock.timer(LINGER_MS, () => resolve(false));
     const ended = () => resolve(true);
     call.then(ended, ended);
     try {
@@ -294,7 +294,7 @@ class Actor {
     executor.addFunction(this.#maker, encodeMsgpack({ kind: "actor", id: this.#caller, body }));
     executor.addFunction(this.#caller, encodeMsgpack({ kind: "actor-call", id: this.#caller }));
     this.thread.make(this.making, (outcome) => {
-      this.thread.endTurn(this.#key);
+      this.thread.endConstruction(this.#key);
       this.making = undefined;
       this.#onMade(outcome);
     });
@@ -308,8 +308,8 @@ class Actor {
       return [call];
     }
     const requests: ExecutionRequest[] = [];
-    const handed = this.thread.executor?.runsSeries ? calls : calls.slice(0, 1);
-    const series = handed.map((args) => { // hot: per call
+    const submitted = this.thread.executor?.runsSeries ? calls : calls.slice(0, 1);
+    const series = submitted.map((args) => { // hot: per call
       const request = this.#request(this.#caller, args, requests.at(-1)?.key);
       requests.push(request);
       const call = new Call();
@@ -341,7 +341,7 @@ class Actor {
   /** Ends the pending calls, and rejects new ones. */
   close(): void {
     this.#isClosed = true;
-    this.thread.endTurn(this.#key);
+    this.thread.endConstruction(this.#key);
     const { executor, isShared } = this.thread;
     if (executor === undefined) return;
     // Withdraw calls that have not started, so that clients can safely resend them. The executor reports

@@ -23,7 +23,7 @@ const KEY = "run" as Key;
 const LIFE_MS = 30_000;
 
 /** Milliseconds that queued calls wait, while all threads are busy and none finishes, before they fail. */
-const PATIENCE_MS = 30_000;
+const QUEUE_TIMEOUT_MS = 30_000;
 
 /** Per-call overhead outside the thread, in ms. If calls are shorter than this, one thread is enough. */
 const CALL_MS = 2;
@@ -34,7 +34,7 @@ const [PAUSE_MS, PAUSES] = [40, 5];
 const UNTIMED = { calls: 0, meanMs: 0, pauses: 0 };
 
 /** Which queued call gets the next thread. */
-type Turn = "oldest" | "latest";
+type QueueEnd = "oldest" | "latest";
 
 /**
  * A worker's thread pool for `Client.run`. Starting a thread is slow and costs about 20 MiB, so one idle
@@ -58,7 +58,7 @@ export class RunThreads {
   #timed = UNTIMED;
   /** Cancels the timer that fails the queued calls. */
   #cancelRefusal: (() => void) | undefined;
-  #kept: { readonly thread: RunThread; readonly cancelEnd: () => void } | undefined;
+  #idle: { readonly thread: RunThread; readonly cancelEnd: () => void } | undefined;
 
   /**
    * Creates an empty pool.
@@ -80,7 +80,7 @@ export class RunThreads {
     if (!isBody(request.body)) {
       throw new MessageError(`Cannot handle "run": there is no function in its body`);
     }
-    const thread = this.#takeKept() ?? await this.#nextThread(signal);
+    const thread = this.#takeIdle() ?? await this.#nextThread(signal);
     let isKept = false;
     try {
       const reply = await orAborted(thread.call(request), signal);
@@ -96,7 +96,7 @@ export class RunThreads {
 
   /** Stops the idle thread, and rejects queued calls. A busy thread stops when its call finishes. */
   async close(): Promise<void> {
-    this.#endKept();
+    this.#endIdle();
     await this.#scope.close();
     this.#serveWaiting();
   }
@@ -115,7 +115,7 @@ export class RunThreads {
     if (this.#isStarting || this.#waiting.size === 0) return;
     if (this.#scope.signal.aborted) return this.#refuseWaiting("the worker is closing");
     if (this.#threads < this.#maxThreads) this.#scope.add((closing) => this.#startThreads(closing));
-    else this.#cancelRefusal ??= this.#clock.timer(PATIENCE_MS, () => this.#losePatience());
+    else this.#cancelRefusal ??= this.#clock.timer(QUEUE_TIMEOUT_MS, () => this.#onQueueTimeout());
   }
 
   #stopRefusalTimer(): void {
@@ -123,10 +123,10 @@ export class RunThreads {
     this.#cancelRefusal = undefined;
   }
 
-  #losePatience(): void {
+  #onQueueTimeout(): void {
     this.#refuseWaiting(
       `this worker's ${this.#threads} threads for client.run are busy, and no call has finished for ` +
-        `${PATIENCE_MS / 1000} s. Give such calls a timeout, and use tasks for long-running work`,
+        `${QUEUE_TIMEOUT_MS / 1000} s. Give such calls a timeout, and use tasks for long-running work`,
     );
   }
 
@@ -183,7 +183,7 @@ export class RunThreads {
     }
   }
 
-  #takeWaiting(which: Turn): PromiseWithResolvers<RunThread> | undefined {
+  #takeWaiting(which: QueueEnd): PromiseWithResolvers<RunThread> | undefined {
     const [call] = which === "oldest" ? this.#waiting : [...this.#waiting].slice(-1);
     if (call !== undefined) this.#removeWaiting(call);
     return call;
@@ -202,9 +202,9 @@ export class RunThreads {
     }
   }
 
-  #takeKept(): RunThread | undefined {
-    const kept = this.#kept;
-    this.#kept = undefined;
+  #takeIdle(): RunThread | undefined {
+    const kept = this.#idle;
+    this.#idle = undefined;
     kept?.cancelEnd();
     return kept?.thread;
   }
@@ -215,7 +215,7 @@ export class RunThreads {
   }
 
   /** Gives a thread to a queued call, or keeps it as the idle thread. Returns false if it is not needed. */
-  #passOn(thread: RunThread, which: Turn): boolean {
+  #passOn(thread: RunThread, which: QueueEnd): boolean {
     const call = this.#takeWaiting(which);
     call?.resolve(thread);
     return call !== undefined || this.#keep(thread);
@@ -223,14 +223,14 @@ export class RunThreads {
 
   #keep(thread: RunThread): boolean {
     const left = this.#lifeLeft(thread);
-    if (left <= 0 || this.#kept !== undefined || this.#scope.signal.aborted) return false;
-    this.#kept = { thread, cancelEnd: this.#clock.timer(left, () => this.#endKept()) };
+    if (left <= 0 || this.#idle !== undefined || this.#scope.signal.aborted) return false;
+    this.#idle = { thread, cancelEnd: this.#clock.timer(left, () => this.#endIdle()) };
     return true;
   }
 
-  #endKept(): void {
+  #endIdle(): void {
     this.#timed = UNTIMED;
-    const thread = this.#takeKept();
+    const thread = this.#takeIdle();
     if (thread !== undefined) this.#scope.add(() => this.#end(thread));
   }
 }

@@ -29,8 +29,8 @@ const DIAL_MS = 10_000;
 const NOWHERE = { hostname: "", port: 0 };
 
 /** A connection proxied for a task. */
-interface Passage {
-  readonly gone: AbortController;
+interface ProxiedConnection {
+  readonly closed: AbortController;
   stream?: ByteStream;
   /** Resolved when the connection is established. */
   readonly dialled: PromiseWithResolvers<void>;
@@ -44,7 +44,7 @@ export class TaskLinkServer implements LinkServer {
   readonly #links: () => Promise<LinkOptions>;
   readonly #answer: (message: LinkMessage) => void;
   readonly #permissions: Permissions;
-  readonly #passages = new Map<number, Passage>();
+  readonly #connections = new Map<number, ProxiedConnection>();
 
   /**
    * @param links Returns the options to dial with; not called until a task opens a connection.
@@ -65,61 +65,61 @@ export class TaskLinkServer implements LinkServer {
   handle(message: LinkMessage): void {
     const { id } = message;
     if (message.kind === "open") {
-      const before = this.#passages.get(id); // a task can forge an `open` with an ID in use
+      const before = this.#connections.get(id); // a task can forge an `open` with an ID in use
       if (before !== undefined) this.#end(id, before, false);
-      const passage: Passage = {
-        gone: new AbortController(),
+      const connection: ProxiedConnection = {
+        closed: new AbortController(),
         dialled: Promise.withResolvers(),
         relay: new LinkRelay((bytes) => this.#answer({ kind: "bytes", id, bytes })),
         receipts: new Receipts(),
       };
-      this.#passages.set(id, passage);
-      void this.#open(message, passage);
+      this.#connections.set(id, connection);
+      void this.#open(message, connection);
       return;
     }
-    const passage = this.#passages.get(id);
-    if (passage === undefined) return; // already closed
-    if (message.kind === "bytes") void this.#write(id, passage, message.bytes);
-    else if (message.kind === "taken") passage.relay.onTaken();
-    else if (message.kind === "end") this.#end(id, passage, message.error === null);
+    const connection = this.#connections.get(id);
+    if (connection === undefined) return; // already closed
+    if (message.kind === "bytes") void this.#write(id, connection, message.bytes);
+    else if (message.kind === "taken") connection.relay.onTaken();
+    else if (message.kind === "end") this.#end(id, connection, message.error === null);
   }
 
   /** See {@linkcode LinkServer.close}. */
   close(): void {
-    for (const [id, passage] of this.#passages) this.#end(id, passage, false);
+    for (const [id, connection] of this.#connections) this.#end(id, connection, false);
   }
 
-  async #open(message: Extract<LinkMessage, { kind: "open" }>, passage: Passage): Promise<void> {
+  async #open(message: Extract<LinkMessage, { kind: "open" }>, connection: ProxiedConnection): Promise<void> {
     const { id, address, expect } = message;
     try {
       checkNet(address, this.#permissions);
-      const signal = AbortSignal.any([passage.gone.signal, AbortSignal.timeout(DIAL_MS)]);
+      const signal = AbortSignal.any([connection.closed.signal, AbortSignal.timeout(DIAL_MS)]);
       if (expect === "machine") {
         // Probe with plain TCP: a busy peer would not answer a TLS handshake, and an idle one would mistake
         // our disconnect for a rejection.
         await knock(address as Address, signal, (await this.#links()).route);
         return this.#answer({ kind: "opened", id, local: NOWHERE, remote: NOWHERE });
       }
-      const stream = passage.stream = await dialBytes(address, { ...await this.#links(), expect }, signal);
-      if (passage.gone.signal.aborted) return stream.abort();
-      passage.dialled.resolve();
+      const stream = connection.stream = await dialBytes(address, { ...await this.#links(), expect }, signal);
+      if (connection.closed.signal.aborted) return stream.abort();
+      connection.dialled.resolve();
       this.#answer({ kind: "opened", id, local: stream.localAddr, remote: stream.remoteAddr });
-      await passage.relay.run(stream);
+      await connection.relay.run(stream);
       this.#answer({ kind: "end", id, error: null });
     } catch (error) {
-      passage.stream?.abort();
-      if (this.#passages.get(id) !== passage) return;
-      this.#passages.delete(id);
+      connection.stream?.abort();
+      if (this.#connections.get(id) !== connection) return;
+      this.#connections.delete(id);
       this.#answer({ kind: "end", id, error: messageOf(error) });
     }
   }
 
-  async #write(id: number, passage: Passage, bytes: ArrayBuffer): Promise<void> {
-    const getsReceipt = passage.receipts.count(bytes.byteLength);
+  async #write(id: number, connection: ProxiedConnection, bytes: ArrayBuffer): Promise<void> {
+    const getsReceipt = connection.receipts.count(bytes.byteLength);
     try {
       // Await only if necessary, because the task may close the connection in this same event-loop turn.
-      if (passage.stream === undefined) await passage.dialled.promise;
-      await passage.stream?.write([new Uint8Array(bytes)]);
+      if (connection.stream === undefined) await connection.dialled.promise;
+      await connection.stream?.write([new Uint8Array(bytes)]);
       freePiece(bytes);
       if (getsReceipt) this.#answer({ kind: "taken", id });
     } catch {
@@ -127,12 +127,12 @@ export class TaskLinkServer implements LinkServer {
     }
   }
 
-  #end(id: number, passage: Passage, isOrderly: boolean): void {
-    this.#passages.delete(id);
-    passage.gone.abort();
-    passage.relay.stop();
-    if (isOrderly) passage.stream?.close().catch(() => {}); // the task no longer listens for errors
-    else passage.stream?.abort();
+  #end(id: number, connection: ProxiedConnection, isOrderly: boolean): void {
+    this.#connections.delete(id);
+    connection.closed.abort();
+    connection.relay.stop();
+    if (isOrderly) connection.stream?.close().catch(() => {}); // the task no longer listens for errors
+    else connection.stream?.abort();
   }
 }
 
@@ -178,7 +178,7 @@ export class ClientLinks implements AsyncDisposable {
    * client role, so that tasks would act as the worker.
    */
   async options(): Promise<LinkOptions> {
-    const links = this.#chosen ?? await this.#loadInTurn(); // hot: per request to an actor
+    const links = this.#chosen ?? await this.#loadSerially(); // hot: per request to an actor
     const { trust, certificate } = links.context ?? {};
     const grant = certificate && trust?.rules?.grant(certificate);
     if (certificate === undefined || grant === undefined || grant.role === "client") return links;
@@ -198,7 +198,7 @@ export class ClientLinks implements AsyncDisposable {
     if (this.#chosen === this.#own) this.#chosen = undefined;
   }
 
-  #loadInTurn(): Promise<LinkOptions> {
+  #loadSerially(): Promise<LinkOptions> {
     const loaded = this.#loading.then(() => this.#load());
     this.#loading = loaded.catch(() => {}); // the caller gets the error from `loaded`
     return loaded;

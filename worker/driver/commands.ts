@@ -13,7 +13,7 @@ import type { Stimulus } from "../state/stimulus.ts";
 import type { TaskSpans } from "./task_spans.ts";
 
 /** The methods of the driver that commands are dispatched to. */
-export interface Commanded {
+export interface CommandTarget {
   /** Stores function bodies. */
   readonly executor: Pick<Executor, "addFunction" | "removeFunctions">;
   /** Creates tracing spans for tasks; undefined if tracing is off. */
@@ -40,27 +40,27 @@ export interface CommandEffects {
 
 /** Dispatches commands in order. */
 export class Commands {
-  #performer: Commanded;
+  #driver: CommandTarget;
   #effects: CommandEffects;
 
-  constructor(performer: Commanded, effects: CommandEffects) {
-    this.#performer = performer;
+  constructor(performer: CommandTarget, effects: CommandEffects) {
+    this.#driver = performer;
     this.#effects = effects;
   }
 
   /** Handles one batch of messages. Throws {@linkcode MessageError} if one is malformed. */
   readonly receive = (messages: readonly RawMessage[]): void => {
     const batch = messages.map(parseWorkerCommand);
-    const { spans } = this.#performer;
+    const { spans } = this.#driver;
     let stimuli: Stimulus[] = [];
     const flush = () => {
-      if (stimuli.length > 0) this.#performer.handle(stimuli);
+      if (stimuli.length > 0) this.#driver.handle(stimuli);
       stimuli = [];
     };
     for (const command of batch) { // hot: per task
       switch (command.op) {
         case "compute-task":
-          stimuli.push(spans?.came(command) ?? command);
+          stimuli.push(spans?.stampArrival(command) ?? command);
           break;
         case "free-keys":
         case "recall-tasks":
@@ -77,14 +77,14 @@ export class Commands {
           break;
         case "keep-results":
           flush();
-          this.#performer.keepResults(command);
+          this.#driver.keepResults(command);
           break;
         case "register-functions":
-          for (const [hash, body] of command.functions) this.#performer.executor.addFunction(hash, body);
+          for (const [hash, body] of command.functions) this.#driver.executor.addFunction(hash, body);
           break;
         case "free-functions":
           flush(); // earlier tasks in this batch may still use these functions
-          this.#performer.executor.removeFunctions(command.functions);
+          this.#driver.executor.removeFunctions(command.functions);
           break;
         case "tell-console":
           this.#effects.onConsole(command.wanted);

@@ -68,12 +68,12 @@ const WORKER = "distributed.worker";
  * @throws {TypeError} If such a limit is set but tasks run in threads.
  */
 export function processLimitsOf(
-  wishes: ExecutorChoice,
+  choice: ExecutorChoice,
   config: Config,
 ): { readonly permissions: Permissions | undefined; readonly tasksPerProcess: number | undefined } {
-  const permissions = permissionsOf(wishes, config);
-  const tasksPerProcess = wishes.tasksPerProcess ?? config.wholeNumber(`${WORKER}.tasks-per-process`, 1);
-  const inThreads = executorKindOf(wishes, config) === "threads";
+  const permissions = permissionsOf(choice, config);
+  const tasksPerProcess = choice.tasksPerProcess ?? config.wholeNumber(`${WORKER}.tasks-per-process`, 1);
+  const inThreads = executorKindOf(choice, config) === "threads";
   if (inThreads && permissions !== undefined) {
     throw needsProcesses("Task permissions require the process executor, because threads share the worker's permissions");
   }
@@ -91,11 +91,11 @@ export function processLimitsOf(
  * @throws {TypeError} If an option requires processes but tasks run in threads.
  * @throws {ConfigError} If a setting is invalid.
  */
-export async function chooseExecutor(wishes: ExecutorChoice, config: Config): Promise<StartExecutor> {
+export async function chooseExecutor(choice: ExecutorChoice, config: Config): Promise<StartExecutor> {
   needsPackageFiles("A worker");
-  const limits = processLimitsOf(wishes, config);
+  const limits = processLimitsOf(choice, config);
   const sampling = samplingOf(config);
-  if (executorKindOf(wishes, config) === "processes") {
+  if (executorKindOf(choice, config) === "processes") {
     if (sampling !== undefined) throw noProfiler("works only with threads, but tasks run in processes: use threads");
     const command = await denoCommand(); // fail now rather than after a scheduler is found
     const { ProcessExecutor } = await import("../executor/processes/process_executor.ts");
@@ -144,16 +144,16 @@ function samplingOf(config: Config): Sampling | undefined {
  * Returns the reason why a worker or nanny rejects plugins from clients, or `undefined` if it accepts them.
  * They are rejected if tasks are sandboxed, because a plugin would run with the worker's full permissions.
  */
-export function pluginRefusal(wishes: ExecutorChoice, config: Config): string | undefined {
-  if (permissionsOf(wishes, config) === undefined) return undefined;
+export function pluginRefusal(choice: ExecutorChoice, config: Config): string | undefined {
+  if (permissionsOf(choice, config) === undefined) return undefined;
   return "tasks are sandboxed here, but client plugins would get the worker's full permissions; an " +
     "operator can add plugins by --preload";
 }
 
 /** Returns the Deno flags that a worker process needs for its executor. */
-export async function executorFlags(wishes: ExecutorChoice, config: Config): Promise<string[]> {
-  processLimitsOf(wishes, config); // validates the options before a process is spawned
-  return executorKindOf(wishes, config) === "processes" ? [`--allow-run=${await denoCommand()}`] : [];
+export async function executorFlags(choice: ExecutorChoice, config: Config): Promise<string[]> {
+  processLimitsOf(choice, config); // validates the options before a process is spawned
+  return executorKindOf(choice, config) === "processes" ? [`--allow-run=${await denoCommand()}`] : [];
 }
 
 async function denoCommand(): Promise<string> {

@@ -48,7 +48,7 @@ export function logFailure(
     `Key:       ${key}`,
     `Attempt:   ${attempt}`,
     `Function:  ${describeFunction(body)}`,
-    ...showsArguments ? [`Arguments: ${argumentsText(runSpec, isFused(body))}`] : [],
+    ...showsArguments ? [`Arguments: ${formatArguments(runSpec, isFused(body))}`] : [],
     `Exception: ${exceptionText}`,
     tracebackText,
     ...tracebackText.includes("task:")
@@ -66,7 +66,7 @@ export function describeFunction(body: Uint8Array | undefined): string {
   if (body === undefined) return "unknown";
   let name = names.get(body);
   if (name === undefined) {
-    const fields = readable(body);
+    const fields = tryDecode(body);
     name = isRecord(fields) && typeof fields["name"] === "string" ? fields["name"] : "unknown";
     names.set(body, name);
   }
@@ -74,12 +74,12 @@ export function describeFunction(body: Uint8Array | undefined): string {
 }
 
 function isFused(body: Uint8Array | undefined): boolean {
-  const fields = body && readable(body);
+  const fields = body && tryDecode(body);
   return isRecord(fields) && fields["kind"] === "fused";
 }
 
 /** Decodes MessagePack; returns undefined if the bytes are invalid. */
-function readable(bytes: Uint8Array): unknown {
+function tryDecode(bytes: Uint8Array): unknown {
   try {
     return decodeMsgpack(bytes);
   } catch {
@@ -87,7 +87,7 @@ function readable(bytes: Uint8Array): unknown {
   }
 }
 
-function argumentsText(spec: NativeSpec, hasSteps: boolean): string {
+function formatArguments(spec: NativeSpec, hasSteps: boolean): string {
   const [, , references, carried] = spec;
   const text = describeArguments(spec, hasSteps);
   const parts = [text.length > ARGUMENTS_MAX ? `${text.slice(0, ARGUMENTS_MAX)}…` : text];

@@ -13,10 +13,10 @@ import type { Key } from "../../protocol/messages/types/common.ts";
 import type { Store } from "../memory/store.ts";
 
 /** Milliseconds between scans. A disconnected client has at least this long to report its values. */
-const LOOK_MS = 60_000;
+const SCAN_MS = 60_000;
 
 /** Dependencies of {@linkcode GivenValues}. */
-export interface GivenParts {
+export interface ScatteredValuesParts {
   readonly clock: Pick<Clock, "every">;
   /** The store that holds the values. */
   readonly store: Pick<Store, "has">;
@@ -25,41 +25,41 @@ export interface GivenParts {
 }
 
 /** The connection on which a value was scattered. */
-export type Giver = Pick<Comm, "closed">;
+export type ScatterSender = Pick<Comm, "closed">;
 
 /** Tracks scattered values until their connections close, then has the scheduler check them. */
 export class GivenValues {
-  readonly #parts: GivenParts;
+  readonly #parts: ScatteredValuesParts;
   /** The connection of each value; null if it was already closed at the last scan. */
-  readonly #givers = new TextMap<Key, Giver | null>();
-  #stopLooks: (() => void) | undefined = undefined;
+  readonly #senders = new TextMap<Key, ScatterSender | null>();
+  #stopScans: (() => void) | undefined = undefined;
 
-  constructor(parts: GivenParts) {
+  constructor(parts: ScatteredValuesParts) {
     this.#parts = parts;
   }
 
   /** Records the connection on which a value arrived. */
-  add(key: Key, giver: Giver): void {
-    this.#givers.set(key, giver);
-    this.#stopLooks ??= this.#parts.clock.every(LOOK_MS, () => this.#look());
+  add(key: Key, sender: ScatterSender): void {
+    this.#senders.set(key, sender);
+    this.#stopScans ??= this.#parts.clock.every(SCAN_MS, () => this.#scan());
   }
 
   /** Forgets all values, and stops the timer. */
   clear(): void {
-    this.#givers.clear();
-    this.#stopLooks?.();
-    this.#stopLooks = undefined;
+    this.#senders.clear();
+    this.#stopScans?.();
+    this.#stopScans = undefined;
   }
 
-  #look(): void {
-    const doubtful: Key[] = [];
-    for (const [key, giver] of [...this.#givers]) {
+  #scan(): void {
+    const suspects: Key[] = [];
+    for (const [key, sender] of [...this.#senders]) {
       const isHeld = this.#parts.store.has(key);
-      if (isHeld && giver === null) doubtful.push(key);
-      if (!isHeld || giver === null) this.#givers.delete(key);
-      else if (giver.closed) this.#givers.set(key, null);
+      if (isHeld && sender === null) suspects.push(key);
+      if (!isHeld || sender === null) this.#senders.delete(key);
+      else if (sender.closed) this.#senders.set(key, null);
     }
-    if (doubtful.length > 0) this.#parts.check(doubtful);
-    if (this.#givers.size === 0) this.clear();
+    if (suspects.length > 0) this.#parts.check(suspects);
+    if (this.#senders.size === 0) this.clear();
   }
 }

@@ -52,15 +52,15 @@ export class Operands {
     onRead: (values: Values | undefined) => void,
   ): Promise<void> {
     const held = await taken;
-    if (this.#awaited.get(execute.key) !== execute) return this.#giveBack(held);
+    if (this.#awaited.get(execute.key) !== execute) return this.#releaseUnused(held);
     this.#awaited.delete(execute.key);
     if (held.values.length === execute.dependencies.length) return onRead(this.#hold(execute, held));
-    this.#giveBack(held);
+    this.#releaseUnused(held);
     onRead(undefined);
   }
 
   /** Releases inputs that were never passed to a task. */
-  #giveBack(held: Held): void {
+  #releaseUnused(held: Held): void {
     for (const [, value] of held.values) this.#store.recycler?.noteDone(value);
     held[Symbol.dispose]();
   }
@@ -68,7 +68,7 @@ export class Operands {
   #hold({ key, dependencies }: Execute, held: Held): Values {
     assert(!this.#held.has(key), () => `Task "${key}" holds its inputs twice`);
     assert(held.values.length === dependencies.length, () => {
-      const lacking = dependencies.filter((name) => !held.values.some(([found]) => found === name));
+      const missing = dependencies.filter((name) => !held.values.some(([found]) => found === name));
       return `Task "${key}" needs "${lacking.join(`", "`)}", which is not here`;
     });
     this.#held.set(key, held);

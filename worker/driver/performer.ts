@@ -32,7 +32,7 @@ import { TaskPermissionError } from "../executor/processes/permission_error.ts";
 import { RECYCLED_BYTES_MIN } from "../../internal/v8/shared_memory.ts";
 import { withoutFrames } from "../../internal/v8/own_frames.ts";
 import { FineMetrics } from "./fine_metrics.ts";
-import { GivenValues, type Giver } from "./given_values.ts";
+import { GivenValues, type ScatterSender } from "./given_values.ts";
 import type { Execute, GatherDep, Instruction, SchedulerMessage } from "../state/instruction.ts";
 import type { Stimulus } from "../state/stimulus.ts";
 import type { WorkerState } from "../state/worker_state.ts";
@@ -96,9 +96,9 @@ export class Performer {
   readonly #parts: PerformerParts;
   /** Function hashes of tasks from Dask's Python scheduler, keyed by their opaque run spec. */
   readonly #packedFunctions = new WeakMap<object, NativeSpec[0]>();
-  readonly #operands: Operands;
+  readonly #inputs: Operands;
   readonly #recycler: Recycler | undefined;
-  readonly #given: GivenValues;
+  readonly #scattered: GivenValues;
   /**
    * The Unix time, in seconds, at which the monotonic clock read 0. Adding the two gives the state machine an
    * epoch time that never goes backwards.
@@ -123,9 +123,9 @@ export class Performer {
     this.#parts = parts;
     this.executor = parts.executor;
     this.bandwidth = parts.settings.bandwidth;
-    this.#operands = new Operands(parts.store, parts.scope);
+    this.#inputs = new Operands(parts.store, parts.scope);
     this.#recycler = parts.executor.takesSpares === true ? parts.store.recycler : undefined;
-    this.#given = new GivenValues({
+    this.#scattered = new GivenValues({
       clock: parts.clock,
       store: parts.store,
       check: (keys) =>
@@ -149,7 +149,7 @@ export class Performer {
         if (nextDeadline !== this.#deadline) this.#setTimer(nextDeadline);
         next = this.#perform(instructions);
       } while (next.length > 0);
-      if (this.#onTransition !== undefined) this.#tellTransitions(this.#onTransition);
+      if (this.#onTransition !== undefined) this.#emitTransitions(this.#onTransition);
     } catch (error) {
       this.close(); // continuing with a wrong state would give wrong results
       this.#parts.onFailure(error);
@@ -162,8 +162,8 @@ export class Performer {
     this.#onTransition = onTransition;
   }
 
-  #tellTransitions(tell: (entry: StoryEntry<string>) => void): void {
-    for (const entry of this.#parts.state.takeNews()) if (entry.event === TRANSITION) tell(entry);
+  #emitTransitions(listener: (entry: StoryEntry<string>) => void): void {
+    for (const entry of this.#parts.state.takeNews()) if (entry.event === TRANSITION) listener(entry);
   }
 
   /** Maps each running task that is not cancelled to the seconds since it was sent to the executor. */
@@ -197,8 +197,8 @@ export class Performer {
   close(): void {
     this.#isClosed = true;
     this.#cancelTimer?.();
-    this.#operands.clear();
-    this.#given.clear();
+    this.#inputs.clear();
+    this.#scattered.clear();
   }
 
   /** Carries out instructions. Returns the stimuli for those that completed synchronously. */
@@ -213,7 +213,7 @@ export class Performer {
           this.#execute(instruction, requests, ended);
           break;
         case "withdraw": {
-          const waiting = this.#operands.withdraw(instruction.key);
+          const waiting = this.#inputs.withdraw(instruction.key);
           if (waiting === undefined) withdrawals.push(instruction.key);
           else ended.push(this.#withdrawn(waiting.key, waiting.run_id));
           break;
@@ -284,7 +284,7 @@ export class Performer {
     }
     const traceparent = this.#parts.spans?.begin(execute);
     const start = execute.dependencies.length === 0 ? 0 : this.now(); // only reading inputs can take time
-    const values = this.#operands.take(execute, (read) => {
+    const values = this.#inputs.take(execute, (read) => {
       this.fine.read(execute.key, this.now() - start);
       if (this.#isClosed) return;
       if (read === undefined) return this.handle([this.#withdrawn(execute.key, execute.run_id)]);
@@ -303,7 +303,7 @@ export class Performer {
     return spares === undefined ? request : { ...request, spares };
   }
 
-  #tellRecycler(outcome: ExecutionOutcome): void { // hot: per task
+  #notifyRecycler(outcome: ExecutionOutcome): void { // hot: per task
     if (outcome.kind !== "success") return this.#recycler?.end(outcome.key, undefined);
     const { key, result, isSelfContained } = outcome;
     this.#recycler?.end(key, isSelfContained === true ? result : undefined);
@@ -335,7 +335,7 @@ export class Performer {
    */
   takeData(
     data: ReadonlyMap<Key, Serialized>,
-    giver?: Giver,
+    sender?: ScatterSender,
   ): { nbytes: Record<string, number>; frees: number } {
     const { store, stream } = this.#parts;
     stream.hurry(); // a delayed "freed" report for the same key must reach the scheduler first
@@ -349,7 +349,7 @@ export class Performer {
     for (const [key, nbytes] of sizes) {
       if (!store.has(key)) continue;
       taken[key] = nbytes;
-      if (giver !== undefined && !this.#isClosed) this.#given.add(key, giver);
+      if (sender !== undefined && !this.#isClosed) this.#scattered.add(key, sender);
     }
     return { nbytes: taken, frees: this.#parts.state.frees };
   }
@@ -382,9 +382,9 @@ export class Performer {
     const stimulusId = this.stimulusId("task-finished");
     for (let i = 0; i < batch.length; i++) { // hot: per task
       const outcome = batch[i] as ExecutionOutcome;
-      this.#operands.release(outcome.key);
-      this.#tellRecycler(outcome);
-      stimuli[i] = this.#ended(outcome, stimulusId);
+      this.#inputs.release(outcome.key);
+      this.#notifyRecycler(outcome);
+      stimuli[i] = this.#stimulusFor(outcome, stimulusId);
     }
     this.handle(stimuli);
   }
@@ -404,7 +404,7 @@ export class Performer {
     return { op: "execution-withdrawn", key, run_id, stimulus_id: this.stimulusId("execution-withdrawn") };
   }
 
-  #ended(outcome: ExecutionOutcome, stimulusId: string): Stimulus {
+  #stimulusFor(outcome: ExecutionOutcome, stimulusId: string): Stimulus {
     const { key, runId } = outcome;
     if (outcome.kind === "withdrawn") {
       return this.#withdrawn(key, runId);
@@ -483,16 +483,16 @@ export class Performer {
 
   async #gather({ worker, keys }: GatherDep, signal: AbortSignal): Promise<void> {
     const stimulus_id = this.stimulusId("gather-dep");
-    const begun = this.now();
+    const startedAt = this.now();
     let stimulus: Stimulus;
     try {
       const reply = await this.#parts.peers.getData(worker, keys, signal);
-      const seconds = this.now() - begun;
+      const seconds = this.now() - startedAt;
       const stop = this.#parts.clock.time() + (this.#parts.schedulerDelay?.() ?? 0);
       stimulus = reply === "busy" ? { op: "gather-busy", worker, stimulus_id } : {
         op: "gather-success",
         worker,
-        data: this.#keep(reply),
+        data: this.#storeResults(reply),
         start: stop - seconds,
         stop,
         stimulus_id,
@@ -518,7 +518,7 @@ export class Performer {
   }
 
   /** Stores results that a peer sent. Returns their sizes. */
-  #keep(results: Results): Map<Key, number> {
+  #storeResults(results: Results): Map<Key, number> {
     const kept = new TextMap<Key, number>();
     for (const [key, value] of results) {
       // A client may have scattered the same key in the meantime.

@@ -12,8 +12,8 @@ import type { WorkerStatus } from "../../protocol/messages/types/common.ts";
 export class Status {
   readonly #onChange: (status: WorkerStatus) => void;
   /** The status that the scheduler requested. */
-  #wished: WorkerStatus = "running";
-  #isShort = false;
+  #requested: WorkerStatus = "running";
+  #isLowMemory = false;
 
   /** Calls `onChange` with each new status. */
   constructor(onChange: (status: WorkerStatus) => void) {
@@ -22,20 +22,20 @@ export class Status {
 
   /** The reason why the worker is paused; undefined if it is running. */
   get pause(): string | undefined {
-    if (this.#wished !== "running") return "paused by the scheduler";
-    return this.#isShort ? "paused, because memory is scarce" : undefined;
+    if (this.#requested !== "running") return "paused by the scheduler";
+    return this.#isLowMemory ? "paused, because memory is scarce" : undefined;
   }
 
   /** Applies the scheduler's request, and always reports the resulting status. */
-  setWished(status: WorkerStatus): void {
-    this.#wished = status;
-    this.#onChange(status === "running" && this.#isShort ? "paused" : status);
+  setRequested(status: WorkerStatus): void {
+    this.#requested = status;
+    this.#onChange(status === "running" && this.#isLowMemory ? "paused" : status);
   }
 
   /** Sets whether memory is low. This changes the status only if the scheduler requested `running`. */
-  setShort(isShort: boolean): void {
-    if (isShort === this.#isShort) return;
-    this.#isShort = isShort;
-    if (this.#wished === "running") this.#onChange(isShort ? "paused" : "running");
+  setLowMemory(isLowMemory: boolean): void {
+    if (isLowMemory === this.#isLowMemory) return;
+    this.#isLowMemory = isLowMemory;
+    if (this.#requested === "running") this.#onChange(isLowMemory ? "paused" : "running");
   }
 }

@@ -82,12 +82,12 @@ export class SystemMonitor implements Disposable {
     const elapsed = (now - this.#lastTime) / 1000 || 0.001;
     const { memory, cpuSeconds } = this.#usage();
     const counters = this.#readCounters();
-    this.#note("cpu", Math.round(1000 * (cpuSeconds - this.#lastCpuSeconds) / elapsed) / 10);
-    this.#note("memory", memory);
-    this.#note("time", this.#clock.time());
+    this.#record("cpu", Math.round(1000 * (cpuSeconds - this.#lastCpuSeconds) / elapsed) / 10);
+    this.#record("memory", memory);
+    this.#record("time", this.#clock.time());
     for (const [name, sum] of Object.entries(counters)) {
       const rate = (sum - (this.#lastCounters[name] ?? sum)) / elapsed;
-      this.#note(name, Math.round(rate * 100) / 100);
+      this.#record(name, Math.round(rate * 100) / 100);
     }
     this.#count++;
     this.#lastTime = now;
@@ -103,7 +103,7 @@ export class SystemMonitor implements Disposable {
     }
   }
 
-  #note(name: string, value: number): void {
+  #record(name: string, value: number): void {
     const values = this.#quantities.get(name) ?? [];
     values.push(value);
     if (values.length > this.#settings.logLength) values.shift();
@@ -168,7 +168,7 @@ export function networkCounters(text: string): Counters {
   const rows = text.split("\n").slice(2).filter((line) => line.includes(":")).map((line) => {
     return line.slice(line.indexOf(":") + 1).trim().split(/\s+/).map(Number);
   });
-  return bothWays("host_net_io", rows, 0, 8, 1);
+  return ioCounters("host_net_io", rows, 0, 8, 1);
 }
 
 /** Parses `/proc/diskstats`. Partitions are skipped, because their I/O is included in their disk's. */
@@ -180,10 +180,10 @@ export function diskCounters(text: string): Counters {
     return disk !== name && (names.has(disk) || (disk.endsWith("p") && names.has(disk.slice(0, -1))));
   };
   const disks = rows.filter((row) => !isPartition(row[2] ?? "")).map((row) => row.map(Number));
-  return bothWays("host_disk_io", disks, 5, 9, SECTOR);
+  return ioCounters("host_disk_io", disks, 5, 9, SECTOR);
 }
 
-function bothWays(
+function ioCounters(
   name: string,
   rows: readonly number[][],
   read: number,

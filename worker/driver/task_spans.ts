@@ -39,7 +39,7 @@ export class TaskSpans {
   }
 
   /** Adds the arrival time to a task's annotations. */
-  came(command: ComputeTask): ComputeTask {
+  stampArrival(command: ComputeTask): ComputeTask {
     return { ...command, annotations: withArrival(command.annotations, this.#clock.time() * 1000) };
   }
 

@@ -57,14 +57,14 @@ export class Transfers {
     this.#openBytes += nbytes;
     this.#totalCount++;
     this.#totalBytes += nbytes;
-    return this.#atMost(TRANSFER_MS + nbytes / SLOWEST_RATE, () => {
+    return this.#expiringHandle(TRANSFER_MS + nbytes / SLOWEST_RATE, () => {
       this.#count--;
       this.#openBytes -= nbytes;
     });
   }
 
   /** Whether all reader slots for a large result are in use. */
-  isTaken(key: Key): boolean { // hot: per result
+  isSaturated(key: Key): boolean { // hot: per result
     return this.#readers.size > 0 && (this.#readers.get(key) ?? 0) >= READERS_MAX;
   }
 
@@ -74,9 +74,9 @@ export class Transfers {
    * spreads as a tree.
    */
   admit(key: Key, nbytes: number): Disposable | null {
-    if (this.isTaken(key)) return null;
+    if (this.isSaturated(key)) return null;
     this.#countReaders(key, 1);
-    return this.#atMost(nbytes / READER_RATE, () => this.#countReaders(key, -1));
+    return this.#expiringHandle(nbytes / READER_RATE, () => this.#countReaders(key, -1));
   }
 
   #countReaders(key: Key, change: number): void {
@@ -86,7 +86,7 @@ export class Transfers {
   }
 
   /** Calls `end` once: when the returned handle is disposed of, or after `milliseconds`. */
-  #atMost(milliseconds: number, end: () => void): Disposable {
+  #expiringHandle(milliseconds: number, end: () => void): Disposable {
     let isOver = false;
     const finish = () => {
       if (isOver) return;

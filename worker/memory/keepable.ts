@@ -21,10 +21,10 @@ const slab = new Slab(BLOCK_BYTES);
 
 /** Returns a received result that no longer references its message, with shards joined for use by threads. */
 export function keepable(received: Serialized): Serialized { // hot: per result
-  const payload = apart(rejoined(received));
+  const payload = withOwnBuffers(rejoined(received));
   const { header, frames } = payload;
   const isConstant = Object.isFrozen(header); // a shared constant, not decoded from a message
-  if (isConstant && !frames.some(keepsOthers)) return payload;
+  if (isConstant && !frames.some(retainsLargerBuffer)) return payload;
   return new Serialized(isConstant ? header : copied(header), copied(frames));
 }
 
@@ -33,7 +33,7 @@ export function keepable(received: Serialized): Serialized { // hot: per result
  * reads the next column into the same buffer. Threads can only share frames that fill their whole buffer, so
  * every task would otherwise copy both.
  */
-function apart(payload: Serialized): Serialized {
+function withOwnBuffers(payload: Serialized): Serialized {
   const { header, frames } = payload;
   if (frames.length < 2 || header["split-num-sub-frames"] !== undefined || !frames.some(isBigPart)) {
     return payload;
@@ -45,13 +45,13 @@ function isBigPart({ byteLength, buffer }: Uint8Array): boolean {
   return byteLength >= BIG_FRAME_BYTES && byteLength < buffer.byteLength;
 }
 
-function keepsOthers({ byteLength, buffer }: Uint8Array): boolean {
+function retainsLargerBuffer({ byteLength, buffer }: Uint8Array): boolean {
   return byteLength < BIG_FRAME_BYTES && buffer.byteLength - byteLength > BLOCK_BYTES;
 }
 
 /** Deep-copies frames or a header, replacing each byte view that keeps a larger buffer alive with a copy. */
 function copied<T>(value: T): T {
-  if (value instanceof Uint8Array) return keepsOthers(value) ? slab.copy(value, value.length) as T : value;
+  if (value instanceof Uint8Array) return retainsLargerBuffer(value) ? slab.copy(value, value.length) as T : value;
   if (Array.isArray(value)) return value.map(copied) as T;
   if (!isRecord(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, copied(part)])) as T;

@@ -15,13 +15,13 @@ import { ReadGate } from "./read_gate.ts";
 const logger = getLogger("distributed.worker.memory");
 
 /** Number of checks after which a paused worker with nothing left to free resumes. */
-const PATIENCE = 30;
+const STUCK_CHECKS = 30;
 /** Number of checks without any change after which a worker counts as idle. */
-const SETTLING_LOOKS = 30;
+const SETTLING_CHECKS = 30;
 /** Checks between garbage collections on an idle worker. One per check would use a third of a core. */
-const QUIET_LOOKS = 100;
+const QUIET_CHECKS = 100;
 /** Maximum number of checks by which a garbage collection is deferred. */
-const MAX_DELAY_LOOKS = 10;
+const MAX_DELAY_CHECKS = 10;
 /** A collection is not deferred once garbage takes this fraction of the headroom below `terminate`. */
 const GARBAGE_SHARE = 1 / 3;
 /** Growth below this fraction of the limit counts as no change. */
@@ -79,7 +79,7 @@ export class MemoryGuard implements Disposable {
   #trimRoom: number | undefined = undefined;
   #isPaused = false;
   /** Consecutive checks at which the worker was paused with nothing left to free. */
-  #idleLooks = 0;
+  #idleChecks = 0;
   /**
    * Memory usage at the time when nothing was left to free. Most of it is reusable for new results, because
    * the system allocator retains what JavaScript frees, so waiting for it to drop is pointless.
@@ -88,9 +88,9 @@ export class MemoryGuard implements Disposable {
   /** Memory usage at the last check, and whether it was growing. */
   #last = { share: Infinity, wasGrowing: false };
   /** Memory usage and result bytes when the worker was last active, and the number of checks since. */
-  #quiet = { share: 0, results: 0, looks: 0 };
+  #quiet = { share: 0, results: 0, checks: 0 };
   /** Number of checks since the last garbage collection. */
-  #looksSinceCollection = Infinity;
+  #checksSinceCollection = Infinity;
   /** Bytes of new results since `noteResults` last read the memory usage. */
   #unseen = 0;
 
@@ -100,7 +100,7 @@ export class MemoryGuard implements Disposable {
     this.reads = new ReadGate((reading) => !this.#wouldPauseWith(reading), parts.intervalMs);
     this.#stops = [
       addToProcessLimit(parts.limit),
-      parts.clock.every(parts.intervalMs, () => this.#look()),
+      parts.clock.every(parts.intervalMs, () => this.#check()),
       onCollected(() => this.#trimRoom !== undefined && parts.trim(this.#trimRoom)),
     ];
   }
@@ -110,7 +110,7 @@ export class MemoryGuard implements Disposable {
     const { limit } = this.#parts;
     if (this.#isPaused || (this.#unseen += nbytes) < limit * UNSEEN_SHARE) return;
     this.#unseen = 0;
-    if (this.#wouldPauseWith(0)) this.#look();
+    if (this.#wouldPauseWith(0)) this.#check();
   }
 
   #wouldPauseWith(moreBytes: number): boolean {
@@ -123,27 +123,27 @@ export class MemoryGuard implements Disposable {
     return nbytes * this.#parts.limit / (processMemoryLimit[0] as number);
   }
 
-  #look(): void {
+  #check(): void {
     const { limit, thresholds, evict, dropped, onScarce, onPause } = this.#parts;
     const share = this.#share();
     const isHigh = share > limit * thresholds.pause;
-    if (isHigh) this.#countIdleLook(share);
+    if (isHigh) this.#countIdleCheck(share);
     else this.#stuck = Math.min(this.#stuck, share); // not 0, or a brief dip would cause another pause
     const relief = reliefFor(share, limit, thresholds, this.#stuck, this.#growthTo(share));
     // Dropped results are freed by the next collection, so spill that much less, unless the worker is
     // pausing.
     const excess = relief.isPaused ? relief.evict : relief.evict - Math.floor(this.#share(dropped()));
     if (excess > 0) evict?.(excess);
-    const isScarce = relief.evict > 0 || relief.isPaused;
-    this.#looksSinceCollection++;
-    if (!isScarce) this.#quiet.looks = 0;
-    else if (this.#countScarceLook(share)) {
+    const isLow = relief.evict > 0 || relief.isPaused;
+    this.#checksSinceCollection++;
+    if (!isLow) this.#quiet.checks = 0;
+    else if (this.#countLowMemoryCheck(share)) {
       if (relief.evict === 0 || !this.#mayDelayCollection(share)) this.#collect(relief.isPaused);
       onScarce();
     }
-    const mayTrim = isScarce && this.#quiet.looks <= QUIET_LOOKS;
+    const mayTrim = isLow && this.#quiet.checks <= QUIET_CHECKS;
     this.#trimRoom = mayTrim ? limit * thresholds.terminate - share : undefined;
-    this.reads.look();
+    this.reads.recheck();
     if (relief.isPaused === this.#isPaused) return;
     this.#isPaused = relief.isPaused;
     const at = `Worker is at ${Math.round(100 * share / limit)}% memory usage`;
@@ -172,29 +172,29 @@ export class MemoryGuard implements Disposable {
     const { limit, thresholds, evict, results, dropped } = this.#parts;
     if (evict === undefined || !results().mayLeave) return false;
     const room = limit * Math.min(thresholds.terminate, 1) - share;
-    return this.#looksSinceCollection < MAX_DELAY_LOOKS && dropped() < room * GARBAGE_SHARE;
+    return this.#checksSinceCollection < MAX_DELAY_CHECKS && dropped() < room * GARBAGE_SHARE;
   }
 
   #collect(isPaused: boolean): void {
-    this.#looksSinceCollection = 0;
+    this.#checksSinceCollection = 0;
     this.#parts.collect(isPaused);
   }
 
-  #countIdleLook(share: number): void {
+  #countIdleCheck(share: number): void {
     const { isBusy, results } = this.#parts;
-    if (!this.#isPaused || isBusy() || results().mayLeave) this.#idleLooks = 0;
-    else if (++this.#idleLooks >= PATIENCE) this.#stuck = share;
+    if (!this.#isPaused || isBusy() || results().mayLeave) this.#idleChecks = 0;
+    else if (++this.#idleChecks >= STUCK_CHECKS) this.#stuck = share;
   }
 
   /** Records a check at which memory is low. Returns whether to collect garbage. */
-  #countScarceLook(share: number): boolean {
+  #countLowMemoryCheck(share: number): boolean {
     const { limit, isBusy, results } = this.#parts;
     const { nbytes } = results();
     if (isBusy() || nbytes !== this.#quiet.results || share > this.#quiet.share + limit * QUIET_GROWTH) {
-      this.#quiet = { share, results: nbytes, looks: 0 };
+      this.#quiet = { share, results: nbytes, checks: 0 };
     }
-    const looks = this.#quiet.looks++;
-    return looks < SETTLING_LOOKS || looks % QUIET_LOOKS === 0;
+    const checks = this.#quiet.checks++;
+    return checks < SETTLING_CHECKS || checks % QUIET_CHECKS === 0;
   }
 
   /** Stops the checks, and releases all waiting reads. */

@@ -30,14 +30,14 @@ export function parseMemoryLimit(
 ): number {
   if (limit === "auto") return total === undefined ? 0 : Math.floor(total * Math.min(1, nthreads / cores));
   const number = Number(limit); // also parses strings such as "0.5"
-  const isPart = number > 0 && number <= 1;
-  if (isPart && total === undefined) {
+  const isFraction = number > 0 && number <= 1;
+  if (isFraction && total === undefined) {
     throw new RangeError(
       `A memory limit of ${limit} is a fraction of the machine's memory, which is unknown: ` +
         `give it as bytes, such as "4GiB", or add --allow-sys=systemMemoryInfo`,
     );
   }
-  const bytes = isPart ? Math.floor(number * (total ?? 0)) : parseBytes(limit);
+  const bytes = isFraction ? Math.floor(number * (total ?? 0)) : parseBytes(limit);
   return Math.min(bytes, total ?? Infinity);
 }
 

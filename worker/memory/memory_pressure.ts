@@ -32,16 +32,16 @@ export interface Relief {
 export const TRANSFER_SHARE = 0.01;
 
 /** Number of checks for which memory keeps growing before a pause takes effect. */
-const STOPPING_LOOKS = 3;
+const PAUSE_LAG_CHECKS = 3;
 
 /** Fraction of the limit by which usage may exceed the unfreeable memory before the worker pauses again. */
-const ROOM = 0.05;
+const STUCK_MARGIN = 0.05;
 /**
  * Multiple of the limit above which a worker without a nanny stays paused. It is generous because such a
  * worker would otherwise wait forever, and unfreeable memory is mostly retained by the system allocator,
  * which reuses it for new results.
  */
-const LAST = 2;
+const HARD_LIMIT = 2;
 
 /**
  * Decides how much to spill and whether to pause, when a process uses `used` of its `limit` bytes.
@@ -57,10 +57,10 @@ export function reliefFor(
   growth = 0,
 ): Relief {
   const { target, spill, pause, terminate } = thresholds;
-  const wanted = limit * Math.min(target, spill);
-  const most = Math.max(limit * pause, Math.min(stuck + limit * ROOM, limit * Math.min(terminate, LAST)));
-  const isScarce = used > limit * spill;
+  const goal = limit * Math.min(target, spill);
+  const pauseAt = Math.max(limit * pause, Math.min(stuck + limit * STUCK_MARGIN, limit * Math.min(terminate, HARD_LIMIT)));
+  const isLow = used > limit * spill;
   // A pause takes effect late: running tasks still finish, and spilling produces garbage.
-  const isUrgent = isScarce && pause < Infinity && used + STOPPING_LOOKS * growth > limit * terminate;
-  return { evict: isScarce ? Math.ceil(used - wanted) : 0, isPaused: used > most || isUrgent };
+  const isUrgent = isLow && pause < Infinity && used + PAUSE_LAG_CHECKS * growth > limit * terminate;
+  return { evict: isLow ? Math.ceil(used - goal) : 0, isPaused: used > pauseAt || isUrgent };
 }

@@ -9,20 +9,20 @@
 import { Fifo } from "../../internal/collections/fifo.ts";
 
 /** Checks without free memory after which reads proceed anyway: their callers may be holding that memory. */
-const PATIENCE = 20;
+const WAIT_CHECKS_MAX = 20;
 /** Upper bound on that delay, in ms: a closing worker has only seconds to move its results. */
-const PATIENCE_MS = 2000;
+const WAIT_MS_MAX = 2000;
 /** Bytes that may be read per call of `hasRoom`, which costs as much as a small read. */
-const BYTES_PER_ANSWER = 2 ** 20;
+const BYTES_PER_CHECK = 2 ** 20;
 
 /** Admits disk reads in FIFO order while there is enough memory. */
 export class ReadGate implements Disposable {
   readonly #hasRoom: (reading: number) => boolean;
-  readonly #patience: number;
+  readonly #maxChecks: number;
   readonly #waiting = new Fifo<{ readonly nbytes: number; readonly begin: () => void }>();
   /** Total bytes of the reads in progress. */
   #reading = 0;
-  #looksWithoutRoom = 0;
+  #checksWithoutRoom = 0;
   /** Bytes that may still be admitted without another call of `hasRoom`. */
   #allowed = 0;
 
@@ -31,7 +31,7 @@ export class ReadGate implements Disposable {
    * @param intervalMs Milliseconds between memory checks.
    */
   constructor(hasRoom: (reading: number) => boolean, intervalMs: number) {
-    this.#patience = Math.min(PATIENCE, Math.floor(PATIENCE_MS / intervalMs));
+    this.#maxChecks = Math.min(WAIT_CHECKS_MAX, Math.floor(WAIT_MS_MAX / intervalMs));
     this.#hasRoom = hasRoom;
   }
 
@@ -49,8 +49,8 @@ export class ReadGate implements Disposable {
   }
 
   /** Re-evaluates the waiting reads. Called after each periodic memory check. */
-  look(): void {
-    this.#looksWithoutRoom = this.#hasRoom(0) ? 0 : this.#looksWithoutRoom + 1;
+  recheck(): void {
+    this.#checksWithoutRoom = this.#hasRoom(0) ? 0 : this.#checksWithoutRoom + 1;
     this.#allowed = 0;
     this.#admit();
   }
@@ -58,8 +58,8 @@ export class ReadGate implements Disposable {
   #admit(): void {
     for (let read = this.#waiting.at(0); read !== undefined; read = this.#waiting.at(0)) {
       if (this.#allowed <= 0) {
-        if (this.#looksWithoutRoom < this.#patience && !this.#hasRoom(this.#reading)) return;
-        this.#allowed = BYTES_PER_ANSWER;
+        if (this.#checksWithoutRoom < this.#maxChecks && !this.#hasRoom(this.#reading)) return;
+        this.#allowed = BYTES_PER_CHECK;
       }
       this.#allowed -= read.nbytes;
       this.#waiting.drop();
@@ -70,7 +70,7 @@ export class ReadGate implements Disposable {
 
   /** Admits all current and future reads. Call it after the last memory check. */
   [Symbol.dispose](): void {
-    this.#looksWithoutRoom = Infinity;
+    this.#checksWithoutRoom = Infinity;
     this.#admit();
   }
 }

@@ -29,7 +29,7 @@ Deno.test("ReadGate admits as many reads as fit in memory", async () => {
   reads.add(10);
   assertEquals([await reads.end(), await reads.end()], [2, 0]);
   reads.used = 20;
-  reads.gate.look();
+  reads.gate.recheck();
   assertEquals([await reads.end(), await reads.end()], [3, 0]);
   reads.gate[Symbol.dispose]();
   assertEquals(await reads.end(), 5);
@@ -39,14 +39,14 @@ Deno.test("ReadGate waits only once for memory that never frees up", async () =>
   const reads = new Reads();
   reads.used = 110;
   reads.add(2);
-  reads.gate.look();
+  reads.gate.recheck();
   assertEquals(await reads.end(), 0);
-  for (let i = 0; i < 20; i++) reads.gate.look();
+  for (let i = 0; i < 20; i++) reads.gate.recheck();
   assertEquals(await reads.end(), 2);
   reads.add(1);
   assertEquals([await reads.end(), await reads.end()], [1, 0]);
   reads.used = 90;
-  reads.gate.look();
+  reads.gate.recheck();
   reads.add(2);
   assertEquals([await reads.end(), await reads.end()], [1, 0], "there was room in between");
 });

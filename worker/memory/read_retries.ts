@@ -13,9 +13,9 @@ import { mayPass } from "../../internal/runtime.ts";
 const logger = getLogger("distributed.worker.memory");
 
 /** Milliseconds between retries. */
-const AGAIN_MS = 500;
+const RETRY_MS = 500;
 /** Milliseconds of continuous failure after which reads give up. */
-const PATIENCE_MS = 30_000;
+const GIVE_UP_MS = 30_000;
 
 /** Retries failed reads. All reads share one time budget, so that a dead disk is waited for only once. */
 export class ReadRetries {
@@ -33,18 +33,18 @@ export class ReadRetries {
 
   /** Calls `read` until it succeeds. Throws if the error persists, or the result is no longer wanted. */
   async run<T>(read: () => Promise<T>, isWanted: () => boolean): Promise<T> {
-    for (let waited = 0;; waited += AGAIN_MS) {
+    for (let waited = 0;; waited += RETRY_MS) {
       try {
         const value = await read();
         this.#last = -Infinity;
         return value;
       } catch (error) {
         // Also limit `waited`, because other reads may succeed meanwhile and reset the shared budget.
-        if (!mayPass(error) || this.#noteFault() >= PATIENCE_MS || waited >= PATIENCE_MS) throw error;
+        if (!mayPass(error) || this.#noteFault() >= GIVE_UP_MS || waited >= GIVE_UP_MS) throw error;
         if (waited === 0 && this.#first === this.#last) {
-          logger.warning(`${messageOf(error)}. Trying again for ${PATIENCE_MS / 1000} s`);
+          logger.warning(`${messageOf(error)}. Trying again for ${GIVE_UP_MS / 1000} s`);
         }
-        await this.#clock.sleep(AGAIN_MS, this.#signal);
+        await this.#clock.sleep(RETRY_MS, this.#signal);
         if (!isWanted()) throw error;
       }
     }
@@ -53,7 +53,7 @@ export class ReadRetries {
   /** Records a failure. Returns how long reads have been failing, in milliseconds. */
   #noteFault(): number {
     const now = this.#clock.now();
-    if (now - this.#last > PATIENCE_MS) this.#first = now;
+    if (now - this.#last > GIVE_UP_MS) this.#first = now;
     this.#last = now;
     return now - this.#first;
   }

@@ -40,12 +40,12 @@ export class Recycler {
   readonly #sizes = new Map<FunctionHash, readonly number[]>();
   readonly #runs = new KeyTable<Key, Run>();
   /** Remaining budget, in bytes, for spare buffers lent to tasks. */
-  #room: number;
+  #budget: number;
 
-  /** Pools at most `mostBytes` of spare buffers, and lends about as much again to running tasks. */
-  constructor(clock: Pick<Clock, "timer">, mostBytes: number) {
-    this.#spares = new SpareBuffers(clock, mostBytes);
-    this.#room = mostBytes;
+  /** Pools at most `maxBytes` of spare buffers, and lends about as much again to running tasks. */
+  constructor(clock: Pick<Clock, "timer">, maxBytes: number) {
+    this.#spares = new SpareBuffers(clock, maxBytes);
+    this.#budget = maxBytes;
   }
 
   /** Total size of the spare buffers that {@linkcode Recycler.clear} would drop. */
@@ -102,9 +102,9 @@ export class Recycler {
   begin(key: Key, hash: FunctionHash, inputs: Inputs): Uint8Array[] | undefined { // hot: per task
     const sizes = this.#sizes.size === 0 ? undefined : this.#sizes.get(hash);
     if (sizes === undefined && !inputs.some(isLarge)) return undefined;
-    const wanted = this.#room > 0 ? sizes : undefined;
+    const wanted = this.#budget > 0 ? sizes : undefined;
     const spares = wanted?.flatMap((nbytes) => this.#spares.take(nbytes) ?? []) ?? [];
-    this.#room -= sum(spares, ({ length }) => length);
+    this.#budget -= sum(spares, ({ length }) => length);
     this.#runs.set(key, { hash, inputs, spareSizes: spares.map(({ length }) => length) });
     return spares;
   }
@@ -124,7 +124,7 @@ export class Recycler {
       : largeFrames(result).map(({ buffer }) => buffer.byteLength);
     const unmatched = [...resultSizes];
     for (const nbytes of run.spareSizes) {
-      this.#room += nbytes;
+      this.#budget += nbytes;
       const index = unmatched.indexOf(nbytes);
       if (index < 0) noteDropped(nbytes);
       else unmatched.splice(index, 1);

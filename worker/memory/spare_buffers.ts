@@ -17,18 +17,18 @@ const COUNT_MAX = 256;
 /** A pool of unused buffers. Buffers that it rejects or expires are counted as garbage. */
 export class SpareBuffers {
   readonly #clock: Pick<Clock, "timer">;
-  readonly #mostBytes: number;
+  readonly #maxBytes: number;
   /** Oldest first. */
   readonly #buffers: Uint8Array[] = [];
   #nbytes = 0;
   /** Number of buffers, from the front, that expire when the timer fires. */
-  #old = 0;
+  #expiring = 0;
   #cancelTimer: (() => void) | undefined;
 
-  /** Creates a pool that holds at most `mostBytes`. */
-  constructor(clock: Pick<Clock, "timer">, mostBytes: number) {
+  /** Creates a pool that holds at most `maxBytes`. */
+  constructor(clock: Pick<Clock, "timer">, maxBytes: number) {
     this.#clock = clock;
-    this.#mostBytes = mostBytes;
+    this.#maxBytes = maxBytes;
   }
 
   /** Total size of the pooled buffers. */
@@ -38,7 +38,7 @@ export class SpareBuffers {
 
   /** Adds a buffer, unless the pool is full. */
   add(buffer: Uint8Array): void {
-    const isFull = this.#buffers.length === COUNT_MAX || this.#nbytes + buffer.length > this.#mostBytes;
+    const isFull = this.#buffers.length === COUNT_MAX || this.#nbytes + buffer.length > this.#maxBytes;
     if (isFull) return noteDropped(buffer.length);
     this.#buffers.push(buffer);
     this.#nbytes += buffer.length;
@@ -53,7 +53,7 @@ export class SpareBuffers {
     const best = bestFit(this.#buffers, nbytes);
     const index = best < 0 ? nearMiss(this.#buffers, nbytes) : best;
     if (index < 0) return undefined;
-    if (index < this.#old) this.#old--;
+    if (index < this.#expiring) this.#expiring--;
     const [buffer] = this.#buffers.splice(index, 1) as [Uint8Array];
     this.#nbytes -= buffer.length;
     return buffer;
@@ -69,10 +69,10 @@ export class SpareBuffers {
     const nbytes = sum(this.#buffers.splice(0, count), ({ length }) => length);
     this.#nbytes -= nbytes;
     noteDropped(nbytes);
-    this.#old = this.#buffers.length;
+    this.#expiring = this.#buffers.length;
     this.#cancelTimer?.();
-    this.#cancelTimer = this.#old === 0
+    this.#cancelTimer = this.#expiring === 0
       ? undefined
-      : this.#clock.timer(KEPT_MS, () => this.#dropOldest(this.#old));
+      : this.#clock.timer(KEPT_MS, () => this.#dropOldest(this.#expiring));
   }
 }

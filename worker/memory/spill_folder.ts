@@ -24,9 +24,9 @@ const SLICE = 4 << 20;
 const COMPRESSED_SLICE = 1 << 20;
 
 /** Size of the write buffer that coalesces small slices. */
-const GATHERED = 1 << 20;
+const WRITE_BUFFER_BYTES = 1 << 20;
 /** Larger slices bypass the write buffer, because copying them costs more than a separate write. */
-const GATHERED_SLICE_MAX = GATHERED / 2;
+const BUFFERED_SLICE_MAX = WRITE_BUFFER_BYTES / 2;
 
 /** Options for reading a spilled result. */
 export interface ReadOptions {
@@ -165,8 +165,8 @@ class WriteBuffer {
 
   /** Copies a small slice into the buffer. Returns false if it is too large or does not fit. */
   add(slice: Uint8Array): boolean {
-    if (slice.byteLength > Math.min(GATHERED - this.#used, GATHERED_SLICE_MAX)) return false;
-    (this.#bytes ??= new Uint8Array(GATHERED)).set(slice, this.#used);
+    if (slice.byteLength > Math.min(WRITE_BUFFER_BYTES - this.#used, BUFFERED_SLICE_MAX)) return false;
+    (this.#bytes ??= new Uint8Array(WRITE_BUFFER_BYTES)).set(slice, this.#used);
     this.#used += slice.byteLength;
     return true;
   }

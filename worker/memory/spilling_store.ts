@@ -25,13 +25,13 @@ import type { Held, Store, StoredBytes, Traffic } from "./store.ts";
 const logger = getLogger("distributed.worker.memory");
 
 /** Smaller results are never spilled: the record of their location would take as much memory. */
-const SMALLEST = 256;
+const SPILL_BYTES_MIN = 256;
 
 /** Target size of a spill file, in bytes. */
-const PACK = 32 << 20;
+const FILE_BYTES = 32 << 20;
 
 /** Maximum number of results in a file. */
-const PACK_RESULTS = 1000;
+const FILE_RESULTS_MAX = 1000;
 
 /** Milliseconds before spilling is retried after a write error. */
 const RETRY_MS = 10_000;
@@ -65,7 +65,7 @@ interface Reading {
   /** Resolves to undefined if the result is lost. */
   readonly result: Promise<Serialized | undefined>;
   /** Number of callers waiting for this read. */
-  takers: number;
+  waiters: number;
 }
 
 /** Keeps results in memory up to a target size, and spills the rest to disk. */
@@ -146,14 +146,14 @@ export class SpillingStore implements Store {
   /** See {@linkcode Store.set}. */
   set(key: Key, value: Serialized): void { // hot: per task
     this.delete(key);
-    (value.nbytes < SMALLEST ? this.#small : this.#large).set(key, value);
+    (value.nbytes < SPILL_BYTES_MIN ? this.#small : this.#large).set(key, value);
     this.#memory += value.nbytes;
     if (this.#memory > this.#parts.target) this.evict(0);
   }
 
   /** See {@linkcode Store.catchUp}. */
   catchUp(nbytes: number): Promise<void> | undefined {
-    if (!this.#isWriting || this.#backlog <= PACK) return undefined;
+    if (!this.#isWriting || this.#backlog <= FILE_BYTES) return undefined;
     const { promise, resolve } = Promise.withResolvers<void>();
     const cancel = this.#parts.clock.timer(
       Math.min(nbytes / UPLOAD_BYTES_PER_MS, UPLOAD_DELAY_MS_MAX),
@@ -228,18 +228,18 @@ export class SpillingStore implements Store {
     if (spilled === undefined) return undefined;
     const known = this.#reading.get(key);
     if (known !== undefined) {
-      known.takers++;
+      known.waiters++;
       return known.result;
     }
-    const begun = this.#parts.clock.now();
+    const startedAt = this.#parts.clock.now();
     const readWith = (room?: Promise<void>) => spilled.read({ room, memory: this.recycler });
     const read = () => this.#parts.gate?.()?.pass(spilled.nbytes, readWith) ?? readWith();
     const isKept = () => this.#spilled.get(key) === spilled; // once deleted, its file may be gone
     const result = this.#retries.run(read, isKept).then((value) => {
-      this.#count(this.traffic.read, [value], begun);
+      this.#count(this.traffic.read, [value], startedAt);
       if (this.#reading.get(key) !== reading) return value; // deleted meanwhile
       this.#reading.delete(key);
-      this.recycler?.noteReadBack(value, reading.takers); // before it can be evicted again
+      this.recycler?.noteReadBack(value, reading.waiters); // before it can be evicted again
       this.#large.set(key, value);
       this.#readBack.set(key, value);
       this.#memory += value.nbytes;
@@ -250,7 +250,7 @@ export class SpillingStore implements Store {
       if (this.#reading.get(key) === reading) this.#lose(key, error);
       return undefined;
     });
-    const reading: Reading = { result, takers: 1 };
+    const reading: Reading = { result, waiters: 1 };
     this.#reading.set(key, reading);
     return result;
   }
@@ -294,7 +294,7 @@ export class SpillingStore implements Store {
         const batch = this.#oldest(this.#backlog);
         if (batch.length === 0) break;
         await this.#writeBatch(batch);
-        if (this.#backlog <= PACK) this.#delayed.forEach((goOn) => goOn());
+        if (this.#backlog <= FILE_BYTES) this.#delayed.forEach((resume) => resume());
       }
     } catch (error) {
       this.#retryAt = this.#parts.clock.now() + RETRY_MS;
@@ -302,7 +302,7 @@ export class SpillingStore implements Store {
     } finally {
       this.#excess = 0;
       this.#isWriting = false;
-      for (const goOn of this.#delayed) goOn();
+      for (const resume of this.#delayed) resume();
     }
   }
 
@@ -320,7 +320,7 @@ export class SpillingStore implements Store {
     const { maxSpill } = this.#parts;
     const written = this.#folder?.nbytes ?? 0;
     for (const [key, value] of this.#large) {
-      if (left <= 0 || size >= PACK || batch.length >= PACK_RESULTS) break;
+      if (left <= 0 || size >= FILE_BYTES || batch.length >= FILE_RESULTS_MAX) break;
       left -= value.nbytes;
       if (this.#spilled.has(key)) {
         this.#drop(key, value);
@@ -341,9 +341,9 @@ export class SpillingStore implements Store {
   async #writeBatch(batch: readonly (readonly [Key, Serialized])[]): Promise<void> {
     const values = batch.map(([, value]) => value);
     for (const value of values) this.recycler?.noteReader(value);
-    const begun = this.#parts.clock.now();
+    const startedAt = this.#parts.clock.now();
     const written = await this.#writeValues(values);
-    this.#count(this.traffic.written, values, begun);
+    this.#count(this.traffic.written, values, startedAt);
     for (const [i, [key, value]] of batch.entries()) {
       const spilled = written[i];
       assert(spilled !== undefined, "A written result has no location on disk");
@@ -368,10 +368,10 @@ export class SpillingStore implements Store {
     return await this.#folder.write(values);
   }
 
-  #count(traffic: Traffic, values: readonly Serialized[], begun: number): void {
+  #count(traffic: Traffic, values: readonly Serialized[], startedAt: number): void {
     for (const { nbytes } of values) traffic.bytes += nbytes;
     traffic.count += values.length;
-    traffic.seconds += (this.#parts.clock.now() - begun) / 1000;
+    traffic.seconds += (this.#parts.clock.now() - startedAt) / 1000;
   }
 
   /** Drops the in-memory copy of a result that is on disk. */

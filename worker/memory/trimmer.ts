@@ -21,7 +21,7 @@ const logger = getLogger("distributed.worker.memory");
 const HELPER = moduleUrl(`onmessage = () => new Worker("${moduleUrl("close()")}", { type: "module" });`);
 
 /** Minimum milliseconds between trims. Each takes about 50 ms on another core. */
-const REST_MS = 1000;
+const COOLDOWN_MS = 1000;
 /** Memory used by the helper and the thread that it starts. */
 const HELPER_BYTES = 25 * 2 ** 20;
 /** Milliseconds without a trim after which the helper is stopped. */
@@ -31,12 +31,12 @@ const HELPER_MS = 30_000;
 export class Trimmer implements Disposable {
   readonly #clock: Pick<Clock, "now" | "timer">;
   #helper: { readonly thread: Thread; cancelEnd: () => void } | undefined;
-  #restsUntil = -Infinity;
+  #cooldownUntil = -Infinity;
 
   /** The helper thread starts on the first trim. */
   constructor(clock: Pick<Clock, "now" | "timer">) {
     this.#clock = clock;
-    if (Deno.build.os !== "linux") this.#restsUntil = Infinity;
+    if (Deno.build.os !== "linux") this.#cooldownUntil = Infinity;
   }
 
   /**
@@ -46,8 +46,8 @@ export class Trimmer implements Disposable {
    */
   trim(room = Infinity): void {
     const now = this.#clock.now();
-    if (now < this.#restsUntil || (this.#helper === undefined && room < HELPER_BYTES)) return;
-    this.#restsUntil = now + REST_MS;
+    if (now < this.#cooldownUntil || (this.#helper === undefined && room < HELPER_BYTES)) return;
+    this.#cooldownUntil = now + COOLDOWN_MS;
     const thread = this.#helper?.thread ?? runtime.startThread(HELPER, (message) => {
       logger.debug(`Cannot return free memory to the OS: ${message}`);
       this[Symbol.dispose]();
@@ -65,7 +65,7 @@ export class Trimmer implements Disposable {
 
   /** Stops the helper, and disables further trims. */
   [Symbol.dispose](): void {
-    this.#restsUntil = Infinity;
+    this.#cooldownUntil = Infinity;
     this.#endHelper();
   }
 }

@@ -44,7 +44,7 @@ export async function makeWorkFolder(parent: string): Promise<WorkFolder> {
 export async function makeParent(parent: string): Promise<void> {
   try {
     await Deno.mkdir(parent, { recursive: true });
-    await userIn(parent); // it may exist already and not be writable
+    await probeUid(parent); // it may exist already and not be writable
   } catch (cause) {
     throw new Error(`Results can't be written to "${parent}": ${messageOf(cause)}`, { cause });
   }
@@ -74,16 +74,16 @@ export async function removeLeftOvers(parent: string): Promise<void> {
  * that blocks us forever.
  */
 async function sharedToClean(parent: string): Promise<string | undefined> {
-  const mayLook = (folder: string) =>
+  const mayScan = (folder: string) =>
     isUsable(folder).catch((error) => {
       if (runtime.faultOf(error) === "passing") return true; // e.g. a disk full of leftovers
       throw error;
     });
   try {
     const shared = `${parent}/${SHARED}`;
-    if (await mayLook(shared)) return shared;
+    if (await mayScan(shared)) return shared;
     const own = await fallbackIn(parent);
-    return await mayLook(own) ? own : undefined;
+    return await mayScan(own) ? own : undefined;
   } catch (error) {
     if (error instanceof Deno.errors.NotFound) return undefined; // or its owner deleted our probe file
     throw error;
@@ -102,7 +102,7 @@ async function makeShared(parent: string): Promise<string> {
 
 /** The shared directory is private to its first user, so other users append their uid, as in Dask. */
 async function fallbackIn(parent: string): Promise<string> {
-  return `${parent}/${SHARED}-${await userIn(parent)}`;
+  return `${parent}/${SHARED}-${await probeUid(parent)}`;
 }
 
 /** Creates a directory private to this user, unless it exists. Returns whether it is usable. */
@@ -119,7 +119,7 @@ async function claim(folder: string): Promise<boolean> {
 async function isUsable(folder: string): Promise<boolean> {
   try {
     const owner = (await Deno.lstat(folder)).uid ?? 0;
-    return [await userIn(folder), 0].includes(owner);
+    return [await probeUid(folder), 0].includes(owner);
   } catch (error) {
     if (error instanceof Deno.errors.PermissionDenied) return false;
     throw error;
@@ -127,7 +127,7 @@ async function isUsable(folder: string): Promise<boolean> {
 }
 
 /** Returns this process's uid by writing a probe file, because `Deno.uid` needs another permission. */
-async function userIn(folder: string): Promise<number> {
+async function probeUid(folder: string): Promise<number> {
   const probe = `${folder}/probe-${crypto.randomUUID()}`;
   const file = await Deno.open(probe, { createNew: true, write: true, mode: 0o600 });
   try {

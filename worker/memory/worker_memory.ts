@@ -135,7 +135,7 @@ export class WorkerMemory implements AsyncDisposable {
 
   /** Starts monitoring the process's memory usage, if there is a limit. */
   watch(
-    { hasNanny, ...does }: Pick<MemoryGuardParts, "used" | "isBusy" | "onScarce" | "onPause"> & {
+    { hasNanny, ...callbacks }: Pick<MemoryGuardParts, "used" | "isBusy" | "onScarce" | "onPause"> & {
       readonly hasNanny: boolean;
     },
   ): void {
@@ -148,7 +148,7 @@ export class WorkerMemory implements AsyncDisposable {
       limit,
       thresholds: { ...this.#settings, terminate },
       intervalMs: this.#settings.intervalMs,
-      ...does,
+      ...callbacks,
       dropped: () => droppedBytes() + (store.recycler?.spareBytes ?? 0),
       collect: (isPaused) => {
         store.recycler?.clear();

@@ -13,7 +13,7 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 /** Milliseconds of measuring between yields to the event loop. */
-const TURN_MS = 10;
+const YIELD_MS = 10;
 
 /** Sizes that are measured, with Dask's names. */
 const SIZES: Readonly<Record<string, number>> = {
@@ -25,7 +25,7 @@ const SIZES: Readonly<Record<string, number>> = {
 };
 
 /** Parameters of a benchmark run. */
-export interface Measuring {
+export interface BenchmarkOptions {
   readonly clock: Clock;
   /** Seconds for each size; 0 measures nothing. */
   readonly duration: number;
@@ -37,7 +37,7 @@ export interface Measuring {
  * Measures throughput by calling `move` repeatedly for each size. `move` returns the bytes it transferred.
  */
 async function repeat(
-  { clock, duration, signal }: Measuring,
+  { clock, duration, signal }: BenchmarkOptions,
   move: (size: number) => Promise<number> | number,
 ): Promise<Speeds> {
   const speeds: Record<string, number> = {};
@@ -48,7 +48,7 @@ async function repeat(
     while (milliseconds < duration * 1000) {
       const start = clock.now();
       let turn = 0;
-      while (turn < Math.min(TURN_MS, duration * 1000)) {
+      while (turn < Math.min(YIELD_MS, duration * 1000)) {
         const moved = move(size);
         bytes += typeof moved === "number" ? moved : await moved;
         turn = clock.now() - start;
@@ -62,25 +62,25 @@ async function repeat(
 }
 
 /** Copies bytes in memory. */
-async function benchmarkMemory(measuring: Measuring): Promise<Speeds> {
-  if (measuring.duration === 0) return {};
+async function benchmarkMemory(options: BenchmarkOptions): Promise<Speeds> {
+  if (options.duration === 0) return {};
   const source = new Uint8Array(10 * MIB);
   const target = new Uint8Array(10 * MIB);
-  return await repeat(measuring, (size) => {
+  return await repeat(options, (size) => {
     target.set(source.subarray(0, size));
     return size;
   });
 }
 
 /** Writes and reads a file in `folder`. Returns no measurements if `folder` is empty. */
-async function benchmarkDisk(folder: string, measuring: Measuring): Promise<Speeds> {
-  if (folder === "" || measuring.duration === 0) return {};
+async function benchmarkDisk(folder: string, options: BenchmarkOptions): Promise<Speeds> {
+  if (folder === "" || options.duration === 0) return {};
   const bytes = crypto.getRandomValues(new Uint8Array(64 * KIB));
   const source = new Uint8Array(10 * MIB);
   for (let at = 0; at < source.length; at += bytes.length) source.set(bytes, at);
   const file = await Deno.makeTempFile({ dir: folder, prefix: "benchmark-" });
   try {
-    return await repeat(measuring, async (size) => {
+    return await repeat(options, async (size) => {
       await Deno.writeFile(file, source.subarray(0, size));
       return size + (await Deno.readFile(file)).byteLength;
     });
@@ -92,9 +92,9 @@ async function benchmarkDisk(folder: string, measuring: Measuring): Promise<Spee
 /** Measures round trips to a peer through `echo`. */
 function benchmarkNetwork(
   echo: (bytes: Uint8Array) => Promise<unknown>,
-  measuring: Measuring,
+  options: BenchmarkOptions,
 ): Promise<Speeds> {
-  return repeat(measuring, async (size) => {
+  return repeat(options, async (size) => {
     await echo(new Uint8Array(size));
     return 2 * size;
   });
@@ -108,9 +108,9 @@ export function benchmark(
   what: "memory" | "disk" | Address,
   echo: (data: Uint8Array) => Promise<unknown>,
   folder: string,
-  measuring: Measuring,
+  options: BenchmarkOptions,
 ): Promise<Speeds> {
-  if (what === "memory") return benchmarkMemory(measuring);
-  if (what === "disk") return benchmarkDisk(folder, measuring);
-  return benchmarkNetwork(echo, measuring);
+  if (what === "memory") return benchmarkMemory(options);
+  if (what === "disk") return benchmarkDisk(folder, options);
+  return benchmarkNetwork(echo, options);
 }

@@ -30,7 +30,7 @@ export interface ServedNanny {
   /** Waits until a worker has registered. */
   untilUp(signal?: AbortSignal): Promise<void>;
   /** Declares that the worker is closing by itself and must not be restarted. */
-  letGo(): void;
+  disableRestart(): void;
   /** Adds a plugin that a client sent. */
   addPlugin(name: string, plugin: Uint8Array): Promise<PluginReply>;
   /** Removes a plugin. */
@@ -70,7 +70,7 @@ export function nannyOperations(nanny: () => ServedNanny | undefined): Handlers<
       return "OK";
     },
     close_gracefully: () => {
-      started().letGo();
+      started().disableRestart();
       return null;
     },
     plugin_add: ({ name, plugin }) => started().addPlugin(name, plugin),

@@ -73,8 +73,8 @@ export const NANNY_OPTIONS: Kinds<NannyOptions> = {
 /** Returns the limits at which the nanny kills its worker, with defaults from `config`. */
 export function supervisorOptions({ hangTimeout }: NannyOptions, config: Config): SupervisorOptions {
   const terminate = "distributed.worker.memory.terminate";
-  const patience = hangTimeout ?? config.milliseconds("distributed.nanny.hang-timeout");
-  const hangSeconds = timeoutMs(patience) / 1000;
+  const timeout = hangTimeout ?? config.milliseconds("distributed.nanny.hang-timeout");
+  const hangSeconds = timeoutMs(timeout) / 1000;
   if (hangSeconds < 1) {
     const what = hangTimeout === undefined ? "distributed.nanny.hang-timeout" : "hangTimeout";
     throw outOfRange(`"${what}" must be at least 1 s: a worker sends only two heartbeats per second`);
@@ -130,12 +130,12 @@ export async function environmentOf(
 }
 
 /** Options that are not forwarded to the worker's process, or are forwarded in another form. */
-const OWN: readonly string[] = ["config", "plugins", "security", "signal"];
+const NOT_FORWARDED: readonly string[] = ["config", "plugins", "security", "signal"];
 
 /** Picks the options that are forwarded to the worker's process. */
 export function workerOptionsOf(options: NannyOptions): Omit<WorkerOptions, "config" | "plugins" | "signal"> {
   return Object.fromEntries(
-    Object.entries(options).filter(([name]) => Object.hasOwn(WORKER_OPTIONS, name) && !OWN.includes(name)),
+    Object.entries(options).filter(([name]) => Object.hasOwn(WORKER_OPTIONS, name) && !NOT_FORWARDED.includes(name)),
   );
 }
 

@@ -61,7 +61,7 @@ const logger = getLogger("distributed.nanny");
 const TICK_MS = 1000;
 
 /** The resources that start-up creates before the {@linkcode NannyShell}. */
-interface Made {
+interface NannyResources {
   readonly config: Config;
   readonly links: LinkOptions;
   readonly credentials: Credentials;
@@ -90,7 +90,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   onWorker: (address: Address) => void = () => {};
   readonly #finish: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #scheduler: string | undefined;
-  readonly #made: Made;
+  readonly #resources: NannyResources;
   readonly #credentials: Credentials;
   readonly #supervisor: Supervisor;
   readonly #platform: Platform;
@@ -106,19 +106,19 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   #failure = "";
   #closing: Promise<void> | undefined;
 
-  private constructor(scheduler: string | undefined, options: NannyOptions, made: Made, platform: Platform) {
+  private constructor(scheduler: string | undefined, options: NannyOptions, resources: NannyResources, platform: Platform) {
     this.#scheduler = scheduler;
     this.#options = options;
-    this.#made = made;
+    this.#resources = resources;
     this.#platform = platform;
-    this.#credentials = made.credentials;
-    this.address = made.listener.contactAddress;
-    this.schedulerAddress = made.schedulerAddress;
+    this.#credentials = resources.credentials;
+    this.address = resources.listener.contactAddress;
+    this.schedulerAddress = resources.schedulerAddress;
     this.finished = this.#finish.promise;
     this.finished.catch(() => {}); // avoids an unhandled rejection if nobody awaits it
     this.#up.promise.catch(() => {});
     this.#plugins = new PluginSet("Nanny", this.#forPlugins(), logger, platform.clock);
-    this.#supervisor = new Supervisor(supervisorOptions(options, made.config));
+    this.#supervisor = new Supervisor(supervisorOptions(options, resources.config));
     this.#stopTicking = platform.clock.every(TICK_MS, () => this.#handle({ op: "tick" }));
   }
 
@@ -146,8 +146,8 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const launch = await launchOf(options, config);
     const modules = { ...nannyPreloads(options), signal };
     const preloads = await preloadPlugins<PluginNanny>(modules, config, "distributed.nanny", logger);
-    const wished = { limits: linkLimits(config, options.limits), schedulerSni: options.schedulerSni };
-    const links = { ...await linkOptions(options.security, "worker", config), ...wished };
+    const overrides = { limits: linkLimits(config, options.limits), schedulerSni: options.schedulerSni };
+    const links = { ...await linkOptions(options.security, "worker", config), ...overrides };
     checkAddresses(address, workerOptionsOf(options), links, config);
     const { nannyPort: port = 0, host, protocol, schedulerFile } = options;
     const own = {
@@ -156,8 +156,8 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       ...protocol !== undefined && { protocol },
       ...schedulerFile !== undefined && { schedulerFile },
     };
-    const wishes = checkAddresses(address, own, links, config);
-    using search = new SchedulerSearch(wishes.scheduler, { signal, timeout, links, platform, logger });
+    const addresses = checkAddresses(address, own, links, config);
+    using search = new SchedulerSearch(addresses.scheduler, { signal, timeout, links, platform, logger });
     await using stack = new AsyncDisposableStack();
     // certificates may rotate during the search
     const credentials = stack.use(new Credentials(links.context));
@@ -174,10 +174,10 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
         access: accessGuard({ role: "worker", context: links.context }),
       }),
     );
-    const listener = await listenForPeers(server, comm, wishes);
+    const listener = await listenForPeers(server, comm, addresses);
     const schedulerAddress = comm.peerAddress;
-    const made = { config, links, credentials, server, listener, schedulerAddress, launch, first, preloads };
-    const shell = stack.use(new NannyShell(address, options, made, platform));
+    const resources = { config, links, credentials, server, listener, schedulerAddress, launch, first, preloads };
+    const shell = stack.use(new NannyShell(address, options, resources, platform));
     self.shell = shell;
     await shell.#register(comm, signal);
     stack.move();
@@ -202,12 +202,12 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
 
   /** Describes the open connections. */
   links(): LinkFacts[] {
-    return linksOf(this.#made.server.comms(), []);
+    return linksOf(this.#resources.server.comms(), []);
   }
 
   /** Stops the worker's process, and waits until its replacement has registered. */
   async restart(reason: string, signal?: AbortSignal): Promise<void> {
-    if (this.#worker !== undefined) this.#begin();
+    if (this.#worker !== undefined) this.#markWorkerDown();
     this.#handle({ op: "restart", reason });
     await orAborted(this.#up.promise, signal);
   }
@@ -226,7 +226,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   }
 
   /** Declares that the worker is closing by itself and must not be restarted. */
-  letGo(): void {
+  disableRestart(): void {
     this.#handle({ op: "leaving" });
   }
 
@@ -236,7 +236,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       logger.warning(`Plugin ${name} was not added: only Python nannies can run it`);
       return { status: "OK" };
     }
-    const refusal = pluginRefusal(this.#options, this.#made.config);
+    const refusal = pluginRefusal(this.#options, this.#resources.config);
     const reply = await addShipped(this.#plugins, name, plugin, refusal, logger);
     if (reply.status === "OK" && this.#child !== undefined && this.#plugins.get(name)?.restart === true) {
       await this.untilUp(); // a process that is still starting also has the old environment
@@ -266,7 +266,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       get schedulerAddress() {
         return schedulerAddress();
       },
-      env: this.#made.launch.env,
+      env: this.#resources.launch.env,
       restart: () => void this.restart("nanny-plugin").catch(() => {}), // failures are logged
     };
   }
@@ -275,7 +275,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   async reloadSecurity(security?: Security): Promise<void> {
     await this.#credentials.reload(security);
     if (security !== undefined) this.#options = { ...this.#options, security };
-    this.#tell({ op: "reload-security", security: security === undefined ? undefined : { ...security } });
+    this.#send({ op: "reload-security", security: security === undefined ? undefined : { ...security } });
   }
 
   /** See `Nanny.closeGracefully`. */
@@ -293,7 +293,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
         logger,
       }, { timeout: MOVING_MS });
     }
-    for (const nanny of nannies) nanny.#tell({ op: "close" });
+    for (const nanny of nannies) nanny.#send({ op: "close" });
     await Promise.all(nannies.map((nanny) => nanny.finished));
   }
 
@@ -315,10 +315,10 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     if (reply.status === "error") {
       throw new DistributedError("REGISTER", `Cannot register with "${comm.peerAddress}": ${reply.message}`);
     }
-    const own = [...this.#made.preloads, ...this.#options.plugins ?? []];
+    const own = [...this.#resources.preloads, ...this.#options.plugins ?? []];
     const shipped = reply["nanny-plugins"];
     // Plugins set up the environment of new processes, so a process that was spawned early cannot be used.
-    if (own.length + Object.keys(shipped).length > 0) await this.#made.first?.[Symbol.asyncDispose]();
+    if (own.length + Object.keys(shipped).length > 0) await this.#resources.first?.[Symbol.asyncDispose]();
     await this.#plugins.start(own, signal, { shipped, add: (name, plugin) => this.addPlugin(name, plugin) });
     logger.info(`        Start Nanny at: ${this.address.padStart(26)}`);
     this.#handle({ op: "start" });
@@ -344,7 +344,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
         return this.#spawn(effect);
       case "ask-to-close":
         // `closeGracefully` sends it later
-        return effect.isGraceful ? undefined : this.#tell({ op: "close" });
+        return effect.isGraceful ? undefined : this.#send({ op: "close" });
       case "kill":
         return this.#child?.kill("SIGKILL");
       case "memory-exceeded":
@@ -356,12 +356,12 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     }
   }
 
-  #tell(message: ToWorker): void {
+  #send(message: ToWorker): void {
     this.#child?.send(message);
   }
 
   /** Marks the worker as down, so that callers wait for the next one. */
-  #begin(): void {
+  #markWorkerDown(): void {
     if (this.#worker === undefined) return;
     this.#worker = undefined;
     this.#up = Promise.withResolvers();
@@ -369,7 +369,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   }
 
   #spawn({ isReplacement, followsSignalled }: Extract<NannyEffect, { op: "spawn" }>): void {
-    const { config, launch, first } = this.#made;
+    const { config, launch, first } = this.#resources;
     const { security, name } = this.#options;
     const options = workerOptionsOf(this.#options);
     const task: WorkerTask = {
@@ -394,7 +394,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       this.#child = child;
       void child.ended.then(({ code, signal }) => {
         this.#child = undefined;
-        this.#begin();
+        this.#markWorkerDown();
         this.#handle({ op: "exit", code, signal });
       });
     } catch (error) {
@@ -446,7 +446,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   ): Promise<Reply> {
     const { network, clock } = this.#platform;
     // Retry only briefly: the scheduler may be gone, and the nanny may be waiting to close.
-    const dial = { ...this.#made.links, expect: "scheduler", clock, signal, tries: 3 } as const;
+    const dial = { ...this.#resources.links, expect: "scheduler", clock, signal, tries: 3 } as const;
     await using comm = await network.connect(this.schedulerAddress, dial);
     return await call(comm, operation, request, signal);
   }
@@ -463,8 +463,8 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       error ?? new DistributedError("NANNY_CLOSED", "The nanny and its worker are closing"),
     );
     await this.#plugins.close();
-    await this.#made.listener.close();
-    await this.#made.server.close();
+    await this.#resources.listener.close();
+    await this.#resources.server.close();
     await this.#credentials.close();
     if (error === undefined) this.#finish.resolve();
     else this.#finish.reject(error);

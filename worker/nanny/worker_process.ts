@@ -34,7 +34,7 @@ let wasSignalled = false;
 
 /** Runs a worker until it closes, and returns the exit code. `ahead` holds the pre-started threads. */
 async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): Promise<number> {
-  const tell = (message: FromWorker) => parent.send(message);
+  const send = (message: FromWorker) => parent.send(message);
   const { scheduler, options, config: recipe, nanny, ...task } = given;
   const end = new AbortController();
   let worker: RejoiningWorker;
@@ -51,24 +51,24 @@ async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): P
       config,
       signal: end.signal,
     }, { nanny });
-    void obey(parent, starting, end, task.followsSignalled);
+    void handleCommands(parent, starting, end, task.followsSignalled);
     worker = await starting;
   } catch (error) {
     if (end.signal.aborted) return 0;
-    const isOfFiles = error instanceof ConfigError || error instanceof SecurityError;
-    if (task.isReplacement && isOfFiles && mayPass(error)) {
+    const isFileError = error instanceof ConfigError || error instanceof SecurityError;
+    if (task.isReplacement && isFileError && mayPass(error)) {
       logger.error(error.message);
       return ExitCode.crashed; // the next process may be able to read the file
     }
-    tell({ op: "failed", message: messageOf(error) });
+    send({ op: "failed", message: messageOf(error) });
     return task.isReplacement && error instanceof TimeoutError ? ExitCode.schedulerLost : ExitCode.refused;
   }
-  const tellUp = () => {
+  const sendUp = () => {
     const { address, name, memoryLimit, schedulerAddress } = worker.shell;
-    tell({ op: "up", address, name, memoryLimit: memoryLimit ?? 0, scheduler: schedulerAddress });
+    send({ op: "up", address, name, memoryLimit: memoryLimit ?? 0, scheduler: schedulerAddress });
   };
-  tellUp();
-  worker.onRejoin = tellUp;
+  sendUp();
+  worker.onRejoin = sendUp;
   await ahead[Symbol.asyncDispose](); // stops pre-started threads that were not used
   try {
     await worker.finished;
@@ -77,7 +77,7 @@ async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): P
       ? ExitCode.schedulerLost
       : ExitCode.crashed;
   }
-  if (!wasSignalled && !(worker.isTimeOver && task.restartsAfterLifetime)) tell({ op: "leaving" });
+  if (!wasSignalled && !(worker.isTimeOver && task.restartsAfterLifetime)) send({ op: "leaving" });
   return 0;
 }
 
@@ -87,7 +87,7 @@ async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): P
  * @param blamesTasks Whether a SIGTERM counts as a worker death against the running tasks. Usually it comes
  * from a service manager, but if successive workers each receive one, a task may be sending it.
  */
-async function obey(
+async function handleCommands(
   parent: Parent,
   starting: Promise<RejoiningWorker>,
   end: AbortController,
@@ -141,9 +141,9 @@ if (import.meta.main) {
   const ahead = startThreadsAhead(nthreads, threadHeap);
   const task = await parent.next() as WorkerTask | undefined;
   if (task === undefined) Deno.exit(0); // the nanny exited before it needed a worker
-  const live = () => parent.mention({ op: "alive", memory: Deno.memoryUsage().rss } satisfies FromWorker);
-  live();
-  systemClock.every(ALIVE_MS, live);
+  const sendHeartbeat = () => parent.mention({ op: "alive", memory: Deno.memoryUsage().rss } satisfies FromWorker);
+  sendHeartbeat();
+  systemClock.every(ALIVE_MS, sendHeartbeat);
   const code = await run(parent, task, ahead);
   // Exit explicitly: a task's thread stuck in an endless loop would keep the process alive.
   Deno.exit(code);

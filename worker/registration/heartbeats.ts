@@ -32,7 +32,7 @@ export interface HeartbeatsParts {
    */
   readonly onUnknown: (isLost: boolean) => void;
   /** Maximum milliseconds between two heartbeats. */
-  readonly mostMs: number;
+  readonly maxIntervalMs: number;
 }
 
 /** The timing fields of a scheduler's reply. */
@@ -52,11 +52,11 @@ export class Heartbeats {
   /** Seconds that the scheduler's clock is ahead of this machine's (`Worker.scheduler_delay`). */
   delay = 0;
   /** When the last heartbeat, or initially the registration, was sent, by {@linkcode Clock.now}. */
-  #askedAt: number;
+  #sentAt: number;
 
   constructor(parts: HeartbeatsParts) {
     this.#parts = parts;
-    this.#askedAt = parts.clock.now();
+    this.#sentAt = parts.clock.now();
   }
 
   /** Number of heartbeats that the scheduler has answered. */
@@ -66,20 +66,20 @@ export class Heartbeats {
 
   /** Starts sending heartbeats, at the interval given in the registration reply. */
   start(reply: Timing = {}): void {
-    this.#follow(reply);
+    this.#applyTiming(reply);
     this.#schedule();
   }
 
-  #follow({ time = NaN, "heartbeat-interval": seconds }: Timing): void {
+  #applyTiming({ time = NaN, "heartbeat-interval": seconds }: Timing): void {
     this.#seconds = seconds ?? this.#seconds;
     if (!Number.isFinite(time)) return;
     // The scheduler read its clock at some point during the round trip, which bounds the offset. Keep the
     // current offset if it is within those bounds, so that a slow reply does not shift it.
     const { clock } = this.#parts;
-    const least = time - clock.time();
-    const most = least + (clock.now() - this.#askedAt) / 1000;
-    if (this.delay < least - TOLERANCE_SECONDS) this.delay = least;
-    else if (this.delay > most + TOLERANCE_SECONDS) this.delay = most;
+    const minDelay = time - clock.time();
+    const maxDelay = minDelay + (clock.now() - this.#sentAt) / 1000;
+    if (this.delay < minDelay - TOLERANCE_SECONDS) this.delay = minDelay;
+    else if (this.delay > maxDelay + TOLERANCE_SECONDS) this.delay = maxDelay;
   }
 
   /** Stops sending heartbeats. */
@@ -90,8 +90,8 @@ export class Heartbeats {
 
   #schedule(): void {
     if (this.#isStopped) return;
-    const { clock, scope, mostMs } = this.#parts;
-    this.#cancelTimer = clock.timer(Math.min(this.#seconds * 1000, mostMs, TIMER_MAX_MS), () => {
+    const { clock, scope, maxIntervalMs } = this.#parts;
+    this.#cancelTimer = clock.timer(Math.min(this.#seconds * 1000, maxIntervalMs, TIMER_MAX_MS), () => {
       freeIfIdle();
       scope.add(async (signal) => {
         await this.#beat(signal);
@@ -102,12 +102,12 @@ export class Heartbeats {
 
   async #beat(signal: AbortSignal): Promise<void> {
     try {
-      this.#askedAt = this.#parts.clock.now();
+      this.#sentAt = this.#parts.clock.now();
       const reply = await this.#parts.send(signal);
-      this.latency = (this.#parts.clock.now() - this.#askedAt) / 1000;
+      this.latency = (this.#parts.clock.now() - this.#sentAt) / 1000;
       this.#answers++;
       if (reply.status === "missing") this.#parts.onUnknown(reply.lost ?? this.#hasFailed);
-      else this.#follow(reply);
+      else this.#applyTiming(reply);
       this.#hasFailed = false;
     } catch (error) {
       if (signal.aborted) return;

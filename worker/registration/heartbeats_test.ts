@@ -14,7 +14,7 @@ async function isLostAfter(
   const heartbeats = new Heartbeats({
     clock,
     scope,
-    mostMs: 1000,
+    maxIntervalMs: 1000,
     onUnknown: told.resolve,
     send() {
       const status = answers.shift() ?? "missing";
@@ -49,7 +49,7 @@ Deno.test("Heartbeats estimate the scheduler's clock offset, unaffected by slow 
   const heartbeats = new Heartbeats({
     clock,
     scope,
-    mostMs: 1000,
+    maxIntervalMs: 1000,
     onUnknown() {},
     send() {
       clock.milliseconds += answer.milliseconds;

@@ -31,7 +31,7 @@ import type { WorkerOptions } from "../driver/options.ts";
 const logger = getLogger("distributed.worker");
 
 /** The validated options that determine a worker's addresses. */
-export interface AddressWishes {
+export interface AddressOptions {
   /** The scheduler's address, or the file that contains it. */
   readonly scheduler: SchedulerPlace;
   /** The worker's options. */
@@ -57,7 +57,7 @@ export function checkAddresses(
   options: WorkerOptions,
   links: LinkOptions,
   config: Config,
-): AddressWishes {
+): AddressOptions {
   const { protocol, schedulerFile } = options;
   const hasTls = links.context !== undefined || links.requireEncryption === true;
   const scheme = protocol === undefined ? defaultScheme(hasTls, config) : { name: protocol, isNamed: true };
@@ -68,13 +68,13 @@ export function checkAddresses(
   if (options.schedulerSni !== undefined && links.context === undefined) {
     throw wrongArgument('"schedulerSni" is sent in a TLS handshake: give certificates, or leave it out');
   }
-  const wishes = { scheduler, options, links, config };
-  if (options.listenAddress === undefined) ownPlace(wishes, 0);
-  checkPair(options, links);
-  return wishes;
+  const addresses = { scheduler, options, links, config };
+  if (options.listenAddress === undefined) listenPlaceOf(addresses, 0);
+  checkListenAndContact(options, links);
+  return addresses;
 }
 
-function checkPair(options: WorkerOptions, links: LinkOptions): void {
+function checkListenAndContact(options: WorkerOptions, links: LinkOptions): void {
   const { listenAddress, contactAddress, host, port, protocol } = options;
   if (contactAddress !== undefined && listenAddress === undefined) {
     throw new AddressError(
@@ -89,11 +89,11 @@ function checkPair(options: WorkerOptions, links: LinkOptions): void {
       `The listen address "${listenAddress}" already includes host, port and protocol: omit those options`,
     );
   }
-  checkWhole("listen on", listenAddress, links);
-  if (contactAddress !== undefined) checkWhole("be reached at", contactAddress, links);
+  checkFullAddress("listen on", listenAddress, links);
+  if (contactAddress !== undefined) checkFullAddress("be reached at", contactAddress, links);
 }
 
-function checkWhole(what: string, address: string, links: LinkOptions): void {
+function checkFullAddress(what: string, address: string, links: LinkOptions): void {
   splitAddress(address, { strict: true });
   const parsed = parseAddress(address);
   if (parsed.scheme === "inproc" || parsed.port === undefined) {
@@ -111,9 +111,9 @@ function checkWhole(what: string, address: string, links: LinkOptions): void {
 export async function contactOf(listener: Listener, options: WorkerOptions, clock: Clock): Promise<Address> {
   const { contactAddress, signal, deathTimeout: timeout } = options;
   if (contactAddress === undefined) return listener.contactAddress;
-  const gaveUp = (ms: number) =>
+  const timedOut = (ms: number) =>
     new TimeoutError(`Cannot resolve the host of "${contactAddress}": no answer within ${seconds(ms)}`);
-  using deadline = new Deadline({ signal, timeout }, gaveUp, clock);
+  using deadline = new Deadline({ signal, timeout }, timedOut, clock);
   return await resolveAddress(contactAddress, deadline.signal);
 }
 
@@ -123,26 +123,26 @@ export async function contactOf(listener: Listener, options: WorkerOptions, cloc
  *
  * @param comm The connection to the scheduler.
  */
-export async function listenForPeers(server: Server, comm: Comm, wishes: AddressWishes): Promise<Listener> {
-  const { links, config, options: { port = 0, listenAddress } } = wishes;
+export async function listenForPeers(server: Server, comm: Comm, addresses: AddressOptions): Promise<Listener> {
+  const { links, config, options: { port = 0, listenAddress } } = addresses;
   const contactHost = addressHost(comm.localAddress);
   if (listenAddress !== undefined) return await server.listen(listenAddress, { ...links, contactHost });
   const [from, to] = typeof port === "number" ? [port, port] : port;
   for (let candidate = from;; candidate++) {
-    const place = ownPlace(wishes, candidate, comm);
+    const place = listenPlaceOf(addresses, candidate, comm);
     try {
       const listener = await server.listen(place.address, { ...links, contactHost });
       if (place.isPlainByDefault) logger.warning(plainTextNotice(listener.listenAddress, config));
       return listener;
     } catch (error) {
       if (!isAddressInUse(error) || from === to) throw error;
-      if (candidate >= to) throw allInUse(ownPlace(wishes, from, comm).address, to, error);
+      if (candidate >= to) throw allInUse(listenPlaceOf(addresses, from, comm).address, to, error);
     }
   }
 }
 
 /** Returns the listen address. Scheme and interface default to those of the scheduler connection. */
-function ownPlace({ scheduler, options, config }: AddressWishes, port: number, comm?: Comm): Place {
+function listenPlaceOf({ scheduler, options, config }: AddressOptions, port: number, comm?: Comm): Place {
   const { protocol, host = formatHostPort(addressHost(comm?.localAddress ?? "")) } = options;
   const known = comm?.peerAddress ?? ("address" in scheduler ? scheduler.address : "tcp://");
   const isNamed = !("address" in scheduler && scheduler.isPlainByDefault);

@@ -12,13 +12,13 @@ import type { Threads } from "../executor/executor.ts";
 const logger = getLogger("distributed.worker");
 
 /** Maximum number of task keys listed in the error message. */
-const NAMED = 10;
+const KEYS_LISTED_MAX = 10;
 
-let isForWorkers = false;
+let isDedicatedProcess = false;
 
 /** Declares that this process runs only workers, and no user code that an exit would interrupt. */
 export function announceOwnProcess(): void {
-  isForWorkers = true;
+  isDedicatedProcess = true;
 }
 
 /**
@@ -28,13 +28,13 @@ export function announceOwnProcess(): void {
  * nothing would replace it.
  */
 export function reasonToEnd({ lost, lostCount, failure }: Threads, nthreads: number): Error | undefined {
-  if (!isForWorkers) return undefined;
+  if (!isDedicatedProcess) return undefined;
   if (failure !== undefined) {
     logger.error(`Closing: ${failure.message}`);
     return failure;
   }
   if (lostCount <= nthreads) return undefined;
-  const keys = [...lost.keys()].slice(0, NAMED).join(", ");
+  const keys = [...lost.keys()].slice(0, KEYS_LISTED_MAX).join(", ");
   const text = `${lostCount} cores are kept busy by tasks that can't be stopped (${keys}), and this worker ` +
     `has ${nthreads} threads`;
   logger.error(`Closing: ${text}. Exiting the process frees them`);

@@ -16,7 +16,7 @@ import { beginTimedRun } from "./timed_runs.ts";
  * Seconds after which a cancelled task is interrupted, and its thread stops counting as free. Most tasks
  * finish sooner, and some are requested again right away.
  */
-const TOLD_AFTER = 0.1;
+const INTERRUPT_AFTER = 0.1;
 
 /** A cancelled task that is still in the executor. */
 export interface CancelledRun {
@@ -25,7 +25,7 @@ export interface CancelledRun {
   /** Seconds from the cancellation until the task is abandoned. */
   grace: number;
   /** Whether the task was interrupted. If so, its result is discarded. */
-  isTold: boolean;
+  isInterrupted: boolean;
   /** Whether the `abandon` instruction was issued. */
   isAbandoned: boolean;
 }
@@ -36,7 +36,7 @@ export function beginCancelledRun(m: WorkerMachine, ts: TaskState): void {
   m.timedRuns.delete(ts);
   // Already tracked if it was interrupted, requested again, and now cancelled a second time.
   if (m.cancelledRuns.has(ts)) return;
-  m.cancelledRuns.set(ts, { since: m.now, grace: m.cancelGrace, isTold: false, isAbandoned: false });
+  m.cancelledRuns.set(ts, { since: m.now, grace: m.cancelGrace, isInterrupted: false, isAbandoned: false });
 }
 
 /**
@@ -44,7 +44,7 @@ export function beginCancelledRun(m: WorkerMachine, ts: TaskState): void {
  * was already interrupted, the interrupt stands and the task runs again afterwards.
  */
 export function resumeCancelledRun(m: WorkerMachine, ts: TaskState): void {
-  if (m.cancelledRuns.get(ts)?.isTold === true) return;
+  if (m.cancelledRuns.get(ts)?.isInterrupted === true) return;
   m.cancelledRuns.delete(ts);
   beginTimedRun(m, ts);
 }
@@ -54,8 +54,8 @@ export function endCancelledRuns(m: WorkerMachine): void {
   let grace: number | undefined;
   for (const [ts, run] of m.cancelledRuns) {
     assertTask(ts.executingRunId !== null, ts, "is tracked as a cancelled run, but is not in the executor");
-    if (!run.isTold && run.since + Math.min(TOLD_AFTER, m.cancelGrace) <= m.now) {
-      run.isTold = true;
+    if (!run.isInterrupted && run.since + Math.min(INTERRUPT_AFTER, m.cancelGrace) <= m.now) {
+      run.isInterrupted = true;
       run.grace = grace ??= currentGrace(m);
       m.instructions.push({ op: "interrupt", key: ts.key, reason: "cancelled" });
     }
@@ -69,15 +69,15 @@ export function endCancelledRuns(m: WorkerMachine): void {
 /** Returns the earliest time at which a cancelled task must be interrupted or abandoned. */
 export function cancelledRunsDeadline(m: WorkerMachine): number {
   let next = Infinity;
-  for (const { since, grace, isTold, isAbandoned } of m.cancelledRuns.values()) {
-    if (!isTold) next = Math.min(next, since + Math.min(TOLD_AFTER, m.cancelGrace));
+  for (const { since, grace, isInterrupted, isAbandoned } of m.cancelledRuns.values()) {
+    if (!isInterrupted) next = Math.min(next, since + Math.min(INTERRUPT_AFTER, m.cancelGrace));
     if (!isAbandoned) next = Math.min(next, since + grace);
   }
   return next;
 }
 
 /** Reports the number of usable threads to the scheduler, if it has changed. */
-export function tellThreads(m: WorkerMachine): void { // hot: per batch
+export function reportThreads(m: WorkerMachine): void { // hot: per batch
   let nthreads = m.nthreads * m.tasksPerThread;
   if (m.cancelledRuns.size > 0) {
     for (const [ts, run] of m.cancelledRuns) if (holdsThread(m, ts, run) && nthreads > 0) nthreads--;
@@ -86,14 +86,14 @@ export function tellThreads(m: WorkerMachine): void { // hot: per batch
     m.cancelledRuns.size <= m.executing.size + m.longRunning.size,
     "There are more cancelled runs than running tasks",
   );
-  if (nthreads === m.toldThreads) return;
-  m.toldThreads = nthreads;
+  if (nthreads === m.reportedThreads) return;
+  m.reportedThreads = nthreads;
   m.instructions.push({ op: "worker-threads", nthreads, stimulus_id: m.stimulusId });
 }
 
 /** Whether a cancelled task blocks a thread. A task that has seceded does not. */
-function holdsThread(m: WorkerMachine, ts: TaskState, { isTold }: CancelledRun): boolean {
-  return isTold && !m.longRunning.has(ts);
+function holdsThread(m: WorkerMachine, ts: TaskState, { isInterrupted }: CancelledRun): boolean {
+  return isInterrupted && !m.longRunning.has(ts);
 }
 
 /** Maps each cancelled task that still occupies a thread to the seconds since its cancellation. */

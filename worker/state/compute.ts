@@ -16,7 +16,7 @@ export function ensureComputing(m: WorkerMachine): void { // hot: per batch
   if (!m.running) return;
   let ts = m.nextReady();
   if (ts === undefined) return;
-  if (urgencyOf(ts) < m.leastUrgent) takeBackFor(m, ts);
+  if (urgencyOf(ts) < m.leastUrgent) withdrawFor(m, ts);
   for (; ts !== undefined && m.hasSlotFor(ts); ts = m.nextReady()) {
     m.takeSlot(ts);
     transition(m, ts, State.EXECUTING, null);
@@ -28,7 +28,7 @@ export function ensureComputing(m: WorkerMachine): void { // hot: per batch
  * Withdraws tasks with a lower user priority than `urgent` from the executor. Threads have a queue of short
  * tasks, all of which `urgent` would have to wait for. Tasks that have started are not affected.
  */
-function takeBackFor(m: WorkerMachine, urgent: TaskState): void {
+function withdrawFor(m: WorkerMachine, urgent: TaskState): void {
   assert(urgencyOf(urgent) < m.leastUrgent, "Withdrawing tasks for one whose priority is not higher");
   m.leastUrgent = urgencyOf(urgent);
   for (const ts of m.executing) {

@@ -27,10 +27,10 @@ const ANSWER_SECONDS = 0.05;
 const FIND_MISSING_PAUSE = 1;
 
 /** Backs off from `worker` after a "busy" reply. */
-export function rest(m: WorkerMachine, worker: Address): void {
+export function backOff(m: WorkerMachine, worker: Address): void {
   assert(!m.busyWorkers.has(worker), () => `"${worker}" was asked although it is busy`);
-  const isInRow = m.now - m.refusedAt < m.busyPause + ANSWER_SECONDS;
-  m.busyPause = isInRow ? Math.min(2 * m.busyPause, BUSY_PAUSE_MAX) : BUSY_PAUSE_MIN;
+  const isConsecutive = m.now - m.refusedAt < m.busyPause + ANSWER_SECONDS;
+  m.busyPause = isConsecutive ? Math.min(2 * m.busyPause, BUSY_PAUSE_MAX) : BUSY_PAUSE_MIN;
   m.refusedAt = m.now;
   m.busyWorkers.set(worker, m.now + m.busyPause);
 }

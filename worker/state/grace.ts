@@ -17,9 +17,9 @@ export function currentGrace(m: WorkerMachine): number {
   if (m.longRunning.size <= CLIENTS_PER_GRACE) return m.cancelGrace;
   let count = 0;
   for (const ts of m.cancelledRuns.keys()) if (m.longRunning.has(ts)) count++;
-  for (const [ts, { dueAt, overSince }] of m.timedRuns) {
+  for (const [ts, { dueAt, timedOutAt }] of m.timedRuns) {
     const isAsked = dueAt === Infinity;
-    const isEnding = isAsked || overSince !== undefined || dueAt <= m.now + m.cancelGrace;
+    const isEnding = isAsked || timedOutAt !== undefined || dueAt <= m.now + m.cancelGrace;
     if (isEnding && m.longRunning.has(ts)) count++;
   }
   return m.cancelGrace * Math.max(1, count / CLIENTS_PER_GRACE);

@@ -33,7 +33,7 @@ export class LargeInputs {
 
   /** Whether `ts` may be queued in a thread. Inputs shared with tasks already in the executor are free. */
   haveRoomFor(ts: TaskState): boolean { // hot: per task
-    const least = leastOf(ts);
+    const least = largeThresholdOf(ts);
     let added = 0;
     for (const input of ts.dependencies) {
       if (input.nbytes < least || this.#uses.has(input)) continue;
@@ -45,7 +45,7 @@ export class LargeInputs {
 
   /** Tracks the inputs of a task that is sent to the executor. */
   add(ts: TaskState): void { // hot: per task
-    const least = leastOf(ts);
+    const least = largeThresholdOf(ts);
     let large: TaskState[] | undefined;
     for (const input of ts.dependencies) {
       if (input.nbytes < least) continue;
@@ -75,6 +75,6 @@ export class LargeInputs {
 }
 
 /** Returns the size from which one of a task's inputs counts as large; lower for tasks with many inputs. */
-function leastOf({ dependencies: { length } }: TaskState): number { // hot: per task
+function largeThresholdOf({ dependencies: { length } }: TaskState): number { // hot: per task
   return length <= 1 ? LARGE : Math.max(LARGE / length, TINY);
 }

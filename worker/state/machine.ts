@@ -26,7 +26,7 @@ import {
   STATE_NAMES,
   type StateName,
   TaskState,
-  TasksUnderWay,
+  ActiveTaskSet,
   urgencyOf,
 } from "./task_state.ts";
 import { UrgentChain } from "./urgent_chain.ts";
@@ -92,7 +92,7 @@ export class WorkerMachine {
   /** Tasks in `CONSTRAINED`: ready, but requiring abstract resources. */
   readonly constrained = new ConstrainedTasks();
   /** Tasks that occupy a slot: those in `EXECUTING`, or cancelled or resumed from that state. */
-  readonly executing = new TasksUnderWay();
+  readonly executing = new ActiveTaskSet();
   /** Seceded tasks: those in `LONG_RUNNING`, or cancelled or resumed from that state. */
   readonly longRunning = new Set<TaskState>();
   /** Cancelled tasks that are still in the executor; see `cancelled_runs.ts`. */
@@ -106,7 +106,7 @@ export class WorkerMachine {
   /** Tasks in `MISSING`. */
   readonly missing = new Set<TaskState>();
   /** Tasks in `FLIGHT`, or cancelled or resumed from that state. */
-  readonly inFlightTasks = new TasksUnderWay();
+  readonly inFlightTasks = new ActiveTaskSet();
   /** The request in flight to each peer; at most one per peer. */
   readonly inFlightWorkers = new Map<Address, Transfer>();
   /** Busy peers, with the time at which they may be asked again. */
@@ -141,7 +141,7 @@ export class WorkerMachine {
   /** Number of threads that run tasks, excluding lost ones. */
   nthreads: number;
   /** The task concurrency last reported to the scheduler; it excludes threads held by cancelled tasks. */
-  toldThreads: number;
+  reportedThreads: number;
   /** Tasks whose threads could not be replaced, with the time at which each was cancelled or timed out. */
   lostThreads: ReadonlyMap<string, number> = new Map();
 
@@ -189,7 +189,7 @@ export class WorkerMachine {
     this.tasksPerThread = options.tasksPerThread ?? 1;
     this.feedAhead = new FeedAhead(options.nthreads, this.tasksPerThread);
     this.nthreads = options.nthreads;
-    this.toldThreads = this.nthreads * this.tasksPerThread;
+    this.reportedThreads = this.nthreads * this.tasksPerThread;
     this.defaultDataSize = options.defaultDataSize ?? 1024;
     this.cancelGrace = options.cancelGrace ?? 1;
     this.validate = options.validate ?? false;
@@ -349,7 +349,7 @@ export class WorkerMachine {
     if (this.cancelledRuns.size > 0) this.cancelledRuns.delete(ts);
     if (this.timedRuns.size > 0) this.timedRuns.delete(ts);
     ts.executingRunId = null;
-    if (ts.holdsResources) this.resources.giveBack(ts);
+    if (ts.holdsResources) this.resources.release(ts);
   }
 
   /** Returns the next task to run, whether or not a slot is free; `undefined` if none can run. */

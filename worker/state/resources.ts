@@ -43,7 +43,7 @@ export class Resources {
   }
 
   /** Releases a task's resources. */
-  giveBack(ts: TaskState): void {
+  release(ts: TaskState): void {
     assert(this.#holders > 0, "Releasing resources that no task holds");
     ts.holdsResources = false;
     if (--this.#holders > 0) this.#add(ts, 1);
@@ -59,37 +59,37 @@ export class Resources {
 
 /** Ready tasks that require resources. Tasks that require the same set of resource names share one queue. */
 export class ConstrainedTasks {
-  readonly #lines = new Map<string, Heap<TaskState>>();
+  readonly #queues = new Map<string, Heap<TaskState>>();
   /** The name of each task's queue. */
-  readonly #places = new Map<TaskState, string>();
+  readonly #queueNames = new Map<TaskState, string>();
 
   /** Whether `ts` is queued. */
   has(ts: TaskState): boolean {
-    return this.#places.has(ts);
+    return this.#queueNames.has(ts);
   }
 
   /** All queued tasks, in no particular order. */
   values(): IterableIterator<TaskState> {
-    return this.#places.keys();
+    return this.#queueNames.keys();
   }
 
   /** Adds a task. */
   push(ts: TaskState): void {
     const name = JSON.stringify(Object.keys(ts.resources ?? {}).sort());
-    const line = this.#lines.get(name) ?? new Heap<TaskState>(isBefore);
-    line.push(ts);
-    this.#lines.set(name, line);
-    this.#places.set(ts, name);
+    const queue = this.#queues.get(name) ?? new Heap<TaskState>(isBefore);
+    queue.push(ts);
+    this.#queues.set(name, queue);
+    this.#queueNames.set(ts, name);
   }
 
   /** Removes a task. Returns whether it was queued. */
   remove(ts: TaskState): boolean {
-    const name = this.#places.get(ts);
+    const name = this.#queueNames.get(ts);
     if (name === undefined) return false;
-    const line = this.#lines.get(name);
-    assertTask(line?.remove(ts) === true, ts, "is not in its resource queue");
-    if (line?.size === 0) this.#lines.delete(name);
-    return this.#places.delete(ts);
+    const queue = this.#queues.get(name);
+    assertTask(queue?.remove(ts) === true, ts, "is not in its resource queue");
+    if (queue?.size === 0) this.#queues.delete(name);
+    return this.#queueNames.delete(ts);
   }
 
   /**
@@ -97,8 +97,8 @@ export class ConstrainedTasks {
    * if they share no resource; otherwise a task with large requirements could starve.
    */
   next(resources: Resources): TaskState | undefined { // hot: per task
-    if (this.#lines.size === 0) return undefined;
-    const firsts = [...this.#lines.values()].flatMap((line) => line.peek() ?? []).sort(TaskHeap.compare);
+    if (this.#queues.size === 0) return undefined;
+    const firsts = [...this.#queues.values()].flatMap((queue) => queue.peek() ?? []).sort(TaskHeap.compare);
     const awaited = new Set<string>();
     for (const ts of firsts) {
       const names = Object.keys(ts.resources ?? {});

@@ -151,7 +151,7 @@ export class TaskState implements HeapItem {
   generation: number;
   /** Position in the heap of ready tasks; maintained by that heap. */
   heapIndex: number = -1;
-  /** Position in a {@linkcode TasksUnderWay} set; maintained by that set. */
+  /** Position in a {@linkcode ActiveTaskSet} set; maintained by that set. */
   place: number = -1;
   /** The task's inputs, without duplicates. */
   dependencies: readonly TaskState[] = NO_DEPENDENCIES;
@@ -290,7 +290,7 @@ export class TaskState implements HeapItem {
 }
 
 /** An ordered set for executing or in-flight tasks. Both sets can use `place`, because no task is in both. */
-export class TasksUnderWay extends IndexedLine<TaskState> {
+export class ActiveTaskSet extends IndexedLine<TaskState> {
   protected override placeOf(ts: TaskState): number { // hot: per task
     return ts.place;
   }

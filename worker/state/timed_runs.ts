@@ -20,7 +20,7 @@ export interface TimedRun {
   /** Time of the next check or action, in the state machine's seconds. */
   dueAt: number;
   /** Time at which the task timed out and was interrupted; undefined before that. */
-  overSince: number | undefined;
+  timedOutAt: number | undefined;
   /** Seconds from the interrupt until the task is abandoned. */
   grace: number;
 }
@@ -48,7 +48,7 @@ export function beginTimedRun(m: WorkerMachine, ts: TaskState): void { // hot: p
   const timeout = ts.run?.timeout ?? Infinity;
   if (timeout === Infinity) return;
   assertTask(ts.executingRunId !== null, ts, "starts its timeout, but is not in the executor");
-  m.timedRuns.set(ts, { dueAt: m.now + timeout, overSince: undefined, grace: m.cancelGrace });
+  m.timedRuns.set(ts, { dueAt: m.now + timeout, timedOutAt: undefined, grace: m.cancelGrace });
 }
 
 /** For each due task, asks the executor for its run time, or abandons it if its grace period is over. */
@@ -58,12 +58,12 @@ export function endTimedRuns(m: WorkerMachine): void {
     if (run.dueAt > m.now) continue;
     run.dueAt = Infinity;
     const { key } = ts;
-    if (run.overSince === undefined) {
+    if (run.timedOutAt === undefined) {
       run.grace = grace ??= currentGrace(m);
       m.instructions.push({ op: "ask-age", key });
     } else {
       m.note(ts, "abandon");
-      m.instructions.push({ op: "abandon", key, seconds: m.now - run.overSince });
+      m.instructions.push({ op: "abandon", key, seconds: m.now - run.timedOutAt });
     }
   }
 }
@@ -72,14 +72,14 @@ export function endTimedRuns(m: WorkerMachine): void {
 export function executionAge(m: WorkerMachine, { key, seconds }: ExecutionAge): void {
   const ts = m.tasks.get(key);
   const timed = ts === undefined ? undefined : m.timedRuns.get(ts);
-  if (ts === undefined || timed === undefined || timed.overSince !== undefined) return;
+  if (ts === undefined || timed === undefined || timed.timedOutAt !== undefined) return;
   const left = (ts.run?.timeout ?? Infinity) - (seconds ?? 0);
   assert(!Number.isNaN(left), "A task's remaining run time is NaN");
   if (left > 0) {
     timed.dueAt = m.now + left;
     return;
   }
-  timed.overSince = m.now;
+  timed.timedOutAt = m.now;
   timed.dueAt = m.now + timed.grace;
   m.note(ts, "timeout");
   m.instructions.push({ op: "interrupt", key, reason: "timeout" });

@@ -8,7 +8,7 @@
 import { assert } from "../../internal/assert.ts";
 import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import type { GatherFault } from "../../protocol/messages/requests/results.ts";
-import { rest } from "./deadlines.ts";
+import { backOff } from "./deadlines.ts";
 import type { Transfer, WorkerMachine } from "./machine.ts";
 import { removeWorker } from "./scheduler_stimuli.ts";
 import type { GatherFailure, GatherNetworkFailure, GatherSuccess, UpdateData } from "./stimulus.ts";
@@ -64,7 +64,7 @@ export function gatherSuccess(m: WorkerMachine, stimulus: GatherSuccess): void {
     }
   }
   const reason = `worker ${worker} did not send worker ${m.address} results that it should hold`;
-  tellScheduler(m, worker, missing, { reason, isFinal: false });
+  reportFetchFailures(m, worker, missing, { reason, isFinal: false });
 }
 
 /**
@@ -103,7 +103,7 @@ function leaveTransfer(m: WorkerMachine, ts: TaskState, left: Set<Transfer>): vo
 
 /** Handles a busy peer: it is asked again later. */
 export function gatherBusy(m: WorkerMachine, worker: Address): void {
-  rest(m, worker);
+  backOff(m, worker);
   assert(m.busyWorkers.has(worker), () => `"${worker}" is busy, but has no back-off`);
   const keys: Key[] = [];
   for (const ts of gatherDone(m, worker)) {
@@ -134,7 +134,7 @@ export function gatherNetworkFailure(m: WorkerMachine, { worker, fault }: Gather
     m.recommend(ts, State.FETCH);
   }
   removeWorker(m, worker);
-  tellScheduler(m, worker, new Set([...tasks, ...others]), fault);
+  reportFetchFailures(m, worker, new Set([...tasks, ...others]), fault);
 }
 
 /**
@@ -148,7 +148,7 @@ export function gatherFailure(m: WorkerMachine, { worker, fault }: GatherFailure
     m.removeHolder(ts, worker);
     m.recommend(ts, State.FETCH);
   }
-  tellScheduler(m, worker, tasks, fault);
+  reportFetchFailures(m, worker, tasks, fault);
 }
 
 /**
@@ -158,7 +158,7 @@ export function gatherFailure(m: WorkerMachine, { worker, fault }: GatherFailure
 const FAILED_TRANSFERS_MAX = 5;
 
 /** Counts a failed transfer for each task, and sends `fetch-failed` for those that have failed for good. */
-function tellScheduler(
+function reportFetchFailures(
   m: WorkerMachine,
   worker: Address,
   tasks: Iterable<TaskState>,

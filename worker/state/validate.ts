@@ -45,7 +45,7 @@ export function validateMachine(m: WorkerMachine): void {
  */
 function validateTask(m: WorkerMachine, ts: TaskState): void {
   try {
-    validateLinks(m, ts);
+    validateEdges(m, ts);
     validateByState(m, ts);
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
@@ -55,7 +55,7 @@ function validateTask(m: WorkerMachine, ts: TaskState): void {
   }
 }
 
-function validateLinks(m: WorkerMachine, ts: TaskState): void {
+function validateEdges(m: WorkerMachine, ts: TaskState): void {
   assert(ts.recommended === State.NONE && ts.payload === null, "It has a recommendation");
   for (const worker of ts.whoHas) {
     assert(worker !== m.address, "This worker is among the peers that hold it");
@@ -88,14 +88,14 @@ function validateByState(m: WorkerMachine, ts: TaskState): void {
     "Its state and the constrained queue disagree",
   );
   assert((ts.state === State.MISSING) === m.missing.has(ts), "Its state and the missing set disagree");
-  assert(isGoing(ts, State.EXECUTING) === m.executing.has(ts), "Its state and the executing set disagree");
+  assert(isInProgress(ts, State.EXECUTING) === m.executing.has(ts), "Its state and the executing set disagree");
   assert(
-    isGoing(ts, State.LONG_RUNNING) === m.longRunning.has(ts),
+    isInProgress(ts, State.LONG_RUNNING) === m.longRunning.has(ts),
     "Its state and the long-running set disagree",
   );
   const isRun = m.executing.has(ts) || m.longRunning.has(ts);
   assert(isRun === (ts.executingRunId !== null), "Its executingRunId and the sets of running tasks disagree");
-  assert(isGoing(ts, State.FLIGHT) === m.inFlightTasks.has(ts), "Its state and the in-flight set disagree");
+  assert(isInProgress(ts, State.FLIGHT) === m.inFlightTasks.has(ts), "Its state and the in-flight set disagree");
   switch (ts.state) {
     case State.WAITING:
       return validateWaiting(ts);
@@ -120,10 +120,10 @@ function validateByState(m: WorkerMachine, ts: TaskState): void {
       return validateMemory(ts);
     case State.CANCELLED:
       assert(ts.next === State.NONE, "It is cancelled, but has a next state");
-      return validateGoing(m, ts);
+      return validateInProgress(m, ts);
     case State.RESUMED:
       assert(ts.next === (ts.previous === State.FLIGHT ? State.WAITING : State.FETCH), "Its next state does not match its previous one");
-      return validateGoing(m, ts);
+      return validateInProgress(m, ts);
     case State.RELEASED:
       assert(ts.dependents.size > 0, "It has no dependents, but is not forgotten");
       return assert(ts.waitingForData.size === 0, "It still waits for inputs");
@@ -135,7 +135,7 @@ function validateByState(m: WorkerMachine, ts: TaskState): void {
 }
 
 /** Whether `state` is in progress for `ts`, also if `ts` is cancelled or resumed. */
-function isGoing(ts: TaskState, state: State): boolean {
+function isInProgress(ts: TaskState, state: State): boolean {
   if (ts.state === State.CANCELLED || ts.state === State.RESUMED) return ts.previous === state;
   assert(
     ts.previous === State.NONE && ts.next === State.NONE,
@@ -179,7 +179,7 @@ function validateMemory(ts: TaskState): void {
   assert(ts.run === null, "It keeps its arguments");
 }
 
-function validateGoing(m: WorkerMachine, ts: TaskState): void {
+function validateInProgress(m: WorkerMachine, ts: TaskState): void {
   if (ts.previous === State.FLIGHT) validateFlight(m, ts);
   else assert(ts.run !== null, "It has no run spec");
 }

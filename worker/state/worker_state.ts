@@ -24,7 +24,7 @@ import { assert } from "../../internal/assert.ts";
 import type { StoryEntry } from "../../internal/machine/story.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { Address, Key } from "../../protocol/messages/types/common.ts";
-import { heldThreads, tellThreads } from "./cancelled_runs.ts";
+import { heldThreads, reportThreads } from "./cancelled_runs.ts";
 import { ensureComputing } from "./compute.ts";
 import { nextDeadline } from "./deadlines.ts";
 import type { Instruction } from "./instruction.ts";
@@ -73,7 +73,7 @@ export class WorkerState {
     for (let i = 0; i < stimuli.length; i++) handleStimulus(m, stimuli[i] as Stimulus);
     ensureComputing(m);
     ensureCommunicating(m);
-    tellThreads(m);
+    reportThreads(m);
     assert(m.recommendations.pop() === undefined, "Recommendations remain after all stimuli were handled");
     if (m.validate) validateMachine(m);
     const { instructions } = m;

@@ -50,7 +50,7 @@ class Shell {
   readonly transfers = new Map<Address, readonly Key[]>();
   readonly finished = new Set<Key>();
   /** The thread count last reported to the scheduler. */
-  toldThreads: number;
+  reportedThreads: number;
   abandoned = 0;
   /** The stimuli so far, for failure messages. */
   readonly events: string[] = [];
@@ -58,7 +58,7 @@ class Shell {
   #batch: Stimulus[] | undefined;
 
   constructor(readonly nthreads: number) {
-    this.toldThreads = nthreads;
+    this.reportedThreads = nthreads;
     this.state = new WorkerState({
       address: HERE,
       nthreads,
@@ -123,7 +123,7 @@ class Shell {
           this.abandoned++;
           break;
         case "worker-threads":
-          this.toldThreads = instruction.nthreads;
+          this.reportedThreads = instruction.nthreads;
           break;
         case "gather-dep":
           assert(!this.transfers.has(instruction.worker), `${instruction.worker} is asked twice`);
@@ -379,9 +379,9 @@ testProperty(
   }),
 );
 
-function assertEmpty({ state, store, nthreads, toldThreads }: Shell): void {
+function assertEmpty({ state, store, nthreads, reportedThreads }: Shell): void {
   assertEquals(state.taskCount, 0);
-  assertEquals(toldThreads, nthreads);
+  assertEquals(reportedThreads, nthreads);
   assertEquals(state.nbytes, 0);
   assertEquals(state.transferIncomingBytes, 0);
   assertEquals(store.size, 0);

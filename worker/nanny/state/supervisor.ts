@@ -77,7 +77,7 @@ const GRACEFUL_SECONDS = 15;
 /** Uptime in seconds after which a worker counts as healthy, which resets the back-off. */
 const HEALTHY_SECONDS = 60;
 /** Maximum back-off before a restart, in seconds. */
-const PAUSE_MAX = 60;
+const BACK_OFF_MAX = 60;
 
 /** The lifecycle phase of the worker's process. */
 type Phase = "waiting" | "loading" | "running" | "closing" | "over";
@@ -88,11 +88,11 @@ export class Supervisor {
   #effects: NannyEffect[] = [];
   #phase: Phase = "waiting";
   /** Whether the process is restarted when it exits. */
-  #isWanted = true;
+  #shouldRestart = true;
   /** Whether the nanny was asked to close. */
   #isEnding = false;
   /** Whether the process was asked to close, so that its exit does not count as a death. */
-  #wasTold = false;
+  #wasAskedToClose = false;
   /** Whether the process has sent its first heartbeat. */
   #hasLoaded = false;
   /** Memory usage in bytes above which the process is killed. */
@@ -141,7 +141,7 @@ export class Supervisor {
         return this.#onAlive(stimulus.memory);
       case "leaving":
         // A pending request from the nanny, such as a cluster-wide restart, takes precedence.
-        if (!this.#wasTold) this.#isWanted = false;
+        if (!this.#wasAskedToClose) this.#shouldRestart = false;
         return;
       case "signalled":
         this.#wasSignalled = true;
@@ -151,11 +151,11 @@ export class Supervisor {
       case "restart":
         if (this.#isEnding || !this.#hasSpawned) return; // nothing to restart before the first spawn
         if (this.#phase === "waiting") return this.#spawn();
-        this.#isWanted = true;
+        this.#shouldRestart = true;
         return this.#close(false, stimulus.reason);
       case "close":
         this.#isEnding = true;
-        this.#isWanted = false;
+        this.#shouldRestart = false;
         if (this.#phase === "waiting") return this.#end(0);
         return this.#close(stimulus.isGraceful, "nanny-close");
       case "tick":
@@ -165,8 +165,8 @@ export class Supervisor {
 
   #spawn(): void {
     this.#phase = "loading";
-    this.#isWanted = true;
-    this.#wasTold = false;
+    this.#shouldRestart = true;
+    this.#wasAskedToClose = false;
     this.#age = 0;
     this.#silence = 0;
     this.#hasLoaded = false;
@@ -182,7 +182,7 @@ export class Supervisor {
   }
 
   #close(isGraceful: boolean, reason: string): void {
-    this.#wasTold = true;
+    this.#wasAskedToClose = true;
     const seconds = isGraceful ? GRACEFUL_SECONDS : CLOSING_SECONDS;
     if (this.#phase === "closing" && this.#countdown <= seconds) return; // an earlier deadline is already set
     this.#phase = "closing";
@@ -209,9 +209,9 @@ export class Supervisor {
       this.#log("warning", "Worker process still alive after it was told to close, killing");
       this.#kill();
     } else {
-      const most = this.#hasLoaded ? this.#options.hangSeconds : LOADING_SECONDS;
-      if (this.#silence <= most) return;
-      this.#log("warning", `Worker sent no heartbeat for ${most} s. Restarting...`);
+      const limit = this.#hasLoaded ? this.#options.hangSeconds : LOADING_SECONDS;
+      if (this.#silence <= limit) return;
+      this.#log("warning", `Worker sent no heartbeat for ${limit} s. Restarting...`);
       this.#kill();
     }
   }
@@ -224,23 +224,23 @@ export class Supervisor {
   }
 
   #onExit(code: number, signal: string | null): void {
-    const wasTold = this.#wasTold;
-    if (!this.#isWanted) return this.#end(0);
+    const wasAskedToClose = this.#wasAskedToClose;
+    if (!this.#shouldRestart) return this.#end(0);
     // Deno also exits with 1 when it panics. A registered worker never uses that code itself.
     const isPanic = code === ExitCode.refused && this.#phase === "running";
-    if (!wasTold && signal === null && FINAL_CODES.includes(code) && !isPanic) {
+    if (!wasAskedToClose && signal === null && FINAL_CODES.includes(code) && !isPanic) {
       this.#log("error", `Worker exited with code ${code}, and will not be restarted`);
       return this.#end(code);
     }
     const how = signal === null ? `exited with status ${code}` : `was killed by ${signal}`;
     // Exit code 0 from a registered worker is an orderly exit, such as at the end of its lifetime.
-    const isDeath = !wasTold && (code !== 0 || signal !== null || this.#phase === "loading");
+    const isDeath = !wasAskedToClose && (code !== 0 || signal !== null || this.#phase === "loading");
     if (isDeath) this.#log("warning", `Worker process ${how}`);
     this.#deaths = !isDeath || this.#age >= HEALTHY_SECONDS ? 0 : this.#deaths + 1;
-    this.#countdown = pauseAfter(this.#deaths);
+    this.#countdown = backOffAfter(this.#deaths);
     this.#phase = "waiting";
     if (this.#countdown === 0) {
-      if (!wasTold) this.#log(isDeath ? "warning" : "info", "Restarting worker");
+      if (!wasAskedToClose) this.#log(isDeath ? "warning" : "info", "Restarting worker");
       return this.#spawn();
     }
     this.#log("warning", `Restarting worker in ${this.#countdown} s: it died ${this.#deaths} times in a row`);
@@ -255,7 +255,7 @@ export class Supervisor {
       this.#log("error", reason);
       return this.#end(ExitCode.refused);
     }
-    this.#countdown = pauseAfter(++this.#deaths);
+    this.#countdown = backOffAfter(++this.#deaths);
     this.#phase = "waiting";
     this.#log("error", `${reason}. Trying again${this.#countdown === 0 ? "" : ` in ${this.#countdown} s`}`);
     if (this.#countdown === 0) this.#spawn();
@@ -272,6 +272,6 @@ export class Supervisor {
 }
 
 /** Returns the back-off in seconds: none after the first consecutive failure, then 2, 4, 8, … */
-function pauseAfter(failures: number): number {
-  return failures <= 1 ? 0 : Math.min(2 ** (failures - 1), PAUSE_MAX);
+function backOffAfter(failures: number): number {
+  return failures <= 1 ? 0 : Math.min(2 ** (failures - 1), BACK_OFF_MAX);
 }
