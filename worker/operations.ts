@@ -198,7 +198,10 @@ class DataServer {
     // Check before reading from disk, because a rejected worker retries several times a second.
     if (who !== null && keys.some((key) => this.#transfers.isSaturated(key))) return { status: "busy" };
     const unread = keys.length > 1 ? this.#store.unread?.(keys) ?? 0 : 0;
-    const maxBytes = Math.min(DISK_READ_BYTES_MAX, Math.ceil(TRANSFER_SHARE * (this.#memoryLimit() || Infinity)));
+    const maxBytes = Math.min(
+      DISK_READ_BYTES_MAX,
+      Math.ceil(TRANSFER_SHARE * (this.#memoryLimit() || Infinity)),
+    );
     if (unread > maxBytes && !isPython(comm.peerInfo)) {
       // The peer reacts by splitting the request in two. Python peers would not, so they are exempt.
       await comm.write(errorReply(tooLarge("bytes", unread, maxBytes)));

@@ -147,7 +147,10 @@ export class ActorThread {
     });
   }
 
-  /** Queues a request that constructs an actor. It occupies a construction slot until {@linkcode endConstruction}. */
+  /**
+   * Queues a request that constructs an actor. It occupies a construction slot until
+   * {@linkcode endConstruction}.
+   */
   make(request: ExecutionRequest, take: OutcomeHandler): void {
     this.#toMake.set(request.key, [request, take]);
     this.#startConstructions();

@@ -17,7 +17,7 @@ export interface CommandTarget {
   /** Stores function bodies. */
   readonly executor: Pick<Executor, "addFunction" | "removeFunctions">;
   /** Creates tracing spans for tasks; undefined if tracing is off. */
-  readonly spans?: Pick<TaskSpans, "came"> | undefined;
+  readonly spans?: Pick<TaskSpans, "stampArrival"> | undefined;
   /** Passes stimuli to the state machine. */
   handle(stimuli: readonly Stimulus[]): void;
   /** Stores results that the scheduler sent. */

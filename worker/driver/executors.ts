@@ -75,7 +75,9 @@ export function processLimitsOf(
   const tasksPerProcess = choice.tasksPerProcess ?? config.wholeNumber(`${WORKER}.tasks-per-process`, 1);
   const inThreads = executorKindOf(choice, config) === "threads";
   if (inThreads && permissions !== undefined) {
-    throw needsProcesses("Task permissions require the process executor, because threads share the worker's permissions");
+    throw needsProcesses(
+      "Task permissions require the process executor, because threads share the worker's permissions",
+    );
   }
   if (inThreads && tasksPerProcess !== undefined) {
     throw needsProcesses("A limit on tasks per process requires the process executor");
@@ -96,7 +98,9 @@ export async function chooseExecutor(choice: ExecutorChoice, config: Config): Pr
   const limits = processLimitsOf(choice, config);
   const sampling = samplingOf(config);
   if (executorKindOf(choice, config) === "processes") {
-    if (sampling !== undefined) throw noProfiler("works only with threads, but tasks run in processes: use threads");
+    if (sampling !== undefined) {
+      throw noProfiler("works only with threads, but tasks run in processes: use threads");
+    }
     const command = await denoCommand(); // fail now rather than after a scheduler is found
     const { ProcessExecutor } = await import("../executor/processes/process_executor.ts");
     return (options) => ProcessExecutor.start({ ...options, command, ...limits });

@@ -69,7 +69,7 @@ export class Operands {
     assert(!this.#held.has(key), () => `Task "${key}" holds its inputs twice`);
     assert(held.values.length === dependencies.length, () => {
       const missing = dependencies.filter((name) => !held.values.some(([found]) => found === name));
-      return `Task "${key}" needs "${lacking.join(`", "`)}", which is not here`;
+      return `Task "${key}" needs "${missing.join(`", "`)}", which is not here`;
     });
     this.#held.set(key, held);
     return held.values;

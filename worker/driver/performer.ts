@@ -320,7 +320,9 @@ export class Performer {
     if (isNative(run_spec)) return run_spec;
     const { readTask } = this.#parts;
     if (readTask === undefined) {
-      throw new TypeError("it is serialized for another runtime, but this worker only runs JavaScript functions");
+      throw new TypeError(
+        "it is serialized for another runtime, but this worker only runs JavaScript functions",
+      );
     }
     const spec = readTask(run_spec);
     this.#packedFunctions.set(run_spec, spec[0]);

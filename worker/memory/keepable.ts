@@ -51,7 +51,9 @@ function retainsLargerBuffer({ byteLength, buffer }: Uint8Array): boolean {
 
 /** Deep-copies frames or a header, replacing each byte view that keeps a larger buffer alive with a copy. */
 function copied<T>(value: T): T {
-  if (value instanceof Uint8Array) return retainsLargerBuffer(value) ? slab.copy(value, value.length) as T : value;
+  if (value instanceof Uint8Array) {
+    return retainsLargerBuffer(value) ? slab.copy(value, value.length) as T : value;
+  }
   if (Array.isArray(value)) return value.map(copied) as T;
   if (!isRecord(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, copied(part)])) as T;

@@ -58,7 +58,10 @@ export function reliefFor(
 ): Relief {
   const { target, spill, pause, terminate } = thresholds;
   const goal = limit * Math.min(target, spill);
-  const pauseAt = Math.max(limit * pause, Math.min(stuck + limit * STUCK_MARGIN, limit * Math.min(terminate, HARD_LIMIT)));
+  const pauseAt = Math.max(
+    limit * pause,
+    Math.min(stuck + limit * STUCK_MARGIN, limit * Math.min(terminate, HARD_LIMIT)),
+  );
   const isLow = used > limit * spill;
   // A pause takes effect late: running tasks still finish, and spilling produces garbage.
   const isUrgent = isLow && pause < Infinity && used + PAUSE_LAG_CHECKS * growth > limit * terminate;

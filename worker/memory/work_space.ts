@@ -147,7 +147,9 @@ async function hold(lock: Deno.FsFile, path: string): Promise<void> {
   try {
     await lock.lock(true);
   } catch (error) {
-    logger.warning(`Cannot lock "${path}", so it will not be cleaned up if this worker is killed: ${messageOf(error)}`);
+    logger.warning(
+      `Cannot lock "${path}", so it will not be cleaned up if this worker is killed: ${messageOf(error)}`,
+    );
     await Deno.remove(lockOf(path)); // or a worker that can lock would delete the directory
   }
 }

@@ -209,7 +209,9 @@ async function folderFor({ directory, temporaryDirectory }: MemorySettings): Pro
     const folder = probe.replace(/[/\\][^/\\]*$/, "");
     return await isAllowed(folder) ? folder : "";
   } catch (error) {
-    logger.warning(`Spilling is off, because the system has no usable temporary directory: ${messageOf(error)}`);
+    logger.warning(
+      `Spilling is off, because the system has no usable temporary directory: ${messageOf(error)}`,
+    );
     return "";
   }
 }

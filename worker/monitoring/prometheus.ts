@@ -138,6 +138,10 @@ function ofWorker(worker: MeasuredWorker): Metric[] {
       "Number of results that were written to disk, and read again",
       byActivity("count"),
     ),
-    counter("spill_time_seconds", "Time spent writing results to disk, and reading them again", byActivity("seconds")),
+    counter(
+      "spill_time_seconds",
+      "Time spent writing results to disk, and reading them again",
+      byActivity("seconds"),
+    ),
   ];
 }

@@ -119,7 +119,9 @@ export async function environmentOf(
     for (const [name, value] of Object.entries(config.section(section))) {
       if (value === null) continue;
       if (!["string", "number", "boolean"].includes(typeof value)) {
-        throw new ConfigError(`"${section}.${name}" must be a string (${config.origin(`${section}.${name}`)})`);
+        throw new ConfigError(
+          `"${section}.${name}" must be a string (${config.origin(`${section}.${name}`)})`,
+        );
       }
       const { state } = await Deno.permissions.query({ name: "env", variable: name });
       if (state !== "granted" && !TRIM.includes(name) && !config.isGiven(`${section}.${name}`)) continue;
@@ -135,7 +137,9 @@ const NOT_FORWARDED: readonly string[] = ["config", "plugins", "security", "sign
 /** Picks the options that are forwarded to the worker's process. */
 export function workerOptionsOf(options: NannyOptions): Omit<WorkerOptions, "config" | "plugins" | "signal"> {
   return Object.fromEntries(
-    Object.entries(options).filter(([name]) => Object.hasOwn(WORKER_OPTIONS, name) && !NOT_FORWARDED.includes(name)),
+    Object.entries(options).filter(([name]) =>
+      Object.hasOwn(WORKER_OPTIONS, name) && !NOT_FORWARDED.includes(name)
+    ),
   );
 }
 

@@ -106,7 +106,12 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   #failure = "";
   #closing: Promise<void> | undefined;
 
-  private constructor(scheduler: string | undefined, options: NannyOptions, resources: NannyResources, platform: Platform) {
+  private constructor(
+    scheduler: string | undefined,
+    options: NannyOptions,
+    resources: NannyResources,
+    platform: Platform,
+  ) {
     this.#scheduler = scheduler;
     this.#options = options;
     this.#resources = resources;
@@ -176,7 +181,17 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     );
     const listener = await listenForPeers(server, comm, addresses);
     const schedulerAddress = comm.peerAddress;
-    const resources = { config, links, credentials, server, listener, schedulerAddress, launch, first, preloads };
+    const resources = {
+      config,
+      links,
+      credentials,
+      server,
+      listener,
+      schedulerAddress,
+      launch,
+      first,
+      preloads,
+    };
     const shell = stack.use(new NannyShell(address, options, resources, platform));
     self.shell = shell;
     await shell.#register(comm, signal);
@@ -479,5 +494,8 @@ function endError(code: number, failure: string): DistributedError {
       `The worker lost its scheduler${failure === "" ? "" : `: ${failure}`}`,
     );
   }
-  return new DistributedError("WORKER_FAILED", failure === "" ? `The worker exited with code ${code}` : failure);
+  return new DistributedError(
+    "WORKER_FAILED",
+    failure === "" ? `The worker exited with code ${code}` : failure,
+  );
 }

@@ -141,7 +141,8 @@ if (import.meta.main) {
   const ahead = startThreadsAhead(nthreads, threadHeap);
   const task = await parent.next() as WorkerTask | undefined;
   if (task === undefined) Deno.exit(0); // the nanny exited before it needed a worker
-  const sendHeartbeat = () => parent.mention({ op: "alive", memory: Deno.memoryUsage().rss } satisfies FromWorker);
+  const sendHeartbeat = () =>
+    parent.mention({ op: "alive", memory: Deno.memoryUsage().rss } satisfies FromWorker);
   sendHeartbeat();
   systemClock.every(ALIVE_MS, sendHeartbeat);
   const code = await run(parent, task, ahead);

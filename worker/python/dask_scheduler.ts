@@ -136,7 +136,9 @@ export class DaskCommands {
       }
       default:
         if (isKnown(op)) commands.push(message);
-        else logger.warning(`Ignoring "${String(op)}" from Dask's scheduler: this worker does not support it`);
+        else {logger.warning(
+            `Ignoring "${String(op)}" from Dask's scheduler: this worker does not support it`,
+          );}
     }
   }
 }

@@ -123,7 +123,11 @@ export async function contactOf(listener: Listener, options: WorkerOptions, cloc
  *
  * @param comm The connection to the scheduler.
  */
-export async function listenForPeers(server: Server, comm: Comm, addresses: AddressOptions): Promise<Listener> {
+export async function listenForPeers(
+  server: Server,
+  comm: Comm,
+  addresses: AddressOptions,
+): Promise<Listener> {
   const { links, config, options: { port = 0, listenAddress } } = addresses;
   const contactHost = addressHost(comm.localAddress);
   if (listenAddress !== undefined) return await server.listen(listenAddress, { ...links, contactHost });

@@ -20,13 +20,13 @@ import type { Instruction } from "./instruction.ts";
 import { ConstrainedTasks, Resources } from "./resources.ts";
 import { isBefore, TaskHeap } from "./task_heap.ts";
 import {
+  ActiveTaskSet,
   NO_GENERATION,
   type Payload,
   State,
   STATE_NAMES,
   type StateName,
   TaskState,
-  ActiveTaskSet,
   urgencyOf,
 } from "./task_state.ts";
 import { UrgentChain } from "./urgent_chain.ts";

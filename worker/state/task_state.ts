@@ -239,7 +239,11 @@ export class TaskState implements HeapItem {
     const before = this.waitingForData.size;
     this.waitingForData = this.waitingForData.excluding(dependency);
     if (this.waitingForData.size < before) return;
-    assertTask(dependency.dependents.has(this), this, "stops waiting for a result that it does not depend on");
+    assertTask(
+      dependency.dependents.has(this),
+      this,
+      "stops waiting for a result that it does not depend on",
+    );
   }
 
   /** Clears the dependencies that this task waited for, and the reverse edges. */

@@ -159,7 +159,11 @@ export function transition(m: WorkerMachine, ts: TaskState, finish: State, paylo
 function viaReleased(m: WorkerMachine, ts: TaskState, finish: State, payload: Payload): void {
   transition(m, ts, State.RELEASED, null);
   const next = takeRecommendation(m, ts); // discard it: the task must reach `finish`, not be forgotten
-  assertTask(next === State.NONE || next === State.FORGOTTEN, ts, "has an unexpected recommendation after its release");
+  assertTask(
+    next === State.NONE || next === State.FORGOTTEN,
+    ts,
+    "has an unexpected recommendation after its release",
+  );
   transition(m, ts, finish, payload);
 }
 

@@ -71,7 +71,10 @@ function validateEdges(m: WorkerMachine, ts: TaskState): void {
     assert(ts.state === State.MEMORY || !dependent.isReady(), () => `Dependent "${dependent.key}" is ready`);
   }
   for (const dependency of ts.waitingForData) {
-    assert(dependency.dependents.has(ts), () => `It waits for "${dependency.key}", which is not a dependency`);
+    assert(
+      dependency.dependents.has(ts),
+      () => `It waits for "${dependency.key}", which is not a dependency`,
+    );
     assert(dependency.waiters.has(ts), () => `"${dependency.key}" does not list it as a waiter`);
     assert(dependency.state !== State.MEMORY, () => `It waits for "${dependency.key}", which is here`);
   }
@@ -88,14 +91,20 @@ function validateByState(m: WorkerMachine, ts: TaskState): void {
     "Its state and the constrained queue disagree",
   );
   assert((ts.state === State.MISSING) === m.missing.has(ts), "Its state and the missing set disagree");
-  assert(isInProgress(ts, State.EXECUTING) === m.executing.has(ts), "Its state and the executing set disagree");
+  assert(
+    isInProgress(ts, State.EXECUTING) === m.executing.has(ts),
+    "Its state and the executing set disagree",
+  );
   assert(
     isInProgress(ts, State.LONG_RUNNING) === m.longRunning.has(ts),
     "Its state and the long-running set disagree",
   );
   const isRun = m.executing.has(ts) || m.longRunning.has(ts);
   assert(isRun === (ts.executingRunId !== null), "Its executingRunId and the sets of running tasks disagree");
-  assert(isInProgress(ts, State.FLIGHT) === m.inFlightTasks.has(ts), "Its state and the in-flight set disagree");
+  assert(
+    isInProgress(ts, State.FLIGHT) === m.inFlightTasks.has(ts),
+    "Its state and the in-flight set disagree",
+  );
   switch (ts.state) {
     case State.WAITING:
       return validateWaiting(ts);
@@ -122,7 +131,10 @@ function validateByState(m: WorkerMachine, ts: TaskState): void {
       assert(ts.next === State.NONE, "It is cancelled, but has a next state");
       return validateInProgress(m, ts);
     case State.RESUMED:
-      assert(ts.next === (ts.previous === State.FLIGHT ? State.WAITING : State.FETCH), "Its next state does not match its previous one");
+      assert(
+        ts.next === (ts.previous === State.FLIGHT ? State.WAITING : State.FETCH),
+        "Its next state does not match its previous one",
+      );
       return validateInProgress(m, ts);
     case State.RELEASED:
       assert(ts.dependents.size > 0, "It has no dependents, but is not forgotten");
@@ -199,7 +211,10 @@ function validateCollections(m: WorkerMachine): void {
 
 function validatePeers(m: WorkerMachine): void {
   for (const [worker, held] of m.hasWhat) {
-    assert(worker !== m.address && held.size > 0, () => `"${worker}" is in hasWhat, but is this worker or holds nothing`);
+    assert(
+      worker !== m.address && held.size > 0,
+      () => `"${worker}" is in hasWhat, but is this worker or holds nothing`,
+    );
     for (const ts of held) {
       assert(m.tasks.get(ts.key) === ts, () => `"${worker}" holds "${ts.key}", which is forgotten`);
       assert(ts.whoHas.has(worker), () => `"${ts.key}" does not know that "${worker}" holds it`);
