@@ -207,7 +207,7 @@ Deno.test("Plugins of clients are refused where tasks have permissions of their 
   await assertRejects(
     () => cluster.client.registerPlugin(escape),
     DistributedError,
-    "is refused: tasks have",
+    "is refused: tasks are sandboxed",
   );
 });
 
