@@ -57,7 +57,7 @@ import { Actors } from "./actors/actors.ts";
 import type { ServedWorker } from "./operations.ts";
 import { MOVING_MS, type WorkerOptions, type WorkerSettings } from "./driver/options.ts";
 import type { SystemMonitor } from "./driver/system_monitor.ts";
-import { Performer } from "./driver/performer.ts";
+import { WorkerDriver } from "./driver/performer.ts";
 import type { WorkerNumbers } from "./monitoring/prometheus.ts";
 import { RunThreads } from "./actors/run_threads.ts";
 import { SchedulerStream } from "./registration/scheduler_stream.ts";
@@ -144,7 +144,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   /** Call stacks, profiles, system samples and hardware benchmarks. */
   readonly diagnostics: Diagnostics;
   /** Drives the state machine. */
-  readonly performer: Performer;
+  readonly driver: WorkerDriver;
   /** Routes the actor calls that tasks make. */
   readonly actorRoutes: ActorRoutes;
   /** Resolves when the worker has closed, on request or after losing its scheduler; rejects if it failed. */
@@ -213,8 +213,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       clock: platform.clock,
       start: resources.startThreads,
       ownThreads: resources.settings.actorThreads ?? ownThreadsBeside(executor, resources.memory?.limit),
-      onOutcome: (outcome) => this.performer.onOutcomes([outcome]),
-      onLost: (key) => this.performer.lose(key),
+      onOutcome: (outcome) => this.driver.onOutcomes([outcome]),
+      onLost: (key) => this.driver.lose(key),
       hasResult: (key) => this.#store.has(key),
       onSecede: (key, seconds) => this.onSecede(key, seconds),
     });
@@ -229,7 +229,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       scheduler: comm.peerAddress,
       pool: this.#pool,
     });
-    this.performer = new Performer({
+    this.driver = new WorkerDriver({
       clock: platform.clock,
       state: this.#state,
       store: this.#store,
@@ -253,7 +253,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#report = new SelfReport(this, {
       platform,
       state: this.#state,
-      performer: this.performer,
+      driver: this.driver,
       store: this.#store,
       credentials: this.#credentials,
       usage: parts.usage ?? (() => usageWith(executor)),
@@ -266,14 +266,14 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.diagnostics = new Diagnostics({
       clock: platform.clock,
       state: this.#state,
-      performer: this.performer,
+      driver: this.driver,
       pool: this.#pool,
       directory: this.directory,
       monitor: parts.monitor,
     });
     this.plugins = new WorkerPlugins(
       this.#forPlugins(),
-      this.performer,
+      this.driver,
       resources.settings.pluginRefusal,
       platform.clock,
     );
@@ -314,7 +314,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
 
   /** See {@linkcode ServedWorker.heldThreads}. */
   heldThreads(): Record<string, number> | undefined {
-    const held = this.#state.heldThreads(this.performer.now());
+    const held = this.#state.heldThreads(this.driver.now());
     for (const _key in held) return held;
     return undefined;
   }
@@ -331,7 +331,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       state: this.#state,
       store: this.#store,
       transfers: this.#transfers,
-      performer: this.performer,
+      driver: this.driver,
       usage: usageWith(this.#executor),
       lostThreads: this.#lostThreads,
       latency: this.#heartbeats.latency,
@@ -340,8 +340,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
 
   /** See {@linkcode ServedWorker.dask}. */
   get dask(): DaskWorker {
-    const [platform, pool, store, performer] = [this.#platform, this.#pool, this.#store, this.performer];
-    return { address: this.address, platform, pool, store, performer };
+    const [platform, pool, store, driver] = [this.#platform, this.#pool, this.#store, this.driver];
+    return { address: this.address, platform, pool, store, driver };
   }
 
   /** Moves the results of `workers` to other workers, then closes `workers`; see `Worker.closeGracefully`. */
@@ -398,7 +398,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#memory?.watch({
       hasNanny: this.#nanny !== null,
       used: () => processUsage().memory,
-      isBusy: () => Object.keys(this.performer.executing()).length > 0,
+      isBusy: () => Object.keys(this.driver.executing()).length > 0,
       onScarce: () => [this.#executor, this.#actors].forEach((threads) => threads.collectGarbage()),
       onPause: (isPaused) => this.#status.setLowMemory(isPaused),
     });
@@ -441,7 +441,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   /** Pauses or resumes tasks, and reports the new status. */
   #changeStatus(status: WorkerStatus): void {
     const op = status === "running" ? "unpause" : "pause";
-    this.performer.handle([{ op, stimulus_id: this.performer.stimulusId(op) }]);
+    this.driver.handle([{ op, stimulus_id: this.driver.stimulusId(op) }]);
     this.#sendStatus(status);
   }
 
@@ -452,7 +452,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   }
 
   async #read(): Promise<void> {
-    const commands = new Commands(this.performer, {
+    const commands = new Commands(this.driver, {
       onClose: (reason) => {
         this.#isRegistered = false;
         if (this.#closing === undefined) logger.info(`Told to close: ${reason}`);
@@ -503,18 +503,18 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
 
   /** Called by the executor with the outcomes of finished tasks. */
   onOutcomes(batch: readonly ExecutionOutcome[]): void {
-    this.performer.onOutcomes(batch);
+    this.driver.onOutcomes(batch);
     this.#memory?.noteResults(sum(batch, (one) => one.kind === "success" ? one.result.nbytes : 0));
   }
 
   /** Called when a task secedes to wait for other tasks. */
   onSecede(key: Key, seconds: number): void {
-    this.performer.onSecede(key, seconds);
+    this.driver.onSecede(key, seconds);
   }
 
   /** Called when the executor has lost threads, or replaced lost ones. */
   onThreads(threads: Threads): void {
-    this.performer.onThreads(threads);
+    this.driver.onThreads(threads);
     this.#lostThreads = threads.lostCount;
     if (this.#exitError !== undefined) return;
     this.#exitError = reasonToEnd(threads, this.nthreads);
@@ -542,7 +542,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   async #close(): Promise<void> {
     this.#heartbeats.stop();
     logger.info(`Stopping worker at ${this.address}`);
-    this.performer.close();
+    this.driver.close();
     if (!this.plugins.isEmpty) await this.plugins.close();
     await this.#listener.close();
     await this.#unregister();

@@ -57,7 +57,7 @@ export async function startWorkerShell(
   await using stack = new AsyncDisposableStack();
   const nthreads = options.nthreads ?? navigator.hardwareConcurrency;
   const self: { shell?: WorkerShell } = {}; // set below; requests can arrive earlier
-  const onLost = (key: Key) => self.shell?.performer.lose(key);
+  const onLost = (key: Key) => self.shell?.driver.lose(key);
   const memory = parts.makeStore === undefined
     ? stack.use(await WorkerMemory.open(settings.memory, nthreads, platform.clock, onLost))
     : undefined;
@@ -71,7 +71,7 @@ export async function startWorkerShell(
   const handlers = workerOperations(
     store,
     () => self.shell,
-    (data, comm) => self.shell?.performer.takeData(data, comm) ?? { nbytes: {} },
+    (data, comm) => self.shell?.driver.takeData(data, comm) ?? { nbytes: {} },
     settings.transfersMax,
     transfers,
   );

@@ -20,7 +20,8 @@ import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { LocalCaller } from "../../security/live/local_caller.ts";
 import type { Actors } from "./actors.ts";
 import type { CallActor, TaskCalls } from "../executor/executor.ts";
-import { checkNet, type ClientLinks } from "./task_links.ts";
+import type { ClientLinks } from "./task_credentials.ts";
+import { checkNet } from "./task_links.ts";
 
 const { actor_execute: EXECUTE } = WORKER_OPERATIONS;
 

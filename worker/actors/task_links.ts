@@ -9,17 +9,9 @@ import { addressHostPort, formatHostPort } from "../../comm/core/address.ts";
 import { dialBytes } from "../../comm/core/dial.ts";
 import { knock } from "../../comm/core/knock.ts";
 import type { LinkOptions } from "../../comm/core/link_options.ts";
-import { linkOptions, withConfigured } from "../../comm/core/secure.ts";
-import type { Config } from "../../runtime/config/config.ts";
-import { freshConfig } from "../../runtime/config/load.ts";
 import { messageOf } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
-import { grantText } from "../../protocol/messages/types/grant.ts";
 import { excessOf, type Permissions } from "../../protocol/messages/types/permissions.ts";
-import { Credentials, lastRead } from "../../security/live/credentials.ts";
-import { SecurityError } from "../../security/material/errors.ts";
-import type { Security } from "../../security/security.ts";
-import { certificateName } from "../../security/x509/certificate.ts";
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
 import { freePiece, type LinkMessage, type LinkServer, Receipts } from "../executor/links.ts";
 import { LinkRelay } from "./link_relay.ts";
@@ -147,90 +139,4 @@ export function checkNet(address: string, permissions: Permissions): void {
   throw new Error(
     `Requires net access to "${place}", which the tasks of this worker lack (--task-permissions)`,
   );
-}
-
-/**
- * Provides the options for connections that tasks open: with the client certificate if one is configured,
- * else with the worker's own. Certificates are refreshed in the same way as the worker's.
- */
-export class ClientLinks implements AsyncDisposable {
-  #config: Config;
-  readonly #own: LinkOptions;
-  #security: Security | undefined;
-  /** The options in use; undefined until a task needs them. */
-  #chosen: LinkOptions | undefined;
-  #credentials: Credentials | undefined;
-  #closed = false;
-  #loading: Promise<unknown> = Promise.resolve();
-
-  /** @param own Options for the worker's own connections. */
-  constructor(security: Security | undefined, config: Config, own: LinkOptions) {
-    this.#security = security;
-    this.#config = config;
-    this.#own = own;
-    own.context?.onChange(() => this.#forgetOwn());
-  }
-
-  /**
-   * Returns the connection options. The client certificate is read when a task first opens a connection.
-   *
-   * @throws {SecurityError} If a file is unusable, or the authorization rules do not give the certificate the
-   * client role, so that tasks would act as the worker.
-   */
-  async options(): Promise<LinkOptions> {
-    const links = this.#chosen ?? await this.#loadSerially(); // hot: per request to an actor
-    const { trust, certificate } = links.context ?? {};
-    const grant = certificate && trust?.rules?.grant(certificate);
-    if (certificate === undefined || grant === undefined || grant.role === "client") return links;
-    throw new SecurityError(
-      `By "authorization" the certificate "${certificateName(certificate)}" is ${grantText(grant)}, so ` +
-        "tasks may not use it. Give the worker a certificate for its tasks that a rule lets submit " +
-        "(distributed.comm.tls.client.cert and .key)",
-    );
-  }
-
-  get #hasClient(): boolean {
-    return withConfigured(this.#security, this.#config).tlsClientCert !== undefined;
-  }
-
-  /** Stops falling back to the worker's certificate, because a reload may have added one for tasks. */
-  #forgetOwn(): void {
-    if (this.#chosen === this.#own) this.#chosen = undefined;
-  }
-
-  #loadSerially(): Promise<LinkOptions> {
-    const loaded = this.#loading.then(() => this.#load());
-    this.#loading = loaded.catch(() => {}); // the caller gets the error from `loaded`
-    return loaded;
-  }
-
-  async #load(): Promise<LinkOptions> {
-    if (this.#chosen !== undefined) return this.#chosen;
-    if (this.#own.context === undefined) return this.#chosen = this.#own;
-    this.#config = freshConfig(this.#config); // it may have changed since start-up
-    if (!this.#hasClient) return this.#chosen = this.#own;
-    const { schedulerSni, route } = this.#own;
-    const own = await linkOptions(this.#security, "client", this.#config);
-    const links = this.#chosen = { ...own, schedulerSni, route };
-    if (!this.#closed) this.#credentials = new Credentials(links.context);
-    return links;
-  }
-
-  /** As {@linkcode Credentials.reload}. */
-  async reload(security: Security | undefined): Promise<void> {
-    await this.#loading;
-    this.#forgetOwn();
-    this.#security = security ?? this.#security;
-    if (this.#own.context !== undefined) this.#config = freshConfig(this.#config);
-    if (this.#hasClient) return await this.#credentials?.reload(security);
-    await this.#credentials?.close();
-    this.#chosen = this.#credentials = undefined;
-  }
-
-  /** Stops watching the certificate files. */
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.#closed = true;
-    if (this.#own.context !== undefined) await lastRead(this.#loading);
-    await this.#credentials?.close();
-  }
 }

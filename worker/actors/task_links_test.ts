@@ -11,7 +11,8 @@ import type { LinkMessage } from "../executor/links.ts";
 import { TaskLinks } from "../executor/guest/task_links.ts";
 import { loadConfig } from "../../runtime/config/load.ts";
 import { type Permissions, permissionsFrom } from "../../protocol/messages/types/permissions.ts";
-import { ClientLinks, TaskLinkServer } from "./task_links.ts";
+import { ClientLinks } from "./task_credentials.ts";
+import { TaskLinkServer } from "./task_links.ts";
 
 /** A task's side and the worker's side of the proxy, joined by an asynchronous, ordered channel. */
 function joined(

@@ -43,8 +43,8 @@ export class Commands {
   #driver: CommandTarget;
   #effects: CommandEffects;
 
-  constructor(performer: CommandTarget, effects: CommandEffects) {
-    this.#driver = performer;
+  constructor(driver: CommandTarget, effects: CommandEffects) {
+    this.#driver = driver;
     this.#effects = effects;
   }
 

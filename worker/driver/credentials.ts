@@ -12,7 +12,7 @@ import { currentConfig } from "../../runtime/config/load.ts";
 import { Credentials } from "../../security/live/credentials.ts";
 import type { Security } from "../../security/security.ts";
 import type { WorkerOptions } from "./options.ts";
-import { ClientLinks } from "../actors/task_links.ts";
+import { ClientLinks } from "../actors/task_credentials.ts";
 
 /** The credentials for a worker's own connections, and for connections that its tasks open. */
 export class WorkerCredentials implements AsyncDisposable {

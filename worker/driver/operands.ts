@@ -19,7 +19,7 @@ export type Values = Held["values"];
 const NONE: Values = [];
 
 /** Holds the inputs of the tasks that are in the executor, or that are waiting for a disk read. */
-export class Operands {
+export class TaskInputs {
   readonly #store: Store;
   readonly #scope: Scope;
   readonly #held = new KeyTable<Key, Held>();

@@ -39,7 +39,7 @@ import type { WorkerState } from "../state/worker_state.ts";
 import { keepable } from "../memory/keepable.ts";
 import type { Recycler } from "../memory/recycler.ts";
 import type { Store } from "../memory/store.ts";
-import { Operands, type Values } from "./operands.ts";
+import { TaskInputs, type Values } from "./operands.ts";
 import type { WorkerSettings } from "./options.ts";
 import type { TaskSpans } from "./task_spans.ts";
 import { TimeProfile } from "./time_profile.ts";
@@ -57,8 +57,8 @@ export interface PeerData {
   getData(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<Results | "busy">;
 }
 
-/** Dependencies of a {@linkcode Performer}. */
-export interface PerformerParts {
+/** Dependencies of a {@linkcode WorkerDriver}. */
+export interface WorkerDriverParts {
   readonly clock: Clock;
   /** The state machine. */
   readonly state: WorkerState;
@@ -72,9 +72,9 @@ export interface PerformerParts {
   readonly stream: { send(message: SchedulerMessage | CheckData, mayWait: boolean): void; hurry(): void };
   /** Returns the seconds by which the scheduler's clock is ahead, to adjust reported times. Default: 0. */
   readonly schedulerDelay?: () => number;
-  /** Runs tasks. Its outcomes go to {@linkcode Performer.onOutcomes}. */
+  /** Runs tasks. Its outcomes go to {@linkcode WorkerDriver.onOutcomes}. */
   readonly executor: Executor;
-  /** Hosts the actors. The outcomes of their constructors also go to {@linkcode Performer.onOutcomes}. */
+  /** Hosts the actors. The outcomes of their constructors also go to {@linkcode WorkerDriver.onOutcomes}. */
   readonly actors: Pick<Actors, "make" | "runningFor" | "interrupt" | "abandon" | "drop">;
   /**
    * Decodes a task that arrived through Dask's Python scheduler, and throws if it is a Python task. If
@@ -90,13 +90,13 @@ export interface PerformerParts {
 }
 
 /** Runs the state machine of one worker. */
-export class Performer {
+export class WorkerDriver {
   /** Runs tasks. */
   readonly executor: Executor;
-  readonly #parts: PerformerParts;
+  readonly #parts: WorkerDriverParts;
   /** Function hashes of tasks from Dask's Python scheduler, keyed by their opaque run spec. */
   readonly #packedFunctions = new WeakMap<object, NativeSpec[0]>();
-  readonly #inputs: Operands;
+  readonly #inputs: TaskInputs;
   readonly #recycler: Recycler | undefined;
   readonly #scattered: GivenValues;
   /**
@@ -119,11 +119,11 @@ export class Performer {
   /** Run times of task functions, on the scheduler's clock. */
   readonly #profile: TimeProfile = new TimeProfile();
 
-  constructor(parts: PerformerParts) {
+  constructor(parts: WorkerDriverParts) {
     this.#parts = parts;
     this.executor = parts.executor;
     this.bandwidth = parts.settings.bandwidth;
-    this.#inputs = new Operands(parts.store, parts.scope);
+    this.#inputs = new TaskInputs(parts.store, parts.scope);
     this.#recycler = parts.executor.takesSpares === true ? parts.store.recycler : undefined;
     this.#scattered = new GivenValues({
       clock: parts.clock,

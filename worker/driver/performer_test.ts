@@ -11,7 +11,7 @@ import type { ExecutionRequest, Executor } from "../executor/executor.ts";
 import { LaterStore } from "../../tests/support/later_store.ts";
 import { MemoryStore } from "../memory/memory_store.ts";
 import type { Store } from "../memory/store.ts";
-import { Performer } from "./performer.ts";
+import { WorkerDriver } from "./performer.ts";
 import type { SchedulerMessage } from "../state/instruction.ts";
 import { WorkerState } from "../state/worker_state.ts";
 
@@ -60,8 +60,8 @@ function performerOf(
   clock: Clock = systemClock,
   hasProfile = true,
   hurry = () => {},
-): Performer {
-  return new Performer({
+): WorkerDriver {
+  return new WorkerDriver({
     settings: { hasProfile, showsArguments: true, bandwidth: 100e6 },
     schedulerDelay: () => 100,
     clock,
@@ -93,18 +93,18 @@ function waitingForX(scope: Scope, clock?: Clock) {
     ...UNUSED,
     execute: (batch: readonly ExecutionRequest[]) => void requests.push(...batch),
   };
-  const performer = performerOf(store, executor, scope, sent, clock);
-  assertEquals(Object.keys(performer.takeData(new Map([[X, VALUE]])).nbytes), ["x"]);
+  const driver = performerOf(store, executor, scope, sent, clock);
+  assertEquals(Object.keys(driver.takeData(new Map([[X, VALUE]])).nbytes), ["x"]);
   const native: RunSpec = ["f".repeat(64) as FunctionHash, Uint8Array.of(0x91, 0xc0), [[X, 0]]];
-  performer.handle([compute(Y, native, { x: [] })]);
+  driver.handle([compute(Y, native, { x: [] })]);
   assertEquals([store.waiting, requests.length], [1, 0]);
-  return { store, requests, sent, performer };
+  return { store, requests, sent, driver };
 }
 
-Deno.test("Performer waits for inputs to be read from disk, and holds them until the task finishes", async () => {
+Deno.test("WorkerDriver waits for inputs to be read from disk, and holds them until the task finishes", async () => {
   await using scope = new Scope();
-  const { store, requests, sent, performer } = waitingForX(scope);
-  performer.handle([{ op: "remove-replicas", keys: [X], stimulus_id: "remove" }]); // inputs in use stay
+  const { store, requests, sent, driver } = waitingForX(scope);
+  driver.handle([{ op: "remove-replicas", keys: [X], stimulus_id: "remove" }]); // inputs in use stay
   store.read();
   await scope.idle();
   assertEquals(requests.map(({ key, runId, dependencies }) => [key, runId, dependencies]), [
@@ -113,17 +113,17 @@ Deno.test("Performer waits for inputs to be read from disk, and holds them until
   assertEquals(store.held, 1);
   const result = serializeValue(1);
   const times = { start: 1, stop: 2, thread: 1 };
-  performer.onOutcomes([{ kind: "success", key: Y, runId: 7, result, typename: "number", ...times }]);
+  driver.onOutcomes([{ kind: "success", key: Y, runId: 7, result, typename: "number", ...times }]);
   assertEquals(store.held, 0);
   const steps = sent.find((message) => message.op === "task-finished")?.startstops;
   assertEquals(steps, [{ action: "compute", start: 101, stop: 102 }], "by the scheduler's clock");
-  performer.close();
+  driver.close();
 });
 
-Deno.test("Performer records function run times, unless profiling is off", async () => {
+Deno.test("WorkerDriver records function run times, unless profiling is off", async () => {
   await using scope = new Scope();
   const samples = [true, false].map((hasProfile) => {
-    const performer = performerOf(
+    const driver = performerOf(
       new LaterStore(),
       { ...UNUSED, execute: () => {} },
       scope,
@@ -131,42 +131,42 @@ Deno.test("Performer records function run times, unless profiling is off", async
       undefined,
       hasProfile,
     );
-    performer.handle([compute(Y, ["f".repeat(64) as FunctionHash, Uint8Array.of(0x91, 0xc0), []])]);
+    driver.handle([compute(Y, ["f".repeat(64) as FunctionHash, Uint8Array.of(0x91, 0xc0), []])]);
     const outcome = { kind: "success", key: Y, runId: 7, result: VALUE, typename: "number" } as const;
-    performer.onOutcomes([{ ...outcome, start: 1, stop: 2, thread: 1 }]);
-    performer.close();
-    return performer.profile({ start: 100, stop: 103, key: null }).count; // by the scheduler's clock
+    driver.onOutcomes([{ ...outcome, start: 1, stop: 2, thread: 1 }]);
+    driver.close();
+    return driver.profile({ start: 100, stop: 103, key: null }).count; // by the scheduler's clock
   });
   assertEquals(samples, [100, 0]);
 });
 
-Deno.test("Performer converts to local time when it asks the executor for stacks", async () => {
+Deno.test("WorkerDriver converts to local time when it asks the executor for stacks", async () => {
   await using scope = new Scope();
   const asked: unknown[] = [];
-  const performer = performerOf(
+  const driver = performerOf(
     new LaterStore(),
     { ...UNUSED, stacks: (one) => void asked.push(one) },
     scope,
     [],
   );
-  performer.profile({ start: 101, stop: null, key: "f" });
-  performer.close();
+  driver.profile({ start: 101, stop: null, key: "f" });
+  driver.close();
   assertEquals(asked, [{ start: 1, stop: null, key: "f" }]);
 });
 
-Deno.test("Performer does not run a task that is withdrawn while its inputs are read", async () => {
+Deno.test("WorkerDriver does not run a task that is withdrawn while its inputs are read", async () => {
   await using scope = new Scope();
-  const { store, requests, sent, performer } = waitingForX(scope);
-  performer.handle([{ op: "free-keys", keys: [Y], stimulus_id: "free" }]);
-  performer.handle([{ op: "free-keys", keys: [X], stimulus_id: "free" }]);
+  const { store, requests, sent, driver } = waitingForX(scope);
+  driver.handle([{ op: "free-keys", keys: [Y], stimulus_id: "free" }]);
+  driver.handle([{ op: "free-keys", keys: [X], stimulus_id: "free" }]);
   store.read();
   await scope.idle();
   assertEquals([requests.length, store.held, store.size], [0, 0, 0]);
   assertEquals(sent.map(({ op }) => op), ["release-worker-data"]);
-  performer.close();
+  driver.close();
 });
 
-Deno.test("Performer sets no timer when a task that has not started is cancelled", async () => {
+Deno.test("WorkerDriver sets no timer when a task that has not started is cancelled", async () => {
   await using scope = new Scope();
   const timers = new Set<symbol>();
   const timer = () => {
@@ -174,19 +174,19 @@ Deno.test("Performer sets no timer when a task that has not started is cancelled
     timers.add(own);
     return () => void timers.delete(own);
   };
-  const { performer, store } = waitingForX(scope, { ...systemClock, timer });
-  performer.handle([{ op: "free-keys", keys: [Y], stimulus_id: "free" }]);
+  const { driver, store } = waitingForX(scope, { ...systemClock, timer });
+  driver.handle([{ op: "free-keys", keys: [Y], stimulus_id: "free" }]);
   store.read();
   assertEquals(timers.size, 0, "only tasks that may not end have a deadline");
-  performer.close();
+  driver.close();
 });
 
-Deno.test("Performer fails a task of another runtime with a clear message, and continues", async () => {
+Deno.test("WorkerDriver fails a task of another runtime with a clear message, and continues", async () => {
   const sent: SchedulerMessage[] = [];
   await using scope = new Scope();
-  const performer = performerOf(new MemoryStore(), UNUSED, scope, sent);
+  const driver = performerOf(new MemoryStore(), UNUSED, scope, sent);
   const foreign = new Pickled({ serializer: "pickle" }, [new Uint8Array([0x80, 5, 0x2e])]);
-  performer.handle([compute("load-1" as Key, foreign)]);
+  driver.handle([compute("load-1" as Key, foreign)]);
   const [message] = sent;
   assert(message?.op === "task-erred" && sent.length === 1);
   assertEquals([message.key, message.run_id], ["load-1" as Key, 7]);
@@ -194,24 +194,24 @@ Deno.test("Performer fails a task of another runtime with a clear message, and c
     decodeError(message.exception).message,
     /^Cannot run task "load-1": it is serialized for another runtime/,
   );
-  performer.close();
+  driver.close();
 });
 
-Deno.test("Performer does not count a lost result as a free-keys", async () => {
+Deno.test("WorkerDriver does not count a lost result as a free-keys", async () => {
   const sent: SchedulerMessage[] = [];
   await using scope = new Scope();
-  const performer = performerOf(new MemoryStore(), UNUSED, scope, sent);
-  performer.takeData(new Map([[X, VALUE]]));
-  performer.lose(X);
+  const driver = performerOf(new MemoryStore(), UNUSED, scope, sent);
+  driver.takeData(new Map([[X, VALUE]]));
+  driver.lose(X);
   assertEquals(sent.map(({ op }) => op), ["release-worker-data"]);
-  assertEquals(performer.takeData(new Map([[Y, VALUE]])).frees, 0, "the scheduler has given none");
-  performer.close();
+  assertEquals(driver.takeData(new Map([[Y, VALUE]])).frees, 0, "the scheduler has given none");
+  driver.close();
 });
 
-Deno.test("Performer flushes a pending release of a value before it acknowledges the value again", async () => {
+Deno.test("WorkerDriver flushes a pending release of a value before it acknowledges the value again", async () => {
   await using scope = new Scope();
   const waiting: SchedulerMessage[] = [];
-  const performer = performerOf(
+  const driver = performerOf(
     new MemoryStore(),
     UNUSED,
     scope,
@@ -220,9 +220,9 @@ Deno.test("Performer flushes a pending release of a value before it acknowledges
     true,
     () => waiting.length = 0,
   );
-  performer.takeData(new Map([[X, VALUE]]));
-  performer.free([X]);
+  driver.takeData(new Map([[X, VALUE]]));
+  driver.free([X]);
   assertEquals(waiting.map(({ op }) => op), ["release-worker-data"]);
-  performer.takeData(new Map([[X, VALUE]]));
+  driver.takeData(new Map([[X, VALUE]]));
   assertEquals(waiting, []);
 });

@@ -4,7 +4,7 @@ import { sharedMemory } from "../../internal/v8/shared_memory.ts";
 import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
 import { bytesPayload } from "../../protocol/values/values.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
-import { Operands } from "../driver/operands.ts";
+import { TaskInputs } from "../driver/operands.ts";
 import type { Execute } from "../state/instruction.ts";
 import { MemoryStore } from "./memory_store.ts";
 import { Recycler } from "./recycler.ts";
@@ -106,9 +106,9 @@ Deno.test("Recycler reuses a result that was read back only when all its readers
 Deno.test("Recycler reuses a result that was read for a task that was withdrawn meanwhile", async () => {
   await using stack = new AsyncDisposableStack();
   const { store, recycler, scope, memory } = await withSpilled(stack);
-  const operands = new Operands(store, scope);
-  operands.take({ key: Y, dependencies: [X] } as unknown as Execute, () => {});
-  operands.withdraw(Y);
+  const inputs = new TaskInputs(store, scope);
+  inputs.take({ key: Y, dependencies: [X] } as unknown as Execute, () => {});
+  inputs.withdraw(Y);
   await scope.idle();
   store.evict(SIZE);
   assertEquals(recycler.spareBytes, memory.length);

@@ -15,7 +15,7 @@ import {
 } from "../../protocol/messages/requests/worker_operations.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { benchmark } from "./benchmarks.ts";
-import type { Performer } from "../driver/performer.ts";
+import type { WorkerDriver } from "../driver/performer.ts";
 import type { WorkerState } from "../state/worker_state.ts";
 import type { SystemMonitor } from "../driver/system_monitor.ts";
 
@@ -25,7 +25,7 @@ export interface DiagnosticsParts {
   /** The state machine, which is only read. */
   readonly state: WorkerState;
   /** The state machine's driver. */
-  readonly performer: Performer;
+  readonly driver: WorkerDriver;
   /** Connections to other workers, for the network benchmark. */
   readonly pool: Pick<ConnectionPool, "call">;
   /** Directory for the disk benchmark; empty if there is none. */
@@ -49,14 +49,14 @@ export class Diagnostics {
    * @param keys The tasks to report; null for all.
    */
   callStacks(keys: readonly Key[] | null): CallStacks {
-    const { state, performer } = this.#parts;
+    const { state, driver } = this.#parts;
     const stacks: Record<Key, readonly string[]> = Object.create(null);
-    const running = performer.executing();
+    const running = driver.executing();
     for (const key of keys ?? Object.keys(running) as Key[]) {
       const seconds = Object.hasOwn(running, key) ? running[key] : undefined;
       const task = state.executingTask(key);
       if (seconds === undefined || task === undefined) continue;
-      const name = performer.functionOf(key);
+      const name = driver.functionOf(key);
       stacks[key] = [`${name}, attempt ${task.attempt}, since ${seconds.toFixed(1)} s`];
     }
     return stacks;
@@ -64,7 +64,7 @@ export class Diagnostics {
 
   /** Returns the run-time profile of task functions. */
   profile(asked: Profiled): Profile {
-    return this.#parts.performer.profile(asked);
+    return this.#parts.driver.profile(asked);
   }
 
   /** Returns the system monitor's samples. */

@@ -10,7 +10,7 @@ import { processMetrics, securityMetrics, type Ticks } from "../../comm/http/pro
 import type { SecurityFacts } from "../../protocol/messages/types/facts.ts";
 import type { ProcessUsage } from "../executor/executor.ts";
 import type { Store } from "../memory/store.ts";
-import type { Performer } from "../driver/performer.ts";
+import type { WorkerDriver } from "../driver/performer.ts";
 import type { WorkerState } from "../state/worker_state.ts";
 import type { Transfers } from "../driver/transfers.ts";
 
@@ -26,7 +26,7 @@ export interface WorkerNumbers {
   /** Transfers to peers. */
   readonly transfers: Transfers;
   /** The state machine's driver, for the count of failed runs. */
-  readonly performer: Pick<Performer, "failedRuns">;
+  readonly driver: Pick<WorkerDriver, "failedRuns">;
   /** The worker's memory and CPU usage. */
   readonly usage: ProcessUsage;
   /** Round-trip time of the last heartbeat, in seconds; 0 before the first one. */
@@ -70,8 +70,7 @@ export function workerMetrics(
 
 function ofWorker(worker: MeasuredWorker): Metric[] {
   const { gauge, counter } = metricsWith("dask_worker");
-  const { nthreads, memoryLimit, numbers: { state, store, transfers, performer, usage, ...numbers } } =
-    worker;
+  const { nthreads, memoryLimit, numbers: { state, store, transfers, driver, usage, ...numbers } } = worker;
   const tasks: Readonly<Record<string, number>> = state.counts();
   const held = Math.min(Object.keys(worker.heldThreads() ?? {}).length, nthreads);
   const busy = Math.min(tasks["executing"] ?? 0, nthreads - held);
@@ -84,7 +83,7 @@ function ofWorker(worker: MeasuredWorker): Metric[] {
     counter(
       "failed_runs",
       "Failed task runs, including those that were retried",
-      performer.failedRuns,
+      driver.failedRuns,
     ),
     gauge("threads", "Number of worker threads", nthreads),
     gauge(

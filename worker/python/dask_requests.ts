@@ -29,7 +29,7 @@ export interface DaskWorker {
   /** The result store. */
   readonly store: { has(key: Key): boolean };
   /** The state machine's driver, which stores and frees results. */
-  readonly performer: {
+  readonly driver: {
     takeData(data: ReadonlyMap<Key, Serialized>): unknown;
     free(keys: readonly Key[]): void;
   };
@@ -45,11 +45,11 @@ export function daskRequests(started: () => DaskWorker): Handlers<typeof DASK_RE
         holders: (wanted) => new Map(wanted.map((key) => [key, who_has[key] ?? []])),
         ask: (holder, wanted, given) => ask(worker, holder, wanted, given),
       }, signal);
-      worker.performer.takeData(data);
+      worker.driver.takeData(data);
       return missing.length === 0 ? { status: "OK" } : { status: "partial-fail", keys: missing };
     },
     free_keys: ({ keys }) => {
-      started().performer.free(keys);
+      started().driver.free(keys);
       return null;
     },
   };

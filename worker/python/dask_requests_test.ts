@@ -19,7 +19,7 @@ function handlers(ask: (worker: Address) => unknown) {
     platform: systemPlatform,
     pool: { call } as unknown as ConnectionPool,
     store: { has: (key) => key === "a" },
-    performer: {
+    driver: {
       takeData: (data) => void done.push([...data.keys()]),
       free: (keys) => void done.push({ freed: keys }),
     },

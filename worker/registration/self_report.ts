@@ -16,7 +16,7 @@ import type { Credentials } from "../../security/live/credentials.ts";
 import type { ProcessUsage } from "../executor/executor.ts";
 import type { Store } from "../memory/store.ts";
 import { Metrics } from "../monitoring/metrics.ts";
-import type { Performer } from "../driver/performer.ts";
+import type { WorkerDriver } from "../driver/performer.ts";
 import type { WorkerState } from "../state/worker_state.ts";
 import type { SystemMonitor } from "../driver/system_monitor.ts";
 
@@ -43,7 +43,7 @@ export interface SelfReportParts {
   /** The state machine, for task counts. */
   readonly state: Pick<WorkerState, "counts">;
   /** The state machine's driver, for execution metrics. */
-  readonly performer: Pick<Performer, "executing" | "failedRuns" | "fine" | "bandwidth">;
+  readonly driver: Pick<WorkerDriver, "executing" | "failedRuns" | "fine" | "bandwidth">;
   /** The result store, for its size. */
   readonly store: Pick<Store, "nbytes">;
   /** The worker's certificates, for their metrics. */
@@ -78,7 +78,7 @@ export class SelfReport {
   registration(): FieldsOf<RegisterWorker> {
     const { address, name, nthreads, memoryLimit, directory } = this.#worker;
     const { platform: { clock, ids }, store, credentials, services } = this.#parts;
-    const { tasksPerThread, resources, nanny, performer } = this.#parts;
+    const { tasksPerThread, resources, nanny, driver } = this.#parts;
     return {
       address,
       status: "init",
@@ -92,7 +92,7 @@ export class SelfReport {
       nanny,
       pid: Deno.pid,
       versions: { host: {}, packages: {} },
-      metrics: { ...this.#metrics.sample(store.nbytes, {}, performer.bandwidth), ...credentials.metrics() },
+      metrics: { ...this.#metrics.sample(store.nbytes, {}, driver.bandwidth), ...credentials.metrics() },
       extra: { runtime: "deno" },
       stimulus_id: `worker-connect-${name}`,
       server_id: `Worker-${ids.uuid()}`,
@@ -101,20 +101,20 @@ export class SelfReport {
 
   /** Returns the next heartbeat message. */
   heartbeat(): FieldsOf<HeartbeatWorker> {
-    const { platform: { clock }, state, performer, store, credentials } = this.#parts;
+    const { platform: { clock }, state, driver, store, credentials } = this.#parts;
     const held_threads = this.#worker.heldThreads();
     return {
       address: this.#worker.address,
       now: clock.time(),
       metrics: {
-        ...this.#metrics.sample(store.nbytes, state.counts(), performer.bandwidth),
+        ...this.#metrics.sample(store.nbytes, state.counts(), driver.bandwidth),
         ...held_threads !== undefined && { held_threads },
-        digests_total_since_heartbeat: new Map(performer.fine.take()),
-        failed_runs: performer.failedRuns,
+        digests_total_since_heartbeat: new Map(driver.fine.take()),
+        failed_runs: driver.failedRuns,
         ...this.#parts.monitor?.hostMetrics(),
         ...credentials.metrics(),
       },
-      executing: performer.executing(),
+      executing: driver.executing(),
       extensions: {},
     };
   }

@@ -364,7 +364,7 @@ const steps = fc.array(step, { maxLength: 60, size: "max" });
 const parameters = { seed: SEED, numRuns: RUNS };
 
 testProperty(
-  "WorkerState keeps its invariants through random stimuli, and ends empty when all is freed",
+  "WorkerState keeps its invariants under random stimuli, and is empty once all keys are freed",
   RUNS,
   fc.property(fc.integer({ min: 1, max: 3 }), steps, (nthreads, some) => {
     const shell = new Shell(nthreads);
