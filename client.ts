@@ -1,5 +1,6 @@
 /**
- * The client: a program that asks about a cluster when it is run, a library when it is imported.
+ * The client. Run as a program, it queries a cluster from the command line; imported, it is the client
+ * library.
  *
  * ```sh
  * deno run --allow-net --allow-read jsr:@dask/distributed/client status tls://127.0.0.1:8786 \

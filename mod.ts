@@ -1,6 +1,6 @@
 /**
- * Dask's distributed runtime native to Deno: clients, schedulers and workers that run graphs of tasks over
- * mutually authenticated links.
+ * Dask's distributed runtime native to Deno: clients, schedulers and workers that run task graphs over
+ * mutually authenticated connections.
  *
  * ```ts
  * import { Client } from "jsr:@dask/distributed";

@@ -1,6 +1,6 @@
 /**
- * What modules of tasks need from this package: {@linkcode currentTask} and {@linkcode Reschedule}. It loads
- * nothing else, so that threads of workers stay small.
+ * The entry point for modules that run inside tasks: {@linkcode currentTask} and {@linkcode Reschedule}. It
+ * imports nothing else, which keeps worker threads small.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Actors: objects that live on a worker, and whose methods a program calls. Source:
+ * Actors: stateful objects that live on a worker, and whose methods are called remotely. Source:
  * https://distributed.dask.org/en/stable/actors.html
  *
  * @module
@@ -42,28 +42,30 @@ import { extractFutures } from "./submit/arguments.ts";
 import { argumentsToSend } from "./submit/isolate.ts";
 
 /**
- * Milliseconds for which answers are still taken when an actor is gone. They come by another link than the
- * scheduler's report, and tell which calls ended, and which did not begin.
+ * Milliseconds for which replies are still accepted after an actor is reported lost. Replies use a different
+ * connection than the scheduler's report, and show which calls finished and which never started.
  */
 const LAST_ANSWERS_MS = 50;
-/** Milliseconds before a worker that could not be reached is tried again. */
+/** Milliseconds before an unreachable worker is tried again. */
 const RETRY_MS = 50;
 
-/** A call of no method, which every actor answers. */
+/** A call without a method name, which every actor answers. It checks that the actor is alive. */
 const PROBE = serializeArguments([null]);
 
-/** Keeps actors that were sent. Tasks may call them when the program no longer refers to them. */
+/**
+ * Keeps alive the actors that were passed as arguments: tasks may call them after user code has dropped them.
+ */
 const sentActors = new WeakMap<Session, Set<RemoteActor>>();
 
-/** What makes an actor: a class, or a function that returns the object. */
+/** The constructor of an actor: a class, or a factory function that returns the object. */
 export type ActorMaker<P extends readonly unknown[], T extends object> =
   | (new (...args: P) => T)
   | ((...args: P) => T | Promise<T>);
 
 /**
- * The methods of an object that lives on a worker. Each returns a promise. It is made by
- * {@linkcode Client.actor}. A method `toJSON` is left out: `JSON.stringify` shows the key of an actor.
- * It can be an argument of tasks and of other actors, which call it in the same way.
+ * A proxy for an object that lives on a worker, created by {@linkcode Client.actor}. Every method returns a
+ * promise. A `toJSON` method is left out: `JSON.stringify` shows the actor's key. The proxy can be passed to
+ * tasks and to other actors, which call it in the same way.
  *
  * ```ts
  * import { type Actor, Client } from "jsr:@dask/distributed";
@@ -86,7 +88,7 @@ export type Actor<T> =
   }
   & Disposable;
 
-/** Returns the methods of an actor that is on a worker; see {@linkcode Coordinator.getActor}. */
+/** Returns a proxy for an actor that already exists on a worker; see {@linkcode Coordinator.getActor}. */
 export async function existingActor<T>(session: Session, key: Key, wait: WaitOptions): Promise<Actor<T>> {
   session.checkOpen();
   const future = session.future(session.desire(key));
@@ -106,17 +108,17 @@ async function workerOf(
   future: Future<unknown>,
   wait: WaitOptions,
 ): Promise<Address | undefined> {
-  if (session.isPython) { // Dask's scheduler does not answer a wish for a key that it lacks
+  if (session.isPython) { // Dask's scheduler does not reply to `client-desires-keys` for an unknown key
     const key = keyOfFuture(future);
     const holders = await session.ask(SCHEDULER_OPERATIONS.who_has, { keys: [key] }, wait, `actor "${key}"`);
     return Object.values(holders).flat()[0];
   }
-  await session.caughtUp(wait); // `who_has` would need another link
+  await session.caughtUp(wait); // `who_has` would need another connection
   session.checkOpen();
   return future.status === "finished" ? stateOf(future).workers[0] : undefined;
 }
 
-/** Waits until an actor is made. Returns its methods. */
+/** Waits until an actor has been created, and returns its proxy. */
 export async function actorOf<T>(
   session: Session,
   future: Future<unknown>,
@@ -133,34 +135,34 @@ export async function actorOf<T>(
   return handleOf(actor) as Actor<T>;
 }
 
-/** A call that was not answered yet. */
+/** A method call that has no reply yet. */
 interface Call {
   readonly method: string;
   readonly args: TaskArguments;
-  /** Aborted when the program no longer waits for it. */
+  /** Aborted when the caller stops waiting for the reply. */
   readonly signal: AbortSignal | undefined;
   resolve(value: unknown): void;
   reject(reason: unknown): void;
 }
 
-/** Calls the methods of one actor, one after the other. */
+/** Calls the methods of one actor, in order. */
 export class RemoteActor implements ActorCaller {
   readonly #session: Session;
   readonly #future: Future<unknown>;
-  /** Limits of the wait for each call. */
+  /** Timeout and signal for each call. */
   readonly #limits: DeadlineOptions;
-  /** How often it may be made again. */
+  /** Number of times that the actor may still be recreated after a loss. */
   #remakes: number;
-  /** Calls that were not sent, in their order. */
+  /** Calls that have not been sent yet, in order. */
   readonly #waiting = new Fifo<Call>();
   #isSending = false;
-  /** Worker that had it last. */
+  /** The worker that last held the actor. */
   #worker: Address | undefined;
-  /** How often its task had ended when Dask's own scheduler was last asked where it is, and the answer. */
+  /** Cached `who_has` reply from Dask's scheduler. It is valid while the task's `ends` count is unchanged. */
   #asked: { readonly ends: number; readonly holders: readonly Address[] } | undefined;
-  /** Whether a call got no answer: if it is lost, the scheduler is about to tell. */
+  /** Whether a call got no reply. If the actor is lost, the scheduler is about to report that. */
   #isLost = false;
-  /** Error that ended its thread. */
+  /** The error that terminated the actor's thread. */
   #end: Error | undefined;
 
   constructor(
@@ -186,18 +188,19 @@ export class RemoteActor implements ActorCaller {
     const { key } = this;
     if (isReleased(this.#future)) throw wrongArgument(`Cannot send actor "${key}": it was disposed of`);
     sentActors.set(this.#session, (sentActors.get(this.#session) ?? new Set<RemoteActor>()).add(this));
-    // Another program may have had it made again.
+    // Another client may have recreated the actor on a different worker.
     return { key, worker: stateOf(this.#future).workers[0] ?? this.#worker as Address };
   }
 
-  /** Gives the actor up. Calls that wait fail. */
+  /** Releases the actor. Pending calls fail. */
   release(): void {
     sentActors.get(this.#session)?.delete(this);
     this.#future.release();
-    this.#session.changes.tell([stateOf(this.#future)]); // the machine does not report its own releases
+    // The state machine does not report releases by this client as changes.
+    this.#session.changes.tell([stateOf(this.#future)]);
   }
 
-  /** Calls a method after all earlier calls. The arguments are taken as they are now. */
+  /** Calls a method after all earlier calls. The arguments are serialized immediately. */
   call(method: string, given: readonly unknown[]): Promise<unknown> {
     this.#session.checkOpen();
     extractFutures(given, () => "actors take values: await its result() first");
@@ -210,11 +213,14 @@ export class RemoteActor implements ActorCaller {
   async #callWithinLimits(method: string, args: TaskArguments): Promise<unknown> {
     this.#limits.signal?.throwIfAborted();
     using deadline = this.#session.deadline(this.#limits, `"${method}" of actor "${this.key}"`);
-    this.#dropAbandoned(); // they would pile up behind a method that hangs
+    this.#dropAbandoned(); // abandoned calls would pile up behind a method that hangs
     return await orAborted(this.#enqueue(method, args, deadline.signal), deadline.signal);
   }
 
-  /** Forgets calls that were given up. They are the first ones, as all have the same limits. */
+  /**
+   * Drops calls whose callers have stopped waiting. They are at the front, as all calls have the same
+   * timeout.
+   */
   #dropAbandoned(): void {
     while (this.#waiting.at(0)?.signal?.aborted === true) this.#waiting.drop();
   }
@@ -226,7 +232,7 @@ export class RemoteActor implements ActorCaller {
     return promise;
   }
 
-  /** Those that come while others are answered go together. */
+  /** Sends the queued calls. Calls that are made while a request is in flight form the next batch. */
   async #sendAll(): Promise<void> {
     this.#isSending = true;
     while (this.#waiting.size > 0) {
@@ -236,16 +242,16 @@ export class RemoteActor implements ActorCaller {
         if (this.#waiting.size > 0) await this.#send(worker, takeCalls(this.#waiting));
       } catch (cause) {
         const reason = isReleased(this.#future) ? this.#disposed() : cause;
-        this.#waiting.shift()?.reject(reason); // the next one may find it made again
+        this.#waiting.shift()?.reject(reason); // the next call may find the actor recreated
       }
     }
     this.#isSending = false;
   }
 
-  /** Sends calls, and settles and removes them as they are answered. Never rejects. */
+  /** Sends calls, and settles and removes each one when its reply arrives. Never rejects. */
   async #send(worker: Address, calls: Call[]): Promise<void> {
     const settle = ({ replies }: ActorReplies) => {
-      const answered = calls.splice(0, replies.length); // a call keeps its result alive
+      const answered = calls.splice(0, replies.length); // a retained call would keep its result alive
       replies.forEach((reply, i) => this.#settle(worker, answered[i], reply));
     };
     try {
@@ -256,7 +262,7 @@ export class RemoteActor implements ActorCaller {
       }
       return;
     }
-    // The others did not begin, as the actor was lost before.
+    // The remaining calls never started, because the actor was lost first. Queue them again.
     if (calls.length === 0) return;
     const all = [...calls, ...this.#waiting];
     this.#waiting.drop(Infinity);
@@ -273,11 +279,15 @@ export class RemoteActor implements ActorCaller {
       const error = taskError(this.key, decodeError(reply.exception), { path, worker, attempt: 1 });
       reject(reply.status === "lost" ? this.#lost(worker, method, this.#end = error) : error);
     } catch (cause) {
-      reject(cause); // the answer can't be read
+      reject(cause); // the reply can't be decoded
     }
   }
 
-  /** @param graceMs Time for which it waits on when the actor is gone. */
+  /**
+   * Sends one batch of calls to the worker.
+   *
+   * @param graceMs Milliseconds to keep waiting for replies after the actor is reported lost.
+   */
   async #ask(
     worker: Address,
     calls: readonly TaskArguments[],
@@ -286,7 +296,7 @@ export class RemoteActor implements ActorCaller {
   ): Promise<ActorReplies> {
     const { use, platform: { clock } } = this.#session;
     using _wait = use.wait();
-    // A machine that is gone answers nothing. The scheduler knows that before an attempt to reach it ends.
+    // A dead machine never replies, and the scheduler reports the loss before the request would time out.
     const gone = new AbortController();
     let cancelGrace: (() => void) | undefined;
     const unwatch = this.#whenGone(() => {
@@ -304,7 +314,7 @@ export class RemoteActor implements ActorCaller {
     }
   }
 
-  /** Calls `act` once, when the actor is lost or given up, unless the returned function is called before. */
+  /** Calls `act` once when the actor is lost or released. The returned function unsubscribes. */
   #whenGone(act: () => void): () => void {
     const { changes } = this.#session;
     const state = stateOf(this.#future);
@@ -313,7 +323,7 @@ export class RemoteActor implements ActorCaller {
     return () => changes.remove(state, check);
   }
 
-  /** Waits until the actor is lost or given up, for at most `limitMs`. */
+  /** Waits at most `limitMs` until the actor is lost or released. */
   async #untilGone(limitMs: number): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const unwatch = this.#whenGone(resolve);
@@ -323,7 +333,7 @@ export class RemoteActor implements ActorCaller {
     cancel?.();
   }
 
-  /** Whether it is still there, after a call has failed: perhaps only a link broke. */
+  /** Checks whether the actor still exists after a failed call: perhaps only the connection broke. */
   async #probe(worker: Address): Promise<"there" | "lost" | "unreachable"> {
     try {
       const { replies: [reply] } = await this.#ask(worker, [PROBE], 0);
@@ -336,11 +346,11 @@ export class RemoteActor implements ActorCaller {
 
   #lost(worker: Address, method: string, cause?: Error): Error {
     if (isReleased(this.#future)) return this.#disposed();
-    // The scheduler takes the actor away from a client that closes.
+    // Closing the client releases the actor, which is a cancellation and not a loss.
     const isClosing = this.#session.status === "closed" && this.#future.status === "cancelled";
     if (isClosing) return this.#session.errorOf(stateOf(this.#future));
     this.#isLost = true;
-    noteWaitedFor([this.#future]); // the scheduler's report of the loss is no news
+    noteWaitedFor([this.#future]); // the caller gets this error, so don't log it as unobserved
     return new ActorLostError(this.key, worker, method, cause && { cause });
   }
 
@@ -348,7 +358,10 @@ export class RemoteActor implements ActorCaller {
     return new CancelledError(this.key, "the program disposed of this actor; await its calls before that");
   }
 
-  /** Dask's own scheduler says where a result is only if it is asked. An actor stays where it was made. */
+  /**
+   * Asks Dask's scheduler where the actor is, which its reports omit. Actors never move, so the reply is
+   * cached.
+   */
   async #holders(): Promise<readonly Address[]> {
     const { ends } = stateOf(this.#future);
     if (this.#asked?.ends === ends && !this.#isLost) return this.#asked.holders;
@@ -359,7 +372,7 @@ export class RemoteActor implements ActorCaller {
     return holders;
   }
 
-  /** Returns the worker that has it. Has it made again after a loss, if that is allowed. */
+  /** Returns the worker that holds the actor. Recreates a lost actor if retries are left. */
   async place(): Promise<Address> {
     using _wait = this.#session.use.wait();
     const state = stateOf(this.#future);
@@ -373,7 +386,7 @@ export class RemoteActor implements ActorCaller {
           this.#isLost = false;
           return this.#worker = worker;
         }
-        // Both kinds of scheduler report a loss. Nobody reports that a worker can be reached again.
+        // Both schedulers report a lost actor, but nothing reports that a worker is reachable again: poll.
         await this.#untilGone(found === "lost" ? Infinity : RETRY_MS);
         continue;
       }
@@ -389,7 +402,7 @@ export class RemoteActor implements ActorCaller {
   }
 }
 
-/** Sends calls to the worker; through the scheduler, if this client reaches no worker. */
+/** Sends calls to the worker, or through the scheduler if this client can't reach workers. */
 async function callActor(
   { routes, pool, isPython, schedulerAddress }: Session,
   { worker, ...request }: FieldsOf<RelayedCalls>,
@@ -402,7 +415,7 @@ async function callActor(
       const dial = mayRelay ? SHORT_DIAL : undefined;
       return await routes.call(worker, WORKER_OPERATIONS.actor_execute, request, signal, dial, onPart);
     } catch (error) {
-      if (!mayRelay || !isFailedDial(error)) throw error; // else no call has begun
+      if (!mayRelay || !isFailedDial(error)) throw error; // after a failed dial no call has started
     }
   }
   try {
@@ -414,7 +427,7 @@ async function callActor(
   }
 }
 
-/** Whether the scheduler said that the worker of an actor is gone. */
+/** Whether `error` is the scheduler's report that the actor's worker was lost. */
 function isLoss(error: Error): boolean {
   return error.message.startsWith("Worker holding Actor was lost");
 }

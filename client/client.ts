@@ -1,5 +1,6 @@
 /**
- * The public `Client`. The implementation is in `session.ts`, the state of keys in `client/state/`.
+ * The public `Client`. Its methods delegate to `session/session.ts` and `submitter.ts`; the state of its keys
+ * is in `state/`.
  *
  * @module
  */
@@ -59,14 +60,15 @@ import { type PythonFunction, SessionSubmitter, type Submitter } from "./submitt
 
 const logger = getLogger("distributed.client");
 
-/** Registers a callback for when `client` is closed; for the cluster that it belongs to. */
+/** Registers a callback for when `client` has closed. The cluster that created the client uses it. */
 export let onceClosed: (client: Client, callback: () => void) => void;
 
-/** Makes a client of a session that is open. */
+/** Wraps an open session in a `Client`. */
 export let clientOf: (session: Session) => Client;
 
 /**
- * A session with one scheduler. Source: https://distributed.dask.org/en/stable/client.html
+ * A connection to a cluster's scheduler, for submitting tasks and fetching their results. Source:
+ * https://distributed.dask.org/en/stable/client.html
  *
  * An open client keeps the program running: declare it with `await using`, or call {@linkcode Client.close}.
  *
@@ -85,7 +87,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   #closing: Promise<void> | undefined;
   /** The cluster that was started for this client, if any. */
   #cluster: ClusterRoles | undefined;
-  /** Called when this client was closed. */
+  /** Called after this client has closed. */
   #onClosed: (() => void) | undefined;
   readonly #preloads = new PluginSet<Client, AnyPlugin<Client>>("Client", this, logger);
   readonly #noteClosed: DisposableStack = new DisposableStack();
@@ -112,13 +114,12 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   /**
-   * Connects to a scheduler and registers with it.
+   * Connects to a scheduler and registers with it. The modules in the setting `distributed.client.preload`
+   * are loaded first.
    *
    * @param address The scheduler's address, such as `"tls://10.0.0.5:8786"`. Default: the address in
    * `schedulerFile`, else the setting `scheduler-address`, else a new `LocalCluster`, which is closed with
    * this client.
-   * The modules of the setting `distributed.client.preload` are loaded first.
-   *
    * @throws {CommAuthError} If one side refuses the other's certificate.
    * @throws {CommClosed} If no scheduler answers within `timeout` (default:
    * `distributed.comm.timeouts.connect`, `"30s"`).
@@ -148,7 +149,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
 
   static async #connectToOwn(options: ClientOptions): Promise<Client> {
     needsDeno("Client.connect without an address, which starts a cluster,");
-    // Most clients have an address and never need this, so it is loaded on demand.
+    // Loaded on demand, because most clients have an address and never start a cluster.
     const { startLocal } = await import("../launcher/local.ts");
     const cluster = await startLocal({ ...options, security: options.security ?? true });
     try {
@@ -164,8 +165,8 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   /**
-   * The client that is meant where none is named: in a function that {@linkcode Client.asCurrent} calls that
-   * client, else the one that was opened last.
+   * The default client: inside {@linkcode Client.asCurrent} that client, otherwise the most recently opened
+   * one.
    *
    * @throws {DistributedError} With code `"NO_CLIENT"`, if none is open.
    */
@@ -174,7 +175,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   /**
-   * Calls `fn` and returns its result. To `fn`, and to all that it calls and awaits, this is
+   * Calls `fn` and returns its result. Inside `fn`, including everything it calls and awaits, this client is
    * {@linkcode Client.current}.
    */
   asCurrent<T>(fn: () => T): T {
@@ -183,14 +184,14 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   /**
-   * The name under which this client is registered with the scheduler. With Dask's own scheduler it is
-   * another one after the link broke.
+   * The id under which this client is registered with the scheduler. With Dask's Python scheduler, the id
+   * changes after a reconnect.
    */
   get id(): ClientId {
     return this.#session.id;
   }
 
-  /** Address of the scheduler, as it was given. */
+  /** The scheduler's address, as it was passed in. */
   get schedulerAddress(): Address {
     return this.#session.schedulerAddress;
   }
@@ -206,15 +207,15 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   /**
-   * Runs `fn(...args)` on a worker and returns a Future at once. All tasks that are submitted in one turn of
-   * the event loop are sent together.
+   * Runs `fn(...args)` on a worker and returns a Future immediately. All tasks that are submitted in one
+   * event-loop turn are sent together.
    *
-   * `fn` is sent as source: it can use its arguments and globals, but no names from the scope around it.
-   * `args` can contain Futures at any depth; the function gets their values. The same function with the same
-   * arguments is one task, as long as a client holds a Future of it. For functions that are random or have
-   * effects, use `client.with({ pure: false })`.
+   * `fn` is sent as source code: it can use its arguments and globals, but no variables from the enclosing
+   * scope. `args` can contain Futures at any depth; the function receives their values. The same function
+   * with the same arguments is one task, as long as a client holds a Future of it. For functions that are
+   * random or have side effects, use `client.with({ pure: false })`.
    *
-   * @throws {TypeError} If `fn` uses a name from the scope around it, or can't be sent.
+   * @throws {TypeError} If `fn` uses a variable from the enclosing scope, or can't be sent.
    * @throws {SerializationError} If an argument can't be serialized; the message has its path.
    * @throws {SchedulerClosed} If the scheduler is gone or this client is closed.
    */
@@ -222,7 +223,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
     fn: F,
     ...args: A & Fitting<A, F>
   ): Future<Awaited<ReturnType<F>>>;
-  /** Same for functions whose parameters have types that the arguments alone do not tell, such as tuples. */
+  /** Overload for parameter types that can't be inferred from the arguments, such as tuples. */
   submit<P extends readonly unknown[], R>(
     fn: (...args: P) => R,
     ...args: TaskArgs<NoInfer<P>>
@@ -233,11 +234,12 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
 
   /**
    * Calls `fn` once per element of the iterables, taking one element from each, until the shortest ends.
-   * Otherwise as {@linkcode Client.submit}. If the arguments of one call can't be sent, no task is submitted.
+   * Otherwise like {@linkcode Client.submit}. If the arguments of any call can't be sent, no task is
+   * submitted.
    *
-   * With an asynchronous iterable, such as a `ReadableStream`, the Futures come as an iterator: a task is
-   * submitted as soon as its arguments arrive, up to 1,000 tasks ahead of the loop. `gather` takes this
-   * iterator, too. Leaving the loop stops the reading.
+   * With an async iterable, such as a `ReadableStream`, it returns an async iterator of Futures: each task is
+   * submitted as soon as its arguments arrive, up to 1,000 tasks ahead of the loop. `gather` accepts this
+   * iterator too. Leaving the loop stops reading the source.
    *
    * ```ts
    * import { Client } from "jsr:@dask/distributed";
@@ -249,23 +251,23 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    * }
    * ```
    *
-   * @throws {TypeError} If there is something else than iterables.
+   * @throws {TypeError} If an argument after `fn` is not iterable.
    */
   map<I extends Iterable<unknown>[], F extends (...args: RowOf<I>) => unknown>(
     fn: F,
     ...iterables: I & Fitting<I, F>
   ): Future<Awaited<ReturnType<F>>>[];
-  /** Same for functions whose parameters have types that the elements alone do not tell, such as tuples. */
+  /** Overload for parameter types that can't be inferred from the elements, such as tuples. */
   map<P extends readonly unknown[], R>(
     fn: (...args: P) => R,
     ...iterables: MapArgs<NoInfer<P>>
   ): Future<Awaited<R>>[];
-  /** Calls `fn` once per element, as they arrive. */
+  /** Overload for async iterables: calls `fn` once per element, as the elements arrive. */
   map<I extends (Iterable<unknown> | AsyncIterable<unknown>)[], F extends (...args: RowOf<I>) => unknown>(
     fn: F,
     ...iterables: I & Fitting<I, F>
   ): AsyncIterableIterator<Future<Awaited<ReturnType<F>>>>;
-  /** Same for functions whose parameters have types that the elements alone do not tell. */
+  /** Overload for async iterables, and parameter types that can't be inferred from the elements. */
   map<P extends readonly unknown[], R>(
     fn: (...args: P) => R,
     ...iterables: MapStreamArgs<NoInfer<P>>
@@ -275,13 +277,13 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   /**
-   * Yields the results of `fn` over the elements of an array, an async iterable or a `ReadableStream`,
-   * however many there are. An element is taken from the source only while fewer than `concurrency` are under
-   * way, and the result of one is freed on the cluster as soon as the loop has it. So neither side runs ahead
-   * of the other, and memory is bounded.
+   * Yields the results of `fn` over the elements of an array, an async iterable or a `ReadableStream` of any
+   * length. An element is read from the source only while fewer than `concurrency` are in flight, and each
+   * result is freed on the cluster as soon as the loop has received it. This backpressure keeps memory
+   * bounded.
    *
-   * If a task fails, the loop gets its error, and the rest ends. Leaving the loop ends the work, too, and
-   * cancels the source.
+   * If a task fails, the loop throws its error and the remaining tasks are cancelled. Leaving the loop also
+   * stops the work, and cancels the source.
    *
    * ```ts
    * import { Client } from "jsr:@dask/distributed";
@@ -293,14 +295,14 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    * }
    * ```
    *
-   * @throws {TypeError} If there is no iterable, or `fn` can't be sent.
+   * @throws {TypeError} If `source` is not iterable, or `fn` can't be sent.
    */
   mapStream<T, R>(
     fn: (element: NoInfer<Resolved<T>>) => R,
     source: Iterable<T> | AsyncIterable<T>,
     options?: MapStreamOptions,
   ): ResultStream<Awaited<R>>;
-  /** Same for functions whose parameter has a type that the elements alone do not tell, such as a tuple. */
+  /** Overload for a parameter type that can't be inferred from the elements, such as a tuple. */
   mapStream<E, R>(
     fn: (element: E) => R,
     source: Iterable<Unresolved<NoInfer<E>>> | AsyncIterable<Unresolved<NoInfer<E>>>,
@@ -315,8 +317,8 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   /**
-   * Submits the delayed tasks in `value`, with all that they need, and returns `value` with Futures in their
-   * place. The scheduler gets the graph as a whole, and frees each result when it was used for the last time.
+   * Submits the delayed tasks in `value` with their dependencies, and returns `value` with Futures in their
+   * place. The scheduler receives the whole graph, and frees each intermediate result after its last use.
    * With {@linkcode GraphOptions.fuse}, each linear chain runs as one task.
    *
    * ```ts
@@ -330,17 +332,18 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    * console.log(await client.gather(futures)); // { squares: [ 1, 4, 9 ], total: 14 }
    * ```
    *
-   * @throws {TypeError} If a task can't be sent. Then none is kept.
+   * @throws {TypeError} If a task can't be sent. No task of the graph is kept then.
    */
   compute<const T>(value: T, options?: GraphOptions): Computed<T> {
     return this.#submitter.compute(value, options);
   }
 
   /**
-   * Submits a graph of named tasks, as {@linkcode Client.compute} does. Their keys begin with these names,
-   * which are seen in logs, progress bars and errors. A task that is submitted under another name runs again.
+   * Submits a graph of named tasks, like {@linkcode Client.compute}. The names become the prefixes of the
+   * keys, which appear in logs, progress bars and errors. A task that is submitted under a different name
+   * runs again.
    *
-   * @throws {TypeError} If a task can't be sent. Then none is kept.
+   * @throws {TypeError} If a task can't be sent. No task of the graph is kept then.
    */
   graph<const Tasks extends Readonly<Record<string, Delayed<unknown>>>>(
     tasks: Tasks,
@@ -350,29 +353,29 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   /**
-   * Submits the delayed tasks in `value`, and returns `value` with tasks in their place that are computed
-   * once: the cluster keeps the results until these tasks are released or dropped. Use them in graphs.
-   * {@linkcode Client.compute} gives their Futures, for `wait`, `gather` and datasets.
+   * Submits the delayed tasks in `value`, and returns `value` with persisted tasks in their place. These are
+   * computed once, and the cluster keeps their results until they are released or garbage collected. Use them
+   * in further graphs. {@linkcode Client.compute} returns their Futures, for `wait`, `gather` and datasets.
    *
-   * @throws {TypeError} If a task can't be sent. Then none is kept.
+   * @throws {TypeError} If a task can't be sent. No task of the graph is kept then.
    */
   persist<const T>(value: T, options?: GraphOptions): T {
     return this.#submitter.persist(value, options);
   }
 
   /**
-   * Calls `fn(...args)` once on each worker of TypeScript, without waiting for its tasks: in a thread (or
-   * process) that runs none. Returns the results by the worker's address. The thread takes calls for 30 s.
-   * Then it ends, and so does what they left in it, such as timers and listeners.
+   * Calls `fn(...args)` once on each TypeScript worker, and returns the results by worker address. The call
+   * does not wait for the worker's tasks: it runs in a separate thread (or process). That thread accepts
+   * calls for 30 s and then exits, together with any timers and listeners that the calls left in it.
    *
-   * Calls that overlap wait until a thread is free, or a new one has started. A worker starts at most one
-   * per 200 MiB of its memory limit: never more than 64, and 4 with a small limit. If all are taken, and no
-   * call ends for 30 s, those that wait fail.
+   * Overlapping calls wait until a thread is free or a new one has started. A worker starts at most one such
+   * thread per 200 MiB of its memory limit: never more than 64, and 4 with a small limit. If all are busy and
+   * no call finishes for 30 s, the waiting calls fail.
    *
-   * It is no task: it has no key, is not tried again, and can't take Futures. Of the options of
-   * {@linkcode Client.with}, `workers` chooses where it runs, and `timeout` and `signal` end the whole call.
-   * Use it to look at machines, or to prepare them. A certificate needs the right to administer, if there
-   * are rules.
+   * The call is not a task: it has no key, is not retried, and can't take Futures. Of the options of
+   * {@linkcode Client.with}, `workers` selects where it runs, and `timeout` and `signal` abort the whole
+   * call. Use it to inspect or prepare machines. If the cluster has authorization rules, the client's
+   * certificate needs admin access.
    *
    * ```ts
    * import { Client } from "jsr:@dask/distributed";
@@ -383,10 +386,10 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    * ```
    *
    * @throws {TypeError} If the options have `permissions` or `resources`.
-   * @throws {TimeoutError} If it has not ended everywhere after `timeout`.
-   * @throws {RunError} If it failed on a worker. The error has the results of the others.
-   * @throws {DistributedError} If there are only workers of Python, or Dask's own scheduler has none of
-   * TypeScript; its code is `"NO_WORKER"`.
+   * @throws {TimeoutError} If the call has not finished on all workers within `timeout`.
+   * @throws {RunError} If the call failed on a worker. The error has the other workers' results.
+   * @throws {DistributedError} With code `"NO_WORKER"`, if the cluster has only Python workers, or if Dask's
+   * Python scheduler has no TypeScript worker.
    */
   run<P extends readonly unknown[], R>(
     fn: (...args: P) => R,
@@ -396,17 +399,17 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   /**
-   * Makes an object on a worker, and returns its methods. All calls of a method reach that one object, which
-   * keeps its state between them. Source: https://distributed.dask.org/en/stable/actors.html
+   * Creates an object on a worker, and returns a proxy for its methods. All method calls reach that one
+   * object, which keeps its state between them. Source: https://distributed.dask.org/en/stable/actors.html
    *
-   * `make` is a class, or a function that returns the object; it is sent as those of
-   * {@linkcode Client.submit}. The object has a thread of its own on the worker. The calls of one program
-   * begin in their order, each when the one before has ended; those of several programs take turns.
+   * `make` is a class, or a function that returns the object; it is sent like the function of
+   * {@linkcode Client.submit}. The object has its own thread on the worker. Calls from one client run in
+   * order, one at a time; calls from several clients are interleaved.
    *
-   * The object is released when the program disposes of the actor, or loses one that it never passed to a
-   * task or to another actor. If its worker is lost, calls fail with {@linkcode ActorLostError}. With
-   * `client.with({ retries: 3 })` the next call has it made anew, up to three times: with the same arguments,
-   * and without what it remembered.
+   * The object is released when the proxy is disposed of, or is garbage collected without ever having been
+   * passed to a task or another actor. If its worker is lost, calls fail with {@linkcode ActorLostError}.
+   * With `client.with({ retries: 3 })` the next call recreates the actor, up to three times: with the same
+   * arguments, but without its earlier state.
    *
    * ```ts
    * import { Client } from "jsr:@dask/distributed";
@@ -422,10 +425,10 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    *
    * @throws {FunctionSourceError} If `make` can't be sent.
    * @throws {TaskError} If `make` throws.
-   * @throws {ActorLostError} If its worker is lost just after it was made, and no `retries` are left.
+   * @throws {ActorLostError} If the worker is lost right after creating the actor, and no `retries` are left.
    */
   actor<P extends unknown[], T extends object>(make: ActorMaker<P, T>, ...args: P): Promise<Actor<T>>;
-  /** Same, with Futures among the arguments: `make` gets their results. */
+  /** Overload for arguments that contain Futures: `make` receives their results. */
   actor<P extends unknown[], T extends object>(
     make: ActorMaker<P, T>,
     ...args: TaskArgs<NoInfer<P>>
@@ -435,9 +438,9 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   /**
-   * Not possible: a scheduler runs no code of clients, as all clients and workers depend on it.
+   * Not supported: the scheduler runs no client code, because all clients and workers depend on it.
    *
-   * @throws {DistributedError} Always, with code `"NOT_SUPPORTED"`; the message tells what to use instead.
+   * @throws {DistributedError} Always, with code `"NOT_SUPPORTED"`; the message lists the alternatives.
    */
   runOnScheduler(): never {
     throw new DistributedError(
@@ -449,11 +452,11 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   /**
-   * Returns a Python function. Each call is a task for a Python worker (`dask worker`), and can take Futures
-   * of either language at any depth. Its result can be used in the same way, and gathered if it is plain
-   * data, bytes, or an array of numpy with one dimension.
+   * Returns a wrapper for a Python function. Each call submits a task for a Python worker (`dask worker`),
+   * and can take Futures of either language at any depth. The result can be passed to other tasks in the same
+   * way. It can be gathered if it is plain data, bytes, or a one-dimensional NumPy array.
    *
-   * Arguments can be plain data, typed arrays (numpy's in Python), Map and Set.
+   * Arguments can be plain data, typed arrays (which become NumPy arrays), Maps and Sets.
    *
    * ```ts
    * import { Client } from "jsr:@dask/distributed";
@@ -466,10 +469,10 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    * ```
    *
    * @typeParam R Type of the result in TypeScript; it is not checked.
-   * @param fn `module:function`, or source whose last statement defines a function or is an expression for
-   * one. Each thread of a worker runs the source once, and keeps its globals.
-   * @param keywords Keyword arguments of all calls.
-   * @throws {SerializationError} If Python has no equivalent of an argument; the message has its path.
+   * @param fn `module:function`, or source code whose last statement defines a function or evaluates to one.
+   * Each worker thread runs the source once, and keeps its globals.
+   * @param keywords Keyword arguments for all calls.
+   * @throws {SerializationError} If an argument has no Python equivalent; the message has its path.
    */
   python<R = unknown>(fn: string, keywords?: Readonly<Record<string, unknown>>): PythonFunction<R> {
     return this.#submitter.python(fn, keywords);
@@ -477,12 +480,12 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
 
   /**
    * Returns `value` with every Future replaced by its result. It waits for all tasks, then sends one request
-   * to each worker that holds results; or to the scheduler, if the cluster is far or workers are out of
-   * reach. Futures can be in arrays, plain objects, Sets and the values of Maps; an iterator of Futures, also
-   * an asynchronous one, becomes an array. Each place gets a value of its own, unlike in Dask: a result that
-   * occurs a hundred times is fetched once, but decoded a hundred times.
+   * to each worker that holds results, or to the scheduler if latency is high or workers are unreachable.
+   * Futures can be in arrays, plain objects, Sets and the values of Maps; a sync or async iterator of Futures
+   * becomes an array. Unlike in Dask, each occurrence gets its own copy: a result that occurs a hundred times
+   * is fetched once, but decoded a hundred times.
    *
-   * @throws {TaskError} If a task failed; the first one in order.
+   * @throws {TaskError} The error of the first failed task, in the order of `value`.
    * @throws {CancelledError} If a task was cancelled.
    * @throws {TimeoutError} If `timeout` passes first.
    */
@@ -494,12 +497,12 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   /**
-   * Stores a value on workers. Tasks can take the Future as an argument, so that the value is not sent with
-   * each of them. Equal values have the same key and are stored once. With Dask's own scheduler, a value
-   * gets a new key if this client has released it before.
+   * Stores a value on workers. Pass the Future to tasks, so that the value is not sent with each of them.
+   * Equal values have the same key and are stored once. With Dask's Python scheduler, a value gets a new key
+   * if this client has released it before.
    *
-   * No task can compute the value again: when the last worker that holds it is lost, the Future and all tasks
-   * that depend on it are cancelled.
+   * The value can't be recomputed: when the last worker that holds it is lost, the Future and all tasks that
+   * depend on it are cancelled.
    *
    * @throws {SerializationError} If the value can't be serialized; the message has the path.
    * @throws {TimeoutError} If no worker could store it before `timeout`.
@@ -522,20 +525,21 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   /**
-   * Copies the results of `futures` to more workers, or drops surplus copies. Waits for the tasks first. With
-   * the active memory manager on, copies that no task needs are dropped again.
+   * Copies the results of `futures` to more workers, or drops surplus replicas. Waits for the tasks first. If
+   * the active memory manager is running, it drops replicas that no task needs.
    *
    * @throws {TaskError} If a task failed.
-   * @throws {DistributedError} `NOT_COPIED`, if a result is lost meanwhile, or a worker can't fetch it.
+   * @throws {DistributedError} With code `NOT_COPIED`, if a result is lost meanwhile, or a worker can't fetch
+   * it.
    */
   replicate(futures: Iterable<Future<unknown>>, options?: ReplicateOptions): Promise<void> {
     return replicate(this.#session, this.#ownStates("Client.replicate", futures), options);
   }
 
   /**
-   * Moves results from workers whose memory is full to others, as far as it helps.
+   * Evens out memory use by moving results from the fullest workers to the others.
    *
-   * @param futures Results that may be moved; null for all on the cluster.
+   * @param futures Results that may be moved; null for all results on the cluster.
    */
   rebalance(futures: Iterable<Future<unknown>> | null = null, options?: RebalanceOptions): Promise<void> {
     const states = futures === null ? null : this.#ownStates("Client.rebalance", futures);
@@ -543,7 +547,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   /**
-   * Ends the scheduler, its workers and this client. Source:
+   * Shuts down the scheduler and its workers, and closes this client. Source:
    * https://distributed.dask.org/en/stable/api.html#distributed.Client.shutdown
    */
   async shutdown(options?: WaitOptions): Promise<void> {
@@ -552,25 +556,26 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
     try {
       await this.#session.ask(SCHEDULER_OPERATIONS.terminate, {}, options, "terminate");
     } catch (error) {
-      // Dask's own scheduler closes its links before it can answer.
+      // Dask's scheduler closes its connections before it can reply.
       if (!(this.#session.isPython && error instanceof CommClosed)) throw error;
     }
     await this.close();
   }
 
   /**
-   * Reads certificates, keys and revocation lists again. New links use the new contents; links to peers that
-   * are no longer trusted are closed. Changed files are also noticed without this call, within seconds.
+   * Reloads certificates, keys and revocation lists. New connections use the new contents; connections to
+   * peers that are no longer trusted are closed. Changed files are also picked up without this call, within
+   * seconds.
    *
-   * @param security Replaces the record that was given at the start. Default: that record, with its files as
-   * they are now.
+   * @param security Replaces the `Security` that the client was started with. Default: keep it, and read its
+   * files again.
    * @throws {SecurityError} If a file can't be used; the old contents stay in use.
    */
   reloadSecurity(security?: Security): Promise<void> {
     return this.#session.credentials.reload(security);
   }
 
-  /** Cancels all Futures, signs off from the scheduler and closes. Idempotent. */
+  /** Cancels all Futures, unregisters from the scheduler and closes all connections. Idempotent. */
   close(): Promise<void> {
     return this.#closing ??= this.#close();
   }

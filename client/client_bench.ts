@@ -1,6 +1,6 @@
 /**
- * Benchmarks of submitting: from functions and arguments to the message with the graph, and the handling of
- * reports.
+ * Benchmarks of task submission: building the graph message from functions and arguments, and handling the
+ * scheduler's reports.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * What a program does with a cluster as a whole: its workers, and all that they have.
+ * Client methods that administer the cluster: waiting for, retiring and restarting workers, and plugins.
  *
  * @module
  */
@@ -23,7 +23,7 @@ import type { Session } from "./session/session.ts";
 import { askWithin, withPatience } from "./shared/host.ts";
 
 /**
- * Which workers {@linkcode Client.retireWorkers} retires: by address, by name, or the `n` workers that are
+ * Selects the workers for {@linkcode Client.retireWorkers}: by address, by name, or the `n` workers that are
  * cheapest to lose.
  */
 export type RetireWorkersOptions =
@@ -31,10 +31,10 @@ export type RetireWorkersOptions =
   | { readonly names: readonly string[] }
   | { readonly n: number };
 
-/** Default time-out of restarts. */
+/** Default timeout of restarts. */
 const RESTART_TIMEOUT = "30s";
 
-/** What {@linkcode Client.memoryManager} is told. */
+/** A command for {@linkcode Client.memoryManager}. */
 export type MemoryManagerOrder = "start" | "stop" | "run_once" | "running";
 
 const ORDER: Kind = oneOf("start", "stop", "run_once", "running");
@@ -46,7 +46,8 @@ const WHICH: Kinds<RetireWorkersOptions> = {
 };
 
 /**
- * What a program does with a cluster as a whole. Each {@linkcode Client} has these methods.
+ * The methods of a {@linkcode Client} that administer the cluster, in addition to those of
+ * {@linkcode Coordinator}.
  *
  * ```ts
  * import { Client, type ClusterControl } from "jsr:@dask/distributed";
@@ -80,11 +81,11 @@ export abstract class ClusterControl extends Coordinator {
   }
 
   /**
-   * Copies workers' results to other workers, then closes the workers, so that no result is lost. Returns the
-   * addresses of the workers that were closed. A worker whose results no other worker can hold keeps running.
+   * Copies the workers' results to other workers, then closes the workers, so that no result is lost. Returns
+   * the addresses of the closed workers. A worker keeps running if no other worker can hold its results.
    * Running tasks are not waited for: they run again on another worker.
    *
-   * @throws {TimeoutError} If `timeout` passes first; the scheduler continues with it.
+   * @throws {TimeoutError} If `timeout` passes first; the scheduler still continues the retirement.
    */
   async retireWorkers(which: RetireWorkersOptions, options?: WaitOptions): Promise<Address[]> {
     checkWhich(which);
@@ -99,13 +100,13 @@ export abstract class ClusterControl extends Coordinator {
   }
 
   /**
-   * Restarts workers, which loses their results; these are computed again. Returns what became of each, by
-   * its address: `"OK"`, `"timed out"` if it is not back in time, or `"removed"` for a Python worker without
-   * a nanny, which is closed.
+   * Restarts workers. Their results are lost, and are computed again. Returns the outcome by worker address:
+   * `"OK"`, `"timed out"` if the worker is not back in time, or `"removed"` for a Python worker without a
+   * nanny, which is closed.
    *
    * @param workers Addresses or names.
    * @param options `timeout` limits the wait for nannies and their new workers. Default: 30 s.
-   * @throws {RangeError} If the scheduler does not know one of them; then none is restarted.
+   * @throws {RangeError} If the scheduler does not know one of the workers; none is restarted then.
    */
   async restartWorkers(workers: readonly string[], options?: WaitOptions): Promise<Record<Address, string>> {
     checkArgument("Client.restartWorkers", "workers", workers, ANY_PLACES);
@@ -124,7 +125,10 @@ export abstract class ClusterControl extends Coordinator {
     return { ...outcomes } as Record<Address, string>;
   }
 
-  /** Schedulers pass over workers that they don't know, and Dask's own knows no names here. */
+  /**
+   * Resolves worker names to addresses: schedulers silently skip unknown workers, and Dask's accepts no
+   * names.
+   */
   async #addressesToRestart(workers: readonly string[], limits: WaitOptions): Promise<string[]> {
     const { identity } = SCHEDULER_OPERATIONS;
     const info = await this.#session.ask(identity, { n_workers: -1 }, withPatience(limits), "identity");
@@ -141,8 +145,8 @@ export abstract class ClusterControl extends Coordinator {
   }
 
   /**
-   * Starts or stops the active memory manager, which drops needless copies of results, or has it look once.
-   * Returns whether it runs.
+   * Starts or stops the active memory manager, which drops unneeded replicas of results, or runs it once.
+   * Returns whether it is running.
    */
   async memoryManager(order: MemoryManagerOrder = "running", options?: WaitOptions): Promise<boolean> {
     checkArgument("Client.memoryManager", "order", order, ORDER);
@@ -153,16 +157,16 @@ export abstract class ClusterControl extends Coordinator {
   }
 
   /**
-   * Gives a plugin to all workers or nannies, also those that join later. It takes the place of one with the
-   * same name. Source: https://distributed.dask.org/en/stable/api.html#distributed.Client.register_plugin
+   * Installs a plugin on all workers or nannies, including those that join later. It replaces a plugin with
+   * the same name. Source: https://distributed.dask.org/en/stable/api.html#distributed.Client.register_plugin
    *
-   * @throws {DistributedError} With code `"PLUGIN"`, if it failed to set up; the message says where.
+   * @throws {DistributedError} With code `"PLUGIN"`, if the plugin's setup failed; the message says where.
    */
   registerPlugin(plugin: ClusterPlugin, options?: RegisterPluginOptions): Promise<void> {
     return registerPlugin(this.#session, plugin, options);
   }
 
-  /** Removes a plugin from all workers or nannies. Rejects if there is none of this name. */
+  /** Removes a plugin from all workers or nannies. Rejects if no plugin has this name. */
   unregisterPlugin(plugin: Pick<ClusterPlugin, "kind" | "name">, options?: WaitOptions): Promise<void> {
     return unregisterPlugin(this.#session, plugin, options);
   }
@@ -173,36 +177,36 @@ export abstract class ClusterControl extends Coordinator {
    * them. A worker without a fixed port gets a new address, which is also its name unless it was given one.
    * Source: https://distributed.dask.org/en/stable/api.html#distributed.Client.restart
    *
-   * @throws {TimeoutError} If they are not back within `timeout`, 30 s by default. It names those that were
-   * closed.
+   * @throws {TimeoutError} If the workers are not back within `timeout`, 30 s by default. The message names
+   * the workers that were closed.
    */
   async restart(options?: WaitOptions): Promise<void> {
     checkOptions("Client.restart", options, WAIT_OPTIONS);
     const limits = { ...options, timeout: options?.timeout ?? RESTART_TIMEOUT };
     const request = { wait_for_workers: true, ...this.#cause("restart") };
-    // The request goes by another link than the graphs. What was submitted before must be there to be
-    // cancelled.
+    // The request uses a different connection than graphs do. Wait until earlier tasks have reached the
+    // scheduler, so that the restart cancels them.
     void this.#session.cancel([]);
     await this.#session.waitFor([], limits);
     try {
       await askWithin(this.#session, SCHEDULER_OPERATIONS.restart, request, limits, "all workers to restart");
-      // The report of Dask's own scheduler cancels all Futures, so it must come before new ones are made.
+      // The restart report of Dask's scheduler cancels all Futures, so wait for it before new ones are made.
       if (this.#session.isPython) await this.#session.caughtUp(limits);
     } catch (error) {
       const cause = error instanceof TimeoutError ? error.cause : undefined;
       if (!(cause instanceof RpcError)) throw error;
-      // The scheduler knows who is missing.
+      // The scheduler's message names the missing workers.
       throw new TimeoutError(`${messageOf(error)}: ${cause.remote.message}`, { cause });
     }
   }
 
-  /** Dask's own scheduler wants to know what caused a request. */
+  /** Returns the `stimulus_id` field, which Dask's scheduler requires in these requests. */
   #cause(what: string): { readonly stimulus_id: string } {
     return { stimulus_id: `${what}-by-${this.#session.id}` };
   }
 }
 
-/** @throws {TypeError} If it does not say in exactly one way which workers are meant. */
+/** @throws {TypeError} Unless exactly one of `workers`, `names` and `n` is given. */
 function checkWhich(which: RetireWorkersOptions): void {
   checkOptions("Client.retireWorkers", which, WHICH);
   const given = Object.values(which ?? {}).filter((value) => value !== undefined);

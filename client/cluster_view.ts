@@ -1,5 +1,5 @@
 /**
- * What a client can ask about its cluster: who holds results, what runs where, what happened to a task.
+ * Read-only queries about a cluster: which workers hold results, what runs where, and the history of a task.
  *
  * @module
  */
@@ -42,40 +42,40 @@ import { differences } from "./version_differences.ts";
 
 const logger = getLogger("distributed.client");
 
-/** What a scheduler tells about itself and its workers: {@linkcode SchedulerIdentity} in camelCase. */
+/** Information about a scheduler and its workers: {@linkcode SchedulerIdentity} in camelCase. */
 export type SchedulerInfo = CamelCased<SchedulerIdentity>;
 
-/** A change of a task's state in the scheduler. */
+/** A state transition of a task in the scheduler. */
 export interface StoryEntry {
   /** Key of the task. */
   readonly key: Key;
-  /** State before, such as `"processing"`. */
+  /** State before the transition, such as `"processing"`. */
   readonly start: string;
-  /** State after. */
+  /** State after the transition. */
   readonly finish: string;
-  /** Id of what caused it; equal for all that happened because of it. */
+  /** Id of the stimulus that caused the transition; shared by all transitions with that cause. */
   readonly cause: string;
-  /** When it happened. */
+  /** Time of the transition. */
   readonly time: Date;
 }
 
-/** Versions of software in a cluster; see {@linkcode ClusterView.getVersions}. */
+/** Software versions in a cluster; see {@linkcode ClusterView.getVersions}. */
 export interface ClusterVersions {
-  /** Of the scheduler. */
+  /** The scheduler's versions. */
   readonly scheduler: Versions;
-  /** Of the workers, by address. */
+  /** Each worker's versions, by address. */
   readonly workers: Readonly<Record<Address, Versions>>;
-  /** Of this program. */
+  /** This client's versions. */
   readonly client: Versions;
 }
 
 /** Options of {@linkcode ClusterView.getVersions}. */
 export interface VersionsOptions extends WaitOptions {
-  /** Whether a warning tells which versions differ. Default: false. */
+  /** Whether to log a warning that lists mismatched versions. Default: false. */
   check?: boolean;
 }
 
-/** Options of questions about workers, such as {@linkcode ClusterView.nthreads}. */
+/** Options of queries about workers, such as {@linkcode ClusterView.nthreads}. */
 export interface WorkersOptions extends WaitOptions {
   /** Addresses or names of the workers. Default: all. */
   workers?: readonly string[];
@@ -85,61 +85,61 @@ const WORKERS_OPTIONS: Kinds<WorkersOptions> = { ...WAIT_OPTIONS, workers: ANY_P
 
 /** Options of {@linkcode ClusterView.getSchedulerLogs}. */
 export interface LogsOptions extends WaitOptions {
-  /** Number of lines, the latest first. Default: 1,000. */
+  /** Maximum number of lines, newest first. Default: 1,000. */
   n?: number;
 }
 
 /** Options of {@linkcode ClusterView.getWorkerLogs}. */
 export interface WorkerLogsOptions extends LogsOptions, WorkersOptions {}
 
-/** A line of a log, with its level, such as `"WARNING"`. */
+/** A log line with its level, such as `"WARNING"`. */
 export type LogLine = readonly [level: string, line: string];
 
-/** A timed step of a run. */
+/** A timed step of a task run. */
 export interface TaskStep {
-  /** What was done. */
+  /** The kind of step. */
   readonly action: "compute" | "transfer" | "deserialize" | "disk-read" | "disk-write";
-  /** Begin. */
+  /** Start time. */
   readonly start: Date;
-  /** End. */
+  /** End time. */
   readonly stop: Date;
-  /** Time between them, more exactly. */
+  /** Duration in seconds, more precise than `stop - start`. */
   readonly seconds: number;
-  /** The other worker, for a transfer. */
+  /** For a transfer, the worker that sent the data. */
   readonly source?: Address;
 }
 
-/** A run of a task that ended; see {@linkcode ClusterView.getTaskStream}. */
+/** A completed run of a task; see {@linkcode ClusterView.getTaskStream}. */
 export interface TaskRun {
   /** Key of the task. */
   readonly key: Key;
-  /** Worker that ran it. */
+  /** The worker that ran the task. */
   readonly worker: Address;
-  /** Whether it has a result. */
+  /** Whether the task succeeded. */
   readonly status: "OK" | "error";
-  /** Number of the worker's thread. */
+  /** Id of the worker thread that ran the task. */
   readonly thread: number | null;
-  /** When it began to compute. */
+  /** Start time of the computation. */
   readonly start: Date;
-  /** When it ended. */
+  /** End time of the computation. */
   readonly stop: Date;
-  /** All timed steps: transfers of what it needed, the run itself, and what it had to do with the disk. */
+  /** All timed steps: transfers of inputs, the computation itself, and disk reads and writes. */
   readonly startstops: readonly TaskStep[];
-  /** Bytes of the result. */
+  /** Size of the result in bytes. */
   readonly nbytes?: number;
   /** Name of the result's type. */
   readonly typename?: string;
-  /** Class and message of the error; absent if this client may only look. */
+  /** Class and message of the error; absent if this client has read-only access. */
   readonly exceptionText?: string;
 }
 
 /** Options of {@linkcode ClusterView.getTaskStream}. */
 export interface TaskStreamOptions extends WaitOptions {
-  /** Only runs that ended before. Default: all. */
+  /** Returns only runs that ended before this time. Default: all. */
   stop?: Date;
   /**
-   * Number of runs, the latest ones; with `since`, the first ones after it. With both `since` and `stop` it
-   * is ignored, as in Dask. Default: all.
+   * Maximum number of runs: the latest ones, or with `since` the first ones after that time. Ignored if both
+   * `since` and `stop` are given, as in Dask. Default: all.
    */
   count?: number;
 }
@@ -147,21 +147,24 @@ export interface TaskStreamOptions extends WaitOptions {
 /** Options of {@linkcode ClusterView.dumpClusterState}. */
 export interface DumpOptions extends WaitOptions {
   /**
-   * Names of fields to leave out of the scheduler's state and of its tasks, workers and clients, such as
-   * `"tasks"` or `"who_has"`. Python's workers leave them out too. A dump of more than some 150,000 tasks
-   * fails, unless they are left out or the client raises `distributed.comm.limits.message-values`. Default:
+   * Names of fields to omit from the scheduler's state and from its tasks, workers and clients, such as
+   * `"tasks"` or `"who_has"`. Python workers omit them too. A dump of more than about 150,000 tasks fails,
+   * unless `"tasks"` is excluded or the client raises `distributed.comm.limits.message-values`. Default:
    * none.
    */
   exclude?: readonly string[];
 }
 
-/** Bytes per second by size, such as `"1 MiB"`; see {@linkcode ClusterView.benchmarkHardware}. */
+/**
+ * Throughput in bytes per second, by payload size such as `"1 MiB"`; see
+ * {@linkcode ClusterView.benchmarkHardware}.
+ */
 export interface HardwareSpeeds {
-  /** Copying in memory. */
+  /** Speed of copying in memory. */
   readonly memory: Readonly<Record<string, number>>;
-  /** Writing to disk, and reading. */
+  /** Speed of writing to and reading from disk. */
   readonly disk: Readonly<Record<string, number>>;
-  /** From worker to worker. */
+  /** Speed of transfers between workers. */
   readonly network: Readonly<Record<string, number>>;
 }
 
@@ -173,11 +176,11 @@ const VERSIONS_OPTIONS: Kinds<VersionsOptions> = { ...WAIT_OPTIONS, check: BOOLE
 const LOGS_OPTIONS: Kinds<LogsOptions> = { ...WAIT_OPTIONS, n: whole(1) };
 const WORKER_LOGS_OPTIONS: Kinds<WorkerLogsOptions> = { ...LOGS_OPTIONS, workers: PLACES };
 
-/** Returns the session of a client, for functions that are no methods. */
+/** Returns a client's session, for free functions that take a client. */
 export let sessionOf: (client: ClusterView) => Session;
 
 /**
- * What a client can ask about its cluster. Each {@linkcode Client} has these methods.
+ * The methods of a {@linkcode Client} that query the cluster.
  *
  * ```ts
  * import { Client, type ClusterView } from "jsr:@dask/distributed";
@@ -199,7 +202,7 @@ export abstract class ClusterView {
     this.#session = session as Session;
   }
 
-  /** Returns what the scheduler tells about itself and its workers. */
+  /** Returns information about the scheduler and its workers. */
   async schedulerInfo(options?: WaitOptions): Promise<WithDeprecatedFields<SchedulerIdentity>> {
     const { identity } = SCHEDULER_OPERATIONS;
     return camelCased(await this.#ask("schedulerInfo", identity, { n_workers: -1 }, options));
@@ -207,9 +210,9 @@ export abstract class ClusterView {
 
   /**
    * Returns the URL of the scheduler's dashboard; undefined if it has none (`--dashboard`). The setting
-   * `distributed.dashboard.link` can have a template for it.
+   * `distributed.dashboard.link` can hold a template for the URL.
    *
-   * @throws {ConfigError} If the template names an environment variable that is not there.
+   * @throws {ConfigError} If the template uses an environment variable that is not set.
    */
   async dashboardLink(options?: WaitOptions): Promise<string | undefined> {
     const linkOf = dashboardLinks(this.#session.config);
@@ -223,8 +226,8 @@ export abstract class ClusterView {
   }
 
   /**
-   * Returns the open links of this client, or of the role at `address`: the peer's address, and for TLS its
-   * certificate, version and cipher.
+   * Returns the open connections of this client, or of the scheduler or worker at `address`: each peer's
+   * address, and for TLS its certificate, version and cipher.
    */
   async links(address?: Address, options?: WaitOptions): Promise<LinkFacts[]> {
     checkOptions("Client.links", options, WAIT_OPTIONS);
@@ -243,7 +246,7 @@ export abstract class ClusterView {
     const { who_has } = SCHEDULER_OPERATIONS;
     const ask = (keys: readonly Key[], limits: DeadlineOptions | undefined) =>
       this.#session.ask(who_has, { keys }, limits, who_has.op) as Promise<Record<Key, Address[]>>;
-    if (all.length === 1) return byShownKey(await ask(all, options)); // one key fits into every request
+    if (all.length === 1) return byShownKey(await ask(all, options)); // one key never needs splitting
     using deadline = this.#session.deadline(options, who_has.op);
     const [holders = {}, ...others] = await inParts(all, (keys) => ask(keys, deadline));
     return byShownKey(Object.assign(holders, ...others));
@@ -254,7 +257,7 @@ export abstract class ClusterView {
     return shownKeys(await this.#askOfWorkers("hasWhat", SCHEDULER_OPERATIONS.has_what, options));
   }
 
-  /** Returns the keys of the unfinished tasks that each worker was given, by the worker's address. */
+  /** Returns the keys of the unfinished tasks that are assigned to each worker, by the worker's address. */
   async processing(options?: WorkersOptions): Promise<Record<Address, Key[]>> {
     return shownKeys(await this.#askOfWorkers("processing", SCHEDULER_OPERATIONS.processing, options));
   }
@@ -264,17 +267,20 @@ export abstract class ClusterView {
     return this.#askOfWorkers("nthreads", SCHEDULER_OPERATIONS.ncores, options);
   }
 
-  /** Returns the bytes of all results on the cluster, by the name of the function that made them. */
+  /**
+   * Returns the total size in bytes of the results on the cluster, by the name of the function that made
+   * them.
+   */
   nbytes(options?: WaitOptions): Promise<Readonly<Record<string, number>>> {
     return this.#ask("nbytes", SCHEDULER_OPERATIONS.nbytes, { keys: null, summary: true }, options);
   }
 
   /**
-   * Returns what workers run now: by the worker's address and the key of the task, one line per frame. Of a
-   * TypeScript task there is one line, with its function and since when it runs, because Deno can't look into
-   * the stack of another thread; of a Python task there are all.
+   * Returns the call stacks of running tasks, by worker address and task key, with one line per frame. Python
+   * tasks have all frames. A TypeScript task has a single line with its function and running time, because
+   * Deno can't inspect the stack of another thread.
    *
-   * @param futures Tasks that are meant, with those that they wait for. Default: all.
+   * @param futures The tasks to inspect, together with the dependencies that they wait for. Default: all.
    */
   async callStack(
     futures: Iterable<Future<unknown>> | null = null,
@@ -296,8 +302,8 @@ export abstract class ClusterView {
   }
 
   /**
-   * Returns the versions of this package, of Deno and of the operating system of each role in the cluster.
-   * Python's workers report their packages.
+   * Returns the versions of this package, Deno and the operating system for the scheduler, each worker and
+   * this client. Python workers report their packages.
    */
   async getVersions(options: VersionsOptions = {}): Promise<ClusterVersions> {
     checkOptions("Client.getVersions", options, VERSIONS_OPTIONS);
@@ -318,14 +324,14 @@ export abstract class ClusterView {
     return found;
   }
 
-  /** Returns lines of the scheduler's log, the latest first. */
+  /** Returns lines of the scheduler's log, newest first. */
   async getSchedulerLogs(options: LogsOptions = {}): Promise<readonly LogLine[]> {
     checkOptions("Client.getSchedulerLogs", options, LOGS_OPTIONS);
     const { n = null, ...wait } = options;
     return await this.#session.ask(SCHEDULER_OPERATIONS.logs, { n }, wait, "logs") as readonly LogLine[];
   }
 
-  /** Returns lines of the workers' logs, the latest first, by the worker's address. */
+  /** Returns lines of the workers' logs, newest first, by the worker's address. */
   async getWorkerLogs(
     options: WorkerLogsOptions = {},
   ): Promise<Readonly<Record<Address, readonly LogLine[]>>> {
@@ -337,11 +343,11 @@ export abstract class ClusterView {
   }
 
   /**
-   * Returns the runs of all tasks that ended since a moment, the oldest first. The scheduler remembers them
-   * from the first call on, the latest 100,000. The function {@linkcode getTaskStream} returns those of a
-   * part of a program.
+   * Returns the task runs that ended after `since`, oldest first. The scheduler starts recording at the first
+   * call, and keeps the latest 100,000 runs. To record one section of a program, use the function
+   * {@linkcode getTaskStream}.
    *
-   * @param since Default: all that it remembers.
+   * @param since Default: all recorded runs.
    */
   async getTaskStream(since?: Date, options: TaskStreamOptions = {}): Promise<readonly TaskRun[]> {
     if (since !== undefined) checkArgument("Client.getTaskStream", "since", since, DATE);
@@ -352,9 +358,9 @@ export abstract class ClusterView {
   }
 
   /**
-   * Returns what all workers spent time and bytes on since the scheduler began, and how long tasks ran and
-   * waited, by the name of their function. Workers report with each heartbeat, so the sums are some seconds
-   * old. The names are those of Dask's fine performance metrics.
+   * Returns the time and bytes that workers have spent per activity since the scheduler started, and how long
+   * tasks ran and waited, by function name. Workers report with each heartbeat, so the totals are a few
+   * seconds old. The names are those of Dask's fine performance metrics.
    *
    * ```ts
    * import { Client } from "jsr:@dask/distributed";
@@ -376,11 +382,12 @@ export abstract class ClusterView {
   }
 
   /**
-   * Returns how long functions ran, of all workers together: a tree of calls, with samples of 10 ms. Below a
-   * function of TypeScript there is nothing, unless workers have V8 look at the stacks of their tasks
+   * Returns a statistical profile of all workers together: a call tree with one sample per 10 ms. A
+   * TypeScript task function has no children, unless workers sample stacks with V8
    * (`distributed.worker.profile.low-level`).
    *
-   * @param since By the scheduler's clock. Default: as far back as workers remember, an hour at least.
+   * @param since Start of the profile, by the scheduler's clock. Default: all that workers keep, at least an
+   * hour.
    */
   async profile(since?: Date, options?: WaitOptions): Promise<Profile> {
     if (since !== undefined) checkArgument("Client.profile", "since", since, DATE);
@@ -393,9 +400,9 @@ export abstract class ClusterView {
   }
 
   /**
-   * Measures how fast the workers' machines are: bytes per second by size, such as `"1 MiB"`, the mean of all
-   * workers. It takes some seconds, in which they are slower at their tasks. `disk` is empty for workers that
-   * have no folder.
+   * Measures the throughput of the workers' machines in bytes per second, by payload size such as `"1 MiB"`,
+   * averaged over all workers. It takes a few seconds, during which tasks run more slowly. `disk` is empty
+   * for workers without a local directory.
    */
   async benchmarkHardware(options?: WaitOptions): Promise<HardwareSpeeds> {
     const speeds = await this.#ask(
@@ -408,7 +415,7 @@ export abstract class ClusterView {
   }
 
   /**
-   * Returns all that the scheduler and Python's workers know, to find out what went wrong. It has Dask's
+   * Returns the full state of the scheduler and of Python workers, for debugging. The dump uses Dask's field
    * names, so that Dask's tools can read it, and may change with each version.
    */
   async dumpClusterState(options: DumpOptions = {}): Promise<unknown> {
@@ -418,7 +425,7 @@ export abstract class ClusterView {
   }
 
   /**
-   * Returns what happened to a task in the scheduler, or what one cause led to, the oldest first.
+   * Returns the scheduler's transitions of a task, or all transitions with one cause, oldest first.
    *
    * @param about A Future, the key of a task, or the `cause` of another entry.
    */
@@ -432,8 +439,8 @@ export abstract class ClusterView {
   }
 
   /**
-   * Says why a task does not run: its state, what it waits for in the end, and for a task that is ready what
-   * is in the way of each worker.
+   * Explains why a task is not running: its state, the dependencies that ultimately block it, and for a ready
+   * task the reason why each worker can't take it.
    *
    * ```ts
    * import { LocalCluster } from "jsr:@dask/distributed";
@@ -471,7 +478,7 @@ export abstract class ClusterView {
     return await this.#session.ask(operation, request, options, operation.op);
   }
 
-  /** Asks about tasks, once the scheduler has heard of those that were submitted before. */
+  /** Sends a query about tasks, after the scheduler has received all tasks that were submitted earlier. */
   async #askInTurn<Request, Reply>(
     method: string,
     operation: Operation<Request, Reply>,
@@ -497,12 +504,12 @@ function secondsOf(time: Date | undefined): number | null {
   return time === undefined ? null : time.getTime() / 1000;
 }
 
-/** Which runs are asked for, as Dask's schedulers take it. */
+/** Selects task runs, in the format of Dask's `get_task_stream` operation. */
 type TaskStreamRequest =
   & Readonly<Record<"start" | "stop" | "count" | "start_index", number | null>>
   & { readonly stop_index?: number };
 
-/** Asks a scheduler for runs of tasks. */
+/** Fetches task runs from the scheduler. */
 export async function taskRuns(
   session: Session,
   request: TaskStreamRequest,
@@ -541,7 +548,7 @@ function runOf(record: TaskRecord): TaskRun {
 
 const ABOUT: Kind = { ...ANY_KEY, wanted: `a Future, or the key of a task: ${ANY_KEY.wanted}` };
 
-/** Returns the key of a Future, or those that a text can mean. */
+/** Returns the key of a Future, or all keys that a string can denote. */
 function keysOf(what: string, about: Future<unknown> | string): readonly Key[] {
   if (isFuture(about)) return [keyOfFuture(about)];
   checkArgument(what, "about", about, ABOUT);

@@ -1,5 +1,6 @@
 /**
- * What programs share by a scheduler: locks, events, variables, queues, datasets, metadata, topics.
+ * Client methods for coordination through the scheduler: locks, events, variables, queues, datasets, metadata
+ * and topics.
  *
  * @module
  */
@@ -37,7 +38,8 @@ for (const { prototype } of [Dataset, Metadata, MultiLock, Queue, Semaphore, Sha
 }
 
 /**
- * What programs share by a scheduler. Each {@linkcode Client} has these methods.
+ * The methods of a {@linkcode Client} that coordinate with other clients through the scheduler, in addition
+ * to those of {@linkcode ClusterView}.
  *
  * ```ts
  * import { Client, type Coordinator } from "jsr:@dask/distributed";
@@ -62,8 +64,9 @@ export abstract class Coordinator extends ClusterView {
   }
 
   /**
-   * Returns the actor that was made with this `key`, by any program. It is kept until all have disposed of
-   * it. `T` is the type of its object, which is not checked. With the key of a result, each call fails.
+   * Returns the actor that any client created with this `key`. The actor lives until all clients have
+   * disposed of it. `T` is the type of its object, which is not checked. If `key` is that of an ordinary
+   * result, every call fails.
    *
    * ```ts
    * import { Client } from "jsr:@dask/distributed";
@@ -74,8 +77,8 @@ export abstract class Coordinator extends ClusterView {
    * console.log(await found.get()); // 42
    * ```
    *
-   * @param options Limits this wait, not the calls.
-   * @throws {DistributedError} With code `"NO_ACTOR"`, if no worker has one with that key.
+   * @param options Applies to this lookup, not to later method calls.
+   * @throws {DistributedError} With code `"NO_ACTOR"`, if no worker has an actor with that key.
    */
   async getActor<T extends object>(key: string, options: WaitOptions = {}): Promise<Actor<T>> {
     checkOptions("Client.getActor", options, WAIT_OPTIONS);
@@ -83,38 +86,38 @@ export abstract class Coordinator extends ClusterView {
     return await existingActor<T>(sessionOf(this), key as Key, options);
   }
 
-  /** Returns a lock, which one program has at a time: a {@linkcode Semaphore} with one lease. */
+  /** Returns a cluster-wide lock: a {@linkcode Semaphore} with one lease. */
   lock(name: string): Semaphore {
     checkArgument("Client.lock", "name", name, NAME);
     return new Semaphore(this.#host, name, 1, "Lock");
   }
 
-  /** Returns a semaphore: `maxLeases` programs have it at a time. */
+  /** Returns a cluster-wide semaphore, which allows `maxLeases` holders at a time. */
   semaphore(name: string, maxLeases: number): Semaphore {
     checkArgument("Client.semaphore", "name", name, NAME);
     checkArgument("Client.semaphore", "maxLeases", maxLeases, LEASES);
     return new Semaphore(this.#host, name, maxLeases);
   }
 
-  /** Returns an event that all programs share. */
+  /** Returns an event that all clients share. */
   event(name: string): SharedEvent {
     checkArgument("Client.event", "name", name, NAME);
     return new SharedEvent(this.#host, name);
   }
 
-  /** Returns a variable that all programs share. */
+  /** Returns a variable that all clients share. */
   variable<T extends PlainValue | Future<unknown>>(name: string): Variable<T> {
     checkArgument("Client.variable", "name", name, NAME);
     return new Variable<T>(this.#host, name);
   }
 
-  /** Returns locks that a program takes together. */
+  /** Returns a set of locks that are acquired together. */
   multiLock(names: readonly string[]): MultiLock {
     checkArgument("Client.multiLock", "names", names, NAMES);
     return new MultiLock(this.#host, names);
   }
 
-  /** Returns a dataset, under whose name programs find each other's Futures. */
+  /** Returns a named dataset, through which clients share Futures. */
   dataset<T>(name: string): Dataset<T> {
     checkArgument("Client.dataset", "name", name, NAME);
     return new Dataset<T>(this.#host, name);
@@ -127,18 +130,18 @@ export abstract class Coordinator extends ClusterView {
     return names.map(keyText);
   }
 
-  /** Returns a topic, under which programs log events and read those of others. */
+  /** Returns a topic, on which clients log events and read those of other clients. */
   topic<T extends PlainValue>(name: string): Topic<T> {
     checkArgument("Client.topic", "name", name, NAME);
     return new Topic<T>(this.#host, name);
   }
 
   /**
-   * Returns what tasks of all programs write to their `console` from now on, as an iterator. It is in the
-   * logs of their workers, too. Leaving the loop ends it.
+   * Subscribes to the `console` output of all clients' tasks from now on. The output also appears in the
+   * workers' logs. Leaving the loop ends the subscription.
    *
    * @throws {SchedulerClosed} In the loop, if the scheduler is gone or the client is closed.
-   * @throws {DistributedError} In the loop, with code `TOPIC_BEHIND`, if it reads too slowly.
+   * @throws {DistributedError} In the loop, with code `TOPIC_BEHIND`, if the loop reads too slowly.
    */
   async consoleLines(options?: WaitOptions): Promise<Subscription<TaskLine>> {
     checkOptions("Client.consoleLines", options, WAIT_OPTIONS);
@@ -146,17 +149,17 @@ export abstract class Coordinator extends ClusterView {
     return await new Topic<TaskLine>(this.#host, CONSOLE_TOPIC).subscribe(options);
   }
 
-  /** Returns plain data that the scheduler keeps under a path of names. */
+  /** Returns a handle for the plain data that the scheduler stores under a path of names. */
   metadata<T extends PlainValue>(...path: readonly [string, ...string[]]): Metadata<T> {
     checkArgument("Client.metadata", "path", path, NAMES);
     return new Metadata<T>(this.#host, path);
   }
 
   /**
-   * Opens a queue that all programs share.
+   * Opens a queue that all clients share.
    *
    * @param maxSize Maximum number of items; `put` waits while the queue is full. 0: no limit. The first
-   * program that opens the queue decides.
+   * client that opens the queue sets the limit.
    */
   async queue<T extends PlainValue | Future<unknown>>(
     name: string,

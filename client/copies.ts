@@ -1,5 +1,6 @@
 /**
- * Copies of results on workers (`Client.replicate` and `Client.rebalance` in distributed/client.py).
+ * Replicates and rebalances results across workers (`Client.replicate` and `Client.rebalance` in
+ * distributed/client.py).
  *
  * @module
  */
@@ -27,16 +28,16 @@ export interface RebalanceOptions extends WaitOptions {
 /** Options of {@linkcode Client.replicate}. */
 export interface ReplicateOptions extends RebalanceOptions {
   /**
-   * Number of workers that are to hold each result. The active memory manager drops copies that no task
-   * needs, once all of a result are made: stop it first if they are to stay. Default: all workers that may.
+   * Number of workers that should hold each result. Once a result is fully replicated, the active memory
+   * manager drops replicas that no task needs: stop it first to keep them. Default: all eligible workers.
    */
   n?: number;
 }
 
-/** Number of keys that an error names. */
+/** Maximum number of keys that an error message lists. */
 const KEYS_NAMED = 10;
 
-/** Why results fail for which the scheduler names no reason. */
+/** The reason given for failed keys when the scheduler gives none. */
 const NOT_THERE = "they were lost with a worker, or released. Wait for them, and try again";
 
 const REBALANCE_OPTIONS: Kinds<RebalanceOptions> = { ...WAIT_OPTIONS, workers: PLACES };
@@ -74,8 +75,9 @@ export async function rebalance(
 }
 
 /**
- * Dask's own scheduler plans its moves, waits for retirements, and then dials the workers that have left
- * for 30 s. All workers stay null if none retires: it fails if a worker that is named has left since.
+ * Excludes retiring workers. Dask's scheduler plans its moves, waits for retirements, and then dials the
+ * departed workers for 30 s. If no worker is retiring, null ("all workers") stays null, because the request
+ * fails if a listed worker has left in the meantime.
  */
 async function withoutRetiring(
   session: Session,

@@ -19,7 +19,7 @@ async function namedToDask(status: string, options: RebalanceOptions): Promise<u
   return named;
 }
 
-Deno.test("rebalance keeps workers that retire out of the plans of Dask's own scheduler", async () => {
+Deno.test("rebalance excludes retiring workers on Dask's scheduler", async () => {
   assertEquals(await namedToDask("closing_gracefully", {}), ["a", "c"]);
   assertEquals(await namedToDask("closing_gracefully", { workers: ["a", "b"] }), ["a"]);
   assertEquals(await namedToDask("running", {}), null);

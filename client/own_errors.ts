@@ -1,7 +1,7 @@
 /**
- * The exported classes of errors, which errors keep on their way through tasks. Import it for its effect: the
- * code that reads errors lies below most of these classes. Those that a client may not import do the same
- * in their own modules.
+ * Registers this package's exported error classes, so that errors keep their class when they pass through
+ * tasks. Import it for its side effect: the code that decodes errors is in a lower layer than most of these
+ * classes. Classes that a client may not import register themselves in their own modules.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * For what a cluster spent its time and bytes, as programs get it.
+ * The public types of `Client.performanceMetrics`, and their conversion from the scheduler's reply.
  *
  * @module
  */
@@ -7,34 +7,34 @@
 import { sum } from "../internal/sum.ts";
 import type { DurationCounts, PerformanceFacts } from "../protocol/messages/types/performance.ts";
 
-/** What all workers spent for one kind of thing. */
+/** The total that all workers spent on one activity. */
 export interface SpentSum {
-  /** Where: `"execute"` for tasks, `"gather-dep"` for results that came from other workers. */
+  /** `"execute"` for running tasks, `"gather-dep"` for fetching inputs from other workers. */
   readonly context: string;
-  /** Name of the tasks; absent if that is not known. */
+  /** The task prefix; absent if unknown. */
   readonly prefix?: string;
   /**
-   * What was done, such as `"thread-cpu"` (a function ran), `"thread-noncpu"` (it waited for a promise),
-   * `"deserialize"`, `"serialize"`, `"disk-read"`, `"network"`, `"failed"`, `"idle"`.
+   * The activity, such as `"thread-cpu"` (a function ran), `"thread-noncpu"` (it waited for a promise),
+   * `"deserialize"`, `"serialize"`, `"disk-read"`, `"network"`, `"failed"` or `"idle"`.
    */
   readonly activity: string;
   /** `"seconds"`, `"bytes"` or `"count"`. */
   readonly unit: string;
-  /** How much. */
+  /** The total, in `unit`. */
   readonly value: number;
 }
 
-/** Number of durations in a range, which begins at half of its upper limit. */
+/** A histogram bucket of durations. Its lower limit is half of its upper limit. */
 export interface DurationRange {
-  /** Upper limit of the range, in seconds. */
+  /** Upper limit of the bucket, in seconds. */
   readonly below: number;
-  /** Number of durations in it. */
+  /** Number of durations in the bucket. */
   readonly count: number;
 }
 
-/** How long something took. */
+/** Statistics of a set of durations. */
 export interface Durations {
-  /** How often it happened. */
+  /** Number of durations. */
   readonly count: number;
   /** Sum, in seconds. */
   readonly sum: number;
@@ -42,40 +42,40 @@ export interface Durations {
   readonly median: number;
   /** Estimated 95th percentile, in seconds. */
   readonly p95: number;
-  /** Histogram, without its empty ranges. */
+  /** The histogram, without empty buckets. */
   readonly ranges: readonly DurationRange[];
 }
 
-/** What is known of a span; see {@linkcode span}. */
+/** The metrics of a span; see {@linkcode span}. */
 export interface SpanMetrics {
-  /** The names of the spans around it, from the outside in, then its own. */
+  /** The names of the enclosing spans, outermost first, then this span's name. */
   readonly name: readonly string[];
-  /** Its id; the last one of `ids`. */
+  /** The span's id: the last element of `TaskSpan.ids`. */
   readonly id: string;
-  /** When its first task came. */
+  /** Time at which the span's first task reached the scheduler. */
   readonly start: Date;
-  /** Number of its results so far. */
+  /** Number of results so far. */
   readonly results: number;
-  /** Bytes of the results. */
+  /** Total size of the results in bytes. */
   readonly nbytes: number;
-  /** Seconds by what workers did, such as `compute` and `transfer`. */
+  /** Seconds by worker activity, such as `compute` and `transfer`. */
   readonly seconds: Readonly<Record<string, number>>;
 }
 
-/** Answer of `Client.performanceMetrics`. */
+/** The result of `Client.performanceMetrics`. */
 export interface PerformanceMetrics {
-  /** What workers spent time and bytes on. */
+  /** Time and bytes that workers spent, by activity. */
   readonly spent: readonly SpentSum[];
   /** The latest thousand spans. */
   readonly spans: readonly SpanMetrics[];
   /**
-   * By the name of the tasks: how long those with a result ran (`run`), and waited before (`wait`), from when
-   * their inputs were there until they began.
+   * By task prefix: how long successful tasks ran (`run`), and how long they waited between their inputs
+   * being ready and their start (`wait`).
    */
   readonly durations: Readonly<Record<string, { readonly run: Durations; readonly wait: Durations }>>;
 }
 
-/** Converts the answer of a scheduler. */
+/** Converts the scheduler's reply. */
 export function metricsFrom({ digests, spans, durations }: PerformanceFacts): PerformanceMetrics {
   return {
     spent: digests.map(([[context = "", ...labels], value]) => {
@@ -105,7 +105,7 @@ function durationsFrom({ counts, sum: seconds }: DurationCounts): Durations {
   };
 }
 
-/** Returns the duration of the one at a place, as if they were spread evenly in their ranges. */
+/** Estimates the duration at rank `place`, assuming that durations are spread evenly within each bucket. */
 function quantile(ranges: readonly DurationRange[], place: number): number {
   let before = 0;
   for (const { below, count } of ranges) {

@@ -13,7 +13,7 @@ Deno.test("metricsFrom reads labels from both ends, as their number differs", ()
   ]);
 });
 
-Deno.test("metricsFrom tells how durations are spread", () => {
+Deno.test("metricsFrom computes the distribution of durations", () => {
   const run = new Histogram();
   for (let i = 1; i <= 1000; i++) run.add(i / 1000);
   const { durations } = metricsFrom({

@@ -1,6 +1,6 @@
 /**
- * Plugins that a client gives to workers and nannies. A plugin is sent as the function that makes it, and the
- * arguments of that function.
+ * Plugins that a client installs on workers and nannies. A plugin is sent as a factory function and its
+ * arguments.
  *
  * @module
  */
@@ -23,19 +23,19 @@ import { serializeArguments } from "../protocol/values/values.ts";
 import { functionBody } from "./functions/function_source.ts";
 import type { Session } from "./session/session.ts";
 
-/** A plugin that can be sent. */
+/** A serialized plugin, for `Client.registerPlugin`. */
 export interface ClusterPlugin {
-  /** The role that runs it. */
+  /** The role that runs the plugin. */
   readonly kind: "worker" | "nanny";
-  /** It takes the place of a plugin with the same name. */
+  /** The plugin's name. It replaces a registered plugin with the same name. */
   readonly name: string;
-  /** What is sent. */
+  /** The serialized factory function and its arguments. */
   readonly content: Uint8Array;
 }
 
 /** Options of {@linkcode Client.registerPlugin}. */
 export interface RegisterPluginOptions extends WaitOptions {
-  /** Whether a plugin with the same name stays, and this one is ignored. Default: false. */
+  /** Whether to keep an existing plugin with the same name, and ignore this one. Default: false. */
   idempotent?: boolean;
 }
 
@@ -49,7 +49,7 @@ const PLUGIN = {
 };
 
 /**
- * Makes a plugin for all workers of a cluster, for `Client.registerPlugin`.
+ * Creates a plugin for all workers of a cluster, for `Client.registerPlugin`.
  *
  * ```ts
  * import { Client, workerPlugin } from "jsr:@dask/distributed";
@@ -61,11 +61,11 @@ const PLUGIN = {
  * await client.registerPlugin(greeter);
  * ```
  *
- * @param name It takes the place of a plugin with the same name.
- * @param make Runs in the main thread of each worker, and returns its plugin. As functions of tasks it uses
- * no variables from around it, or is one of `remoteModule`.
+ * @param name The plugin's name. It replaces a registered plugin with the same name.
+ * @param make Runs in the main thread of each worker, and returns the plugin. Like a task function, it must
+ * not use variables of the enclosing scope, unless it comes from `remoteModule`.
  * @param args Arguments for `make`: plain data.
- * @throws {FunctionSourceError} If `make` uses variables from around it.
+ * @throws {FunctionSourceError} If `make` uses variables of the enclosing scope.
  * @throws {SerializationError} If `args` are not plain data.
  */
 export function workerPlugin<Args extends readonly unknown[]>(
@@ -77,7 +77,7 @@ export function workerPlugin<Args extends readonly unknown[]>(
 }
 
 /**
- * As {@linkcode workerPlugin}, for nannies, which run it before their worker starts.
+ * Like {@linkcode workerPlugin}, but for nannies, which run the plugin before their worker starts.
  *
  * ```ts
  * import { nannyPlugin } from "jsr:@dask/distributed";
@@ -111,9 +111,9 @@ function clusterPlugin(
 }
 
 /**
- * Makes a plugin that sets environment variables of workers, which are replaced for that. It needs nannies,
- * and tasks see the variables with `--allow-env`. Dask calls it `Environ`. As there, each has a name of its
- * own, so it adds to earlier ones.
+ * Creates a plugin that sets environment variables of workers, which are restarted for that. It needs
+ * nannies, and tasks need `--allow-env` to read the variables. Dask calls it `Environ`. As in Dask, each such
+ * plugin has a unique name, so it adds to earlier ones.
  *
  * ```ts
  * import { environ } from "jsr:@dask/distributed";
@@ -122,7 +122,7 @@ function clusterPlugin(
  * console.log(plugin.kind); // nanny
  * ```
  *
- * @throws {TypeError} If a value is no text, a name is empty or has `=` in it, or either has a NUL.
+ * @throws {TypeError} If a value is not a string, a name is empty or contains `=`, or either contains a NUL.
  */
 export function environ(variables: Readonly<Record<string, string>>): ClusterPlugin {
   checkArgument("environ", "variables", variables, RECORD);
@@ -135,11 +135,11 @@ export function environ(variables: Readonly<Record<string, string>>): ClusterPlu
 
 /** Options of {@linkcode killWorker}. */
 export interface KillWorkerOptions {
-  /** Mean time that a worker lives: milliseconds, or a text such as `"100s"`. Default: 100 s. */
+  /** Mean lifetime of a worker: milliseconds, or a string such as `"100s"`. Default: 100 s. */
   delay?: number | string;
   /**
-   * `"kill"`: its process is killed, which takes a nanny; a worker without one closes. `"graceful"`: it moves
-   * its results to others first. Default: `"kill"`.
+   * `"kill"` kills the worker's process, which needs a nanny; a worker without one just closes. `"graceful"`
+   * first moves the worker's results to other workers. Default: `"kill"`.
    */
   mode?: "kill" | "graceful";
 }
@@ -147,8 +147,7 @@ export interface KillWorkerOptions {
 const KILL_OPTIONS: Kinds<KillWorkerOptions> = { delay: TIMEOUT, mode: oneOf("kill", "graceful") };
 
 /**
- * Makes a plugin that ends workers at random times, to find out whether a program survives that. Dask calls
- * it `KillWorker`.
+ * Creates a chaos-testing plugin that stops workers at random times. Dask calls it `KillWorker`.
  *
  * ```ts
  * import { killWorker } from "jsr:@dask/distributed";
@@ -165,7 +164,7 @@ export function killWorker(options: KillWorkerOptions = {}): ClusterPlugin {
     "kill-worker",
     (mean: number, isGraceful: boolean, timerMax: number): WorkerPlugin => {
       let timer: ReturnType<typeof setTimeout> | undefined;
-      // A timer that is given more than it takes runs out at once.
+      // `setTimeout` fires immediately if the delay exceeds its maximum, so wait in steps.
       const after = (milliseconds: number, act: () => unknown) => {
         const rest = milliseconds - timerMax;
         timer = setTimeout(rest > 0 ? () => after(rest, act) : act, Math.min(milliseconds, timerMax));
@@ -190,7 +189,7 @@ export function killWorker(options: KillWorkerOptions = {}): ClusterPlugin {
   );
 }
 
-/** Dask's scheduler would give plugins of ours to Python's workers. */
+/** Why Dask's scheduler is refused: it would send TypeScript plugins to Python workers. */
 const NO_PLUGINS = "knows plugins in Python alone";
 
 /** See `Client.registerPlugin`. */
@@ -223,7 +222,7 @@ export async function unregisterPlugin(
   check(plugin.name, "tear down", await session.ask(operation, request, options, operation.op));
 }
 
-/** Tells what workers answered, if something went wrong. */
+/** Throws if any worker replied with an error. */
 function check(name: string, what: string, answers: unknown): void {
   const failures = Object.entries(isRecord(answers) ? answers : {}).flatMap(([worker, answer]) => {
     if (!isRecord(answer) || answer["status"] !== "error") return [];

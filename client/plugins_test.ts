@@ -15,7 +15,7 @@ Deno.test("environ refuses variables with which no process can start, and does n
   assertEquals(environ({ "a.b": "", C: "d=e" }).kind, "nanny");
 });
 
-Deno.test("killWorker waits in parts for longer than a timer can", () => {
+Deno.test("killWorker splits a delay that exceeds the timer maximum", () => {
   const { content } = killWorker({ delay: 1e30, mode: "graceful" });
   const { body, args } = decodeMsgpack(content) as { body: Uint8Array; args: Uint8Array };
   const plugin = loadFunction(body)(...deserializeArguments(args)) as WorkerPlugin;

@@ -1,33 +1,33 @@
 /**
- * Where the time of tasks went, as programs get it.
+ * The public type of `Client.profile`, and its conversion from the wire format.
  *
  * @module
  */
 
 import type { Profile as WireProfile } from "../protocol/messages/types/profile.ts";
 
-/** A call, and the calls below it. */
+/** A node of a profile's call tree. */
 export interface Profile {
   /** Number of samples, of 10 ms each. */
   readonly count: number;
-  /** Name that is unique among its siblings. */
+  /** An identifier that is unique among the node's siblings. */
   readonly identifier: string;
-  /** Where it is. */
+  /** The source location of the call. */
   readonly description: {
-    /** File, or its URL. */
+    /** Path or URL of the file. */
     readonly filename: string;
     /** Name of the function. */
     readonly name: string;
     /** Line in the file; 0 if it is unknown. */
     readonly lineNumber: number;
-    /** Text of that line, if it is known. */
+    /** Source of that line, if it is known. */
     readonly line: string;
   };
-  /** Calls below it, by their identifiers. */
+  /** The callees, by their identifiers. */
   readonly children: Readonly<Record<string, Profile>>;
 }
 
-/** Returns a profile with the names of fields that programs use. */
+/** Converts a profile from Dask's field names to the public ones. */
 export function profileFrom({ count, identifier, description, children }: WireProfile): Profile {
   const { line_number: lineNumber, filename, name, line } = description;
   const below: Record<string, Profile> = Object.create(null);

@@ -1,5 +1,5 @@
 /**
- * Calls functions on workers, outside of all tasks (`Client.run` in distributed/client.py).
+ * Calls functions on workers, outside the task system (`Client.run` in distributed/client.py).
  *
  * @module
  */
@@ -37,12 +37,14 @@ import { annotationsOf, type TaskOptions } from "./submit/task_options.ts";
  * ```
  */
 export class RunError extends DistributedError {
-  /** Errors by the worker's address. Each is an instance of its own class, too, if this program has that. */
+  /**
+   * Errors by worker address. Each is also an instance of its original class, if the client has that class.
+   */
   readonly errors: Readonly<Record<Address, Error>>;
-  /** Results of the workers on which it did not fail. */
+  /** Results of the workers on which the call succeeded, by address. */
   readonly results: Readonly<Record<Address, unknown>>;
 
-  /** Made by the client. */
+  /** Not for user code: the client creates these errors. */
   constructor(
     name: string,
     errors: Readonly<Record<Address, Error>>,
@@ -61,7 +63,7 @@ export class RunError extends DistributedError {
   }
 }
 
-/** Options of tasks that promise something which a call outside of all tasks would not keep. */
+/** Task options that `run` refuses, because it could not enforce them. */
 const REFUSED = ["permissions", "resources"] as const;
 
 /** Calls a function on workers; see `Client.run`. */
@@ -87,7 +89,7 @@ export async function runOnWorkers(
   const refuse = (why: string) => new DistributedError("NO_WORKER", `Cannot run "${name}": ${why}`);
   let chosen = workers === undefined ? null : await workersNamed(session, workers, deadline);
   if (session.isPython) {
-    // Dask's own scheduler would ask Python's workers, too.
+    // Dask's scheduler would send the call to Python workers too.
     const able = await workersOfTypescript(session, deadline);
     if (able.length === 0) throw refuse(lackOfWorkers(session.schedulerAddress));
     chosen ??= able;
@@ -98,7 +100,7 @@ export async function runOnWorkers(
   let answers = await ask();
   if (chosen === null && isEmpty(answers)) {
     const { workers: all } = await session.ask(identity, { n_workers: 1 }, deadline, "identity");
-    // They are Python's, unless one has joined just now.
+    // Workers exist but none replied: they are Python workers, unless one has just joined. Ask once more.
     if (!isEmpty(all) && isEmpty(answers = await ask())) {
       throw refuse(lackOfWorkers(session.schedulerAddress));
     }
@@ -121,7 +123,7 @@ function isEmpty(record: object): boolean {
   return Object.keys(record).length === 0;
 }
 
-/** Returns the addresses of workers by address, name or host. */
+/** Resolves worker addresses, names or hosts to addresses. */
 async function workersNamed(
   session: Session,
   places: readonly string[],

@@ -1,5 +1,6 @@
 /**
- * Keys in answers to programs. Python's tuples and numbers look as they do there: `('x', 0)`.
+ * Converts keys from their wire form to the form that user code sees. Python's tuple and number keys are
+ * shown in Python's syntax: `('x', 0)`.
  *
  * @module
  */
@@ -7,12 +8,12 @@
 import type { Address, Key } from "../protocol/messages/types/common.ts";
 import { keyText } from "../protocol/msgpack/keys.ts";
 
-/** Returns a key as programs see it. */
+/** Returns a key in the form that user code sees. */
 export function shownKey(key: Key): Key {
   return keyText(key) as Key;
 }
 
-/** Returns what is known by key under the keys that programs see; mostly they are the same. */
+/** Converts the keys of a record for user code. Returns the record itself if none changes, as is usual. */
 export function byShownKey<T>(byKey: Record<Key, T>): Record<Key, T> {
   let isShown = true;
   for (const key in byKey) if (shownKey(key as Key) !== key) isShown = false;
@@ -20,7 +21,7 @@ export function byShownKey<T>(byKey: Record<Key, T>): Record<Key, T> {
   return Object.fromEntries(Object.entries(byKey).map(([key, value]) => [keyText(key), value]));
 }
 
-/** The same for the keys of each worker. */
+/** Converts each worker's list of keys for user code. */
 export function shownKeys(byWorker: Readonly<Record<Address, readonly Key[]>>): Record<Address, Key[]> {
   return Object.fromEntries(Object.entries(byWorker).map(([address, keys]) => [address, keys.map(shownKey)]));
 }

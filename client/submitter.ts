@@ -1,5 +1,5 @@
 /**
- * A client's work with one set of options: tasks, and the values that they take and return.
+ * Submits tasks, and scatters and gathers values, with one fixed set of task options.
  *
  * @module
  */
@@ -43,16 +43,16 @@ import type {
   Unresolved,
 } from "./submit/types.ts";
 
-/** What a client does with a fixed set of options; see {@linkcode Client.with}. */
+/** The task methods of a client, bound to a fixed set of options; see {@linkcode Client.with}. */
 export interface Submitter {
-  /** Returns a submitter with these options besides those of this one, which they replace by name. */
+  /** Returns a submitter with this one's options, overridden by `options`. */
   with(options?: TaskOptions): Submitter;
-  /** Runs `fn(...args)` on a worker and returns a Future at once; see {@linkcode Client.submit}. */
+  /** Runs `fn(...args)` on a worker and returns a Future immediately; see {@linkcode Client.submit}. */
   submit<A extends unknown[], F extends (...args: ArgsOf<A>) => unknown>(
     fn: F,
     ...args: A & Fitting<A, F>
   ): Future<Awaited<ReturnType<F>>>;
-  /** Same for functions whose parameters have types that the arguments alone do not tell, such as tuples. */
+  /** Overload for parameter types that can't be inferred from the arguments, such as tuples. */
   submit<P extends readonly unknown[], R>(
     fn: (...args: P) => R,
     ...args: TaskArgs<NoInfer<P>>
@@ -62,17 +62,17 @@ export interface Submitter {
     fn: F,
     ...iterables: I & Fitting<I, F>
   ): Future<Awaited<ReturnType<F>>>[];
-  /** Same for functions whose parameters have types that the elements alone do not tell, such as tuples. */
+  /** Overload for parameter types that can't be inferred from the elements, such as tuples. */
   map<P extends readonly unknown[], R>(
     fn: (...args: P) => R,
     ...iterables: MapArgs<NoInfer<P>>
   ): Future<Awaited<R>>[];
-  /** Calls `fn` once per element, as they arrive; see {@linkcode Client.map}. */
+  /** Overload for async iterables: calls `fn` as the elements arrive; see {@linkcode Client.map}. */
   map<I extends (Iterable<unknown> | AsyncIterable<unknown>)[], F extends (...args: RowOf<I>) => unknown>(
     fn: F,
     ...iterables: I & Fitting<I, F>
   ): AsyncIterableIterator<Future<Awaited<ReturnType<F>>>>;
-  /** Same for functions whose parameters have types that the elements alone do not tell. */
+  /** Overload for async iterables, and parameter types that can't be inferred from the elements. */
   map<P extends readonly unknown[], R>(
     fn: (...args: P) => R,
     ...iterables: MapStreamArgs<NoInfer<P>>
@@ -83,7 +83,7 @@ export interface Submitter {
     source: Iterable<T> | AsyncIterable<T>,
     options?: MapStreamOptions,
   ): ResultStream<Awaited<R>>;
-  /** Same for functions whose parameter has a type that the elements alone do not tell, such as a tuple. */
+  /** Overload for a parameter type that can't be inferred from the elements, such as a tuple. */
   mapStream<E, R>(
     fn: (element: E) => R,
     source: Iterable<Unresolved<NoInfer<E>>> | AsyncIterable<Unresolved<NoInfer<E>>>,
@@ -103,9 +103,9 @@ export interface Submitter {
     fn: (...args: P) => R,
     ...args: P
   ): Promise<Record<Address, Awaited<R>>>;
-  /** Makes an object on a worker, and returns its methods; see {@linkcode Client.actor}. */
+  /** Creates an object on a worker, and returns a proxy for its methods; see {@linkcode Client.actor}. */
   actor<P extends unknown[], T extends object>(make: ActorMaker<P, T>, ...args: P): Promise<Actor<T>>;
-  /** Same, with Futures among the arguments: `make` gets their results. */
+  /** Overload for arguments that contain Futures: `make` receives their results. */
   actor<P extends unknown[], T extends object>(
     make: ActorMaker<P, T>,
     ...args: TaskArgs<NoInfer<P>>
@@ -122,7 +122,8 @@ export interface Submitter {
 }
 
 /**
- * A function of Python: each call is a task, and returns its Future at once. See {@linkcode Client.python}.
+ * A wrapper for a Python function: each call submits a task, and returns its Future immediately. See
+ * {@linkcode Client.python}.
  */
 export type PythonFunction<R> = (...args: readonly unknown[]) => Future<R>;
 
@@ -130,7 +131,7 @@ const PYTHON: Kind = { ...text(1, 1e6), wanted: 'a name such as "math:sqrt", or 
 
 const DELAYED: Kind = { wanted: "a task that delayed(fn)(…) made", accepts: isDelayed };
 
-/** The submitter of a session. */
+/** Implements {@linkcode Submitter} on a session. */
 export class SessionSubmitter implements Submitter {
   readonly #session: Session;
   readonly #scatterer: Scatterer;

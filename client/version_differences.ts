@@ -1,5 +1,5 @@
 /**
- * Tells which versions differ in a cluster.
+ * Formats the warning about mismatched package versions in a cluster.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import type { Versions } from "../protocol/messages/types/facts.ts";
 import type { ClusterVersions } from "./cluster_view.ts";
 
-/** Returns a line for each package of which there are several versions; empty if there is none. */
+/** Returns one line for each package with more than one version; an empty string if all versions match. */
 export function differences({ scheduler, workers, client }: ClusterVersions): string {
   const roles: [name: string, versions: Versions][] = [
     ["client", client],
@@ -26,7 +26,7 @@ export function differences({ scheduler, workers, client }: ClusterVersions): st
   return lines.length === 0 ? "" : `Versions differ in the cluster:\n${lines.join("\n")}`;
 }
 
-/** Names of roles that are shown. */
+/** Maximum number of roles that are listed per version. */
 const SHOWN_MAX = 3;
 
 function shown(roles: readonly string[]): string {

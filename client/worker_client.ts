@@ -23,10 +23,10 @@ import { type Client, clientOf } from "./client.ts";
 import { SchedulerClosed } from "./futures/errors.ts";
 import { Session } from "./session/session.ts";
 
-/** Why the client of a task fails that is to end. */
+/** The error message of a task's client after the task was stopped. */
 export const STOPPED = "This client is closed, as its task was stopped";
 
-/** Why it fails after its task. */
+/** The error message of a task's client after the task has finished. */
 const ENDED = "This client was closed at the end of the task, call or actor that opened it. " +
   "An actor keeps only a client that it asks for when it is made";
 
@@ -36,26 +36,26 @@ const ENDED = "This client was closed at the end of the task, call or actor that
  */
 export interface WorkerClientOptions extends WaitOptions {
   /**
-   * Whether other tasks begin in place of this one. Default: true. With false, as with Dask's `get_client`,
-   * only as many tasks are under way as there are threads. That suits those which only call actors. One that
-   * waits for other tasks may then wait for ever.
+   * Whether the task secedes: it gives up its thread slot, so that other tasks can start. Default: true. With
+   * false, as with Dask's `get_client`, no more tasks run than there are threads. That suits tasks which only
+   * call actors; a task that waits for other tasks may then deadlock.
    */
   readonly secede?: boolean | undefined;
 }
 
 const OPTIONS: Kinds<WorkerClientOptions> = { ...WAIT_OPTIONS, secede: BOOLEAN };
 
-/** What all clients in this thread share; the network has their links. */
+/** The platform and configuration that all task clients in this thread share, including their connections. */
 let shared: { readonly platform: Platform; readonly config: Config } | undefined;
 
 /**
- * Returns a client for the task that calls it, so that tasks can submit tasks. While the task waits for them,
- * its thread by default runs others: a cluster of one thread is enough. Source:
+ * Returns a client for the calling task, so that tasks can submit tasks. While the task waits for them, its
+ * thread by default runs other tasks, so a cluster with one thread is enough. Source:
  * https://distributed.dask.org/en/stable/task-launch.html
  *
- * Functions that are sent to workers can call it like a global. The client speaks by way of the worker, with
- * the worker's certificate. It is closed when the task ends, if not before. One that is asked for while an
- * actor is made lasts as long as the actor.
+ * Functions that are sent to workers can call it like a global. The client connects through the worker, with
+ * the worker's certificate. It is closed when the task ends, at the latest. A client that is opened while an
+ * actor is being constructed lasts as long as the actor.
  *
  * ```ts
  * import { Client, workerClient } from "jsr:@dask/distributed";
@@ -69,7 +69,7 @@ let shared: { readonly platform: Platform; readonly config: Config } | undefined
  * console.log(await total.result()); // 30
  * ```
  *
- * @throws {DistributedError} With code `"NO_TASK"`, if no task calls it.
+ * @throws {DistributedError} With code `"NO_TASK"`, if it is called outside a task.
  */
 export async function workerClient(options: WorkerClientOptions = {}): Promise<Client> {
   checkOptions("workerClient", options, OPTIONS);
@@ -82,7 +82,7 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
   const { stopped, ended, spare, secede } = place.noteClient();
   const { platform, config } = shared ??= {
     platform: { ...systemPlatform, network: new WorkerNetwork(place) },
-    config: new Config(), // the worker's own would name its keys
+    config: new Config(), // the worker's configuration would refer to its private keys
   };
   const over = new AbortController();
   void Promise.race([stopped, ended]).then(() =>
@@ -98,26 +98,27 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
     reconnect: 0, // the worker restarts its tasks if it loses the scheduler
   }, platform).finally(() => over.signal.aborted && spare());
   const client = clientOf(session);
-  // So it can end without its thread, in which many others may wait. Its locks are its own until then.
-  // It is spared as soon as it has an error: from a wait that fails now, or from its next call.
+  // Fail the client of a stopped task, so that the task can end without killing its thread, where many other
+  // tasks may be waiting. The task keeps its locks until then. `spare` is called as soon as the task gets an
+  // error: from a wait that fails now, or from its next call.
   void stopped.then(() => {
     if (session.use.isAwaited) spare();
     session.halt(STOPPED);
     session.use.onRefused = spare;
   });
   void ended.then(() => closeAfterTask(client, session));
-  // Not sooner: all its siblings would begin meanwhile, before there is a subtask to go ahead of them.
+  // Secede only now. Otherwise all sibling tasks would start before a subtask exists to run ahead of them.
   if (secedes) secede();
   return client;
 }
 
-/** Closes the client of a task that has ended. Later calls are told why. */
+/** Closes the client of a task that has ended. Later calls fail with a message that explains this. */
 export function closeAfterTask(client: Client, session: Session): Promise<void> {
   if (session.status !== "closed") session.use.refusal = ENDED;
   return client.close();
 }
 
-/** Links by way of the worker. */
+/** A network whose connections are opened by the worker on the task's behalf. */
 class WorkerNetwork {
   readonly #place: TaskPlace;
   readonly #shared = new SharedLinks(
@@ -138,7 +139,7 @@ class WorkerNetwork {
     const { signal, silenceTimeout, limits, expect = "worker" } = options;
     const terms = { peerAddress, compression: null, silenceTimeout, limits, isAccepted: false, signal };
     try {
-      // The peer waits only seconds for it, and this thread may be busy with another task by then.
+      // Prepare the handshake now: the peer waits only seconds for it, and this thread may be busy by then.
       const greeting = greetingOf({ ...terms, localAddress: peerAddress });
       const stream = await this.#place.open(peerAddress, expect, greeting);
       const { hostname, port } = stream.localAddr;

@@ -1,5 +1,5 @@
 /**
- * Charts of a report, as SVG without any script: what ran on which thread, and bytes over time.
+ * SVG charts for the performance report, without scripts: the task stream, and memory over time.
  *
  * @module
  */
@@ -10,24 +10,24 @@ import { keySplit } from "../../protocol/messages/types/key_split.ts";
 import { keyText } from "../../protocol/msgpack/keys.ts";
 import type { TaskRun } from "../cluster_view.ts";
 
-/** Width of all charts; a browser scales them. */
+/** Width of all charts in SVG units; the browser scales them. */
 const WIDTH = 1200;
-/** Threads that are shown. */
+/** Maximum number of threads shown. */
 const LANES_MAX = 256;
-/** Marks that are drawn, about: shorter runs are joined with their neighbours if there are more. */
+/** Approximate maximum number of rectangles. Beyond it, short runs are merged with their neighbours. */
 const MARKS_MAX = 20_000;
-/** Number of colours; a further prefix begins anew. */
+/** Number of colours; they repeat if there are more task prefixes. */
 const COLOURS = 12;
 
-/** What a chart shows, in milliseconds since the epoch. */
+/** The time range of a chart, in milliseconds since the epoch. */
 export interface Period {
-  /** Begin. */
+  /** Start of the range. */
   readonly start: number;
-  /** End. */
+  /** End of the range. */
   readonly stop: number;
 }
 
-/** Bytes at times, in milliseconds since the epoch. */
+/** A time series of byte counts. Times are milliseconds since the epoch. */
 export type Series = readonly (readonly [time: number, bytes: number])[];
 
 interface Mark {
@@ -38,13 +38,14 @@ interface Mark {
   count: number;
 }
 
-/** Gives each prefix a style, in their order. */
+/** Assigns a CSS class to each task prefix, in order. */
 export function stylesOf(prefixes: readonly string[]): ReadonlyMap<string, string> {
   return new Map(prefixes.map((prefix, i) => [prefix, `p${i % COLOURS}`]));
 }
 
 /**
- * Draws what ran on each thread of each worker, from left to right. `names`: those of the workers by address.
+ * Draws the task stream: one row per worker thread, with time from left to right. `names` maps worker
+ * addresses to names.
  */
 export function taskChart(
   runs: readonly TaskRun[],
@@ -80,7 +81,7 @@ function rectOf({ style, from, to, label, count }: Mark, height: number): Markup
   return markup`<rect class="${style}" ${place}><title>${label}${more}</title></rect>`;
 }
 
-/** Returns the marks of a thread, in the order of time. Neighbours that can't be told apart are one. */
+/** Returns the rectangles of one thread in time order. Neighbours that are too narrow to see are merged. */
 function marksOf(
   runs: readonly TaskRun[],
   place: (time: Date) => number,
@@ -118,12 +119,12 @@ export function memoryChart(all: Readonly<Record<string, Series>>, period: Perio
 <p class="legend">${legend}</p>`;
 }
 
-/** The most bytes of a series. */
+/** Returns the largest value of a series. */
 export function highest(series: Series): number {
   return series.reduce((most, [, bytes]) => Math.max(most, bytes), 0);
 }
 
-/** A small line of bytes over time, for a cell of a table. `most`: bytes at its top. */
+/** Draws a sparkline of bytes over time for a table cell. `most` is the top of its scale, in bytes. */
 export function sparkline(series: Series, period: Period, most: number): Markup {
   const line = markup`<polyline class="process" points="${pointsOf(series, period, most, 160, 20)}"/>`;
   return markup`<svg class="spark" aria-hidden="true" viewBox="0 0 160 20">${line}</svg>`;
@@ -143,7 +144,7 @@ function pointsOf(
   }).join(" ");
 }
 
-/** `"12 ms"`, `"3.4 s"`, `"120 s"`. */
+/** Formats a duration, such as `"12 ms"`, `"3.4 s"` or `"120 s"`. */
 export function secondsText(seconds: number): string {
   if (seconds < 0.001) return `${Math.round(seconds * 1e6)} µs`;
   if (seconds < 1) return `${Number((seconds * 1000).toPrecision(3))} ms`;

@@ -1,5 +1,6 @@
 /**
- * The memory of a cluster during parts of a program (`distributed/diagnostics/memory_sampler.py`).
+ * Samples the cluster's memory use during sections of a program
+ * (`distributed/diagnostics/memory_sampler.py`).
  *
  * @module
  */
@@ -16,31 +17,32 @@ import { WATCH_OPTIONS, type WatchOptions } from "./which_client.ts";
 /** Options of {@linkcode MemorySampler.sample}. */
 export interface MemorySampleOptions extends WatchOptions {
   /**
-   * What is measured, of all workers together: `"process"` is all that their processes use, `"managed"` are
-   * results in memory, `"spilled"` those on disk, `"unmanaged"` all but results. Default: `"process"`.
+   * The measure to sample, summed over all workers: `"process"` is the total memory of their processes,
+   * `"managed"` is results in memory, `"spilled"` is results on disk, and `"unmanaged"` is everything except
+   * results. Default: `"process"`.
    */
   measure?: MemoryMeasure;
-  /** Time between two samples: milliseconds, or a text such as `"1s"`. Default: `"500ms"`. */
+  /** Time between two samples: milliseconds, or a string such as `"1s"`. Default: `"500ms"`. */
   interval?: number | string;
 }
 
-/** Bytes at a time. */
+/** One measurement of memory use. */
 export interface MemorySample {
-  /** When. */
+  /** Time of the measurement. */
   readonly time: Date;
-  /** Bytes. */
+  /** Memory use in bytes. */
   readonly bytes: number;
 }
 
 /** Options of {@linkcode MemorySampler.toTable}. */
 export interface MemoryTableOptions {
-  /** Whether all labels begin at 0, to compare them. Default: false. */
+  /** Whether to shift every label's samples to start at time 0, for comparison. Default: false. */
   align?: boolean;
 }
 
 /** A row of {@linkcode MemorySampler.toTable}: bytes by label, null where a label has no samples. */
 export interface MemoryRow {
-  /** When; if the samples are aligned, the milliseconds since the first one of each label. */
+  /** Time of the row; with `align`, the milliseconds since each label's first sample. */
   readonly time: Date | number;
   /** Bytes by label. */
   readonly bytes: Readonly<Record<string, number | null>>;
@@ -51,8 +53,8 @@ const OPTIONS: Kinds<MemorySampleOptions> = { ...WATCH_OPTIONS, measure: MEASURE
 const TABLE_OPTIONS: Kinds<MemoryTableOptions> = { align: BOOLEAN };
 
 /**
- * Measures the memory of a cluster from time to time, under a label for each part of a program. The scheduler
- * measures, also Dask's own. Source:
+ * Samples the cluster's memory use periodically, under one label per section of a program. The scheduler
+ * takes the samples; Dask's Python scheduler works too. Source:
  * https://distributed.dask.org/en/stable/diagnosing-performance.html#analysing-memory-usage-over-time
  *
  * ```ts
@@ -69,14 +71,14 @@ const TABLE_OPTIONS: Kinds<MemoryTableOptions> = { align: BOOLEAN };
  * ```
  */
 export class MemorySampler {
-  /** Samples by label, of all parts that have ended. */
+  /** Samples by label, for all sections that have finished. */
   readonly samples: Record<string, readonly MemorySample[]> = {};
 
   /**
-   * Begins to measure, until the result is disposed of; then {@linkcode MemorySampler.samples} has the
-   * samples, at least one.
+   * Starts sampling until the result is disposed of. {@linkcode MemorySampler.samples} then has at least one
+   * sample under `label`.
    *
-   * @param label Replaces the samples with the same label.
+   * @param label Name of the section. Earlier samples with this label are replaced.
    */
   async sample(label: string, options: MemorySampleOptions = {}): Promise<AsyncDisposable> {
     checkArgument("MemorySampler.sample", "label", label, LABEL);
@@ -95,8 +97,8 @@ export class MemorySampler {
   }
 
   /**
-   * Returns all samples as one table in the order of time, to print or to plot. Between two samples, a label
-   * has the earlier one; before its first and after its last sample it has null.
+   * Returns all samples as one table in time order, for printing or plotting. Between two samples a label
+   * keeps the earlier value; before its first and after its last sample it is null.
    */
   toTable(options: MemoryTableOptions = {}): MemoryRow[] {
     checkOptions("MemorySampler.toTable", options, TABLE_OPTIONS);

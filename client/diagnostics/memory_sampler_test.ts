@@ -9,7 +9,7 @@ function sampled(series: Readonly<Record<string, readonly (readonly [time: numbe
   return sampler;
 }
 
-Deno.test("MemorySampler.toTable joins all labels in the order of time", () => {
+Deno.test("MemorySampler.toTable merges all labels in time order", () => {
   const sampler = sampled({ a: [[1000, 1], [3000, 2]], b: [[2000, 5], [4000, 6]] });
   assertEquals(sampler.toTable(), [
     { time: new Date(1000), bytes: { a: 1, b: null } },
@@ -20,7 +20,7 @@ Deno.test("MemorySampler.toTable joins all labels in the order of time", () => {
   assertEquals(new MemorySampler().toTable(), []);
 });
 
-Deno.test("MemorySampler.toTable compares labels from their beginnings", () => {
+Deno.test("MemorySampler.toTable with align starts each label at time 0", () => {
   const sampler = sampled({ a: [[1000, 1], [1500, 2]], b: [[9000, 5], [9500, 6], [9900, 7]] });
   assertEquals(sampler.toTable({ align: true }), [
     { time: 0, bytes: { a: 1, b: 5 } },

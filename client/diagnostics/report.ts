@@ -1,5 +1,6 @@
 /**
- * A report of how a part of a program used its cluster (`distributed/client.py`, `performance_report`).
+ * Records how a section of a program used the cluster, and writes an HTML report (`performance_report` in
+ * `distributed/client.py`).
  *
  * @module
  */
@@ -16,13 +17,15 @@ import { reportPage } from "./report_page.ts";
 import { getTaskStream } from "./task_stream.ts";
 import { WATCH_OPTIONS, type WatchOptions } from "./which_client.ts";
 
-/** What of the cluster's memory is shown. */
+/** The memory measures that the report shows. */
 const MEASURES = ["process", "managed", "spilled"] as const;
-/** Milliseconds between two looks at the workers, at least. */
+/** Minimum milliseconds between two polls of the workers' memory. */
 const LOOK_MS = 1000;
-/** Share of the time that such a look may take. */
+/** Maximum fraction of the time that is spent on polling. */
 const SHARE_MAX = 0.02;
-/** Samples of a worker that are kept; then every second one goes, and looks are twice as rare. */
+/**
+ * Maximum number of samples per worker. Beyond it, every second sample is dropped and the interval doubles.
+ */
 const SAMPLES_MAX = 500;
 
 const OPTIONS: Kinds<WatchOptions> = WATCH_OPTIONS;
@@ -33,10 +36,10 @@ const TARGET: Kind = {
 };
 
 /**
- * Watches the cluster until the result is disposed of, then writes a report: what ran on which thread, sums
- * by prefix, and the memory of the workers. It is one HTML file that needs neither a network nor a script.
- * It counts only the runs that the scheduler still has: by default the last 100,000.
- * Works with Dask's own scheduler, too. Source:
+ * Monitors the cluster until the result is disposed of, then writes a report with the task stream, totals by
+ * task prefix, and the workers' memory. The report is one HTML file that needs neither a network nor scripts.
+ * It includes only the runs that the scheduler still has: by default the last 100,000. Works with Dask's
+ * Python scheduler too. Source:
  * https://distributed.dask.org/en/stable/diagnosing-performance.html#performance-reports
  *
  * ```ts
@@ -52,10 +55,10 @@ const TARGET: Kind = {
  * console.log((await Deno.readTextFile(path)).includes("3 ran, 0 of them failed")); // true
  * ```
  *
- * @param target Path of the file, for which the program needs `--allow-write`; or a function that takes the
- * page. Default: `"dask-report.html"`.
- * @throws {Deno.errors.NotCapable} If the file may not be written.
- * @throws {RangeError} If its folder does not exist, as far as the program may look there.
+ * @param target Path of the file, which needs `--allow-write`; or a function that receives the HTML. Default:
+ * `"dask-report.html"`.
+ * @throws {Deno.errors.NotCapable} If write permission for the file is missing.
+ * @throws {RangeError} If the file's folder does not exist. This check needs read permission for the folder.
  */
 export async function performanceReport(
   target: string | ((page: string) => unknown) = "dask-report.html",
@@ -98,7 +101,7 @@ export async function performanceReport(
   };
 }
 
-/** Refuses a file without a folder now: at the end, the report would be lost. */
+/** Fails early if the file's folder is missing: failing at the end would lose the report. */
 function checkFolder(file: string): void {
   const folder = dirname(file);
   if (!runtime.may({ name: "read", path: folder })) return;
@@ -106,7 +109,7 @@ function checkFolder(file: string): void {
   try {
     if (runtime.isFolder(folder)) return;
   } catch (error) {
-    if (runtime.faultOf(error) !== "absent") return; // writing may work all the same
+    if (runtime.faultOf(error) !== "absent") return; // writing may still succeed
     cause = error;
   }
   throw outOfRange(`Cannot write the report to "${file}": there is no folder "${folder}". Make it first`, {
@@ -119,9 +122,9 @@ function timeOf(client: Client): number {
   return Math.round(sessionOf(client).platform.clock.time() * 1000);
 }
 
-/** Looks at the workers' processes from time to time. */
+/** Polls the process memory of each worker. */
 class Looks implements AsyncDisposable {
-  /** Bytes over time by address. */
+  /** Memory samples by worker address. */
   readonly series = new Map<string, [time: number, bytes: number][]>();
   readonly #client: Client;
   readonly #closed = new AbortController();
@@ -133,7 +136,7 @@ class Looks implements AsyncDisposable {
     this.#client = client;
   }
 
-  /** Looks now, and later again. */
+  /** Polls now, and schedules the next poll. */
   async look(): Promise<SchedulerInfo> {
     this.#cancelTimer?.();
     const { clock } = sessionOf(this.#client).platform;
@@ -150,7 +153,7 @@ class Looks implements AsyncDisposable {
     if (this.#closed.signal.aborted) return info;
     const pause = Math.max(this.#pause, (clock.now() - begin) / SHARE_MAX);
     this.#cancelTimer = clock.timer(pause, () => {
-      this.#looking = this.look().catch(() => {}); // the program learns by itself that its scheduler is gone
+      this.#looking = this.look().catch(() => {}); // User code learns of a lost scheduler from its own calls.
     });
     return info;
   }

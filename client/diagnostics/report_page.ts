@@ -1,5 +1,5 @@
 /**
- * The page of a performance report: one file that needs neither a network nor a script.
+ * Renders the HTML of a performance report: one file that needs neither a network nor scripts.
  *
  * @module
  */
@@ -14,39 +14,39 @@ import * as charts from "./charts.ts";
 import { highest, secondsText, type Series } from "./charts.ts";
 import { STYLE } from "./report_style.ts";
 
-/** Rows of the longest tables. */
+/** Maximum number of rows in a table. */
 const ROWS_MAX = 1000;
-/** Runs that are listed as the longest, and as failed. */
+/** Number of runs in the tables of longest runs and of failed runs. */
 const LISTED = 20;
-/** Prefixes below the task stream; the others are in the table. */
+/** Number of task prefixes in the task stream's legend; the others appear only in the table. */
 const NAMED = 12;
 
-/** What a report is made of. */
+/** The data that a report is rendered from. */
 export interface ReportFacts extends charts.Period {
-  /** Scheduler and workers at its end. */
+  /** The scheduler and its workers at the end of the period. */
   readonly cluster: SchedulerInfo;
-  /** Runs of tasks. */
+  /** The task runs in the period. */
   readonly runs: readonly TaskRun[];
-  /** Bytes of all workers over time, by what was measured. */
+  /** Memory of all workers over time, by measure. */
   readonly memory: Readonly<Record<string, Series>>;
-  /** Bytes of the workers' processes over time, by address. */
+  /** Process memory of each worker over time, by address. */
   readonly ofWorkers: ReadonlyMap<string, Series>;
 }
 
-/** What the runs of a prefix come to. */
+/** Totals over the runs of one task prefix. */
 interface Total {
   readonly prefix: string;
   readonly runs: number;
   readonly failed: number;
-  /** Seconds. */
+  /** Total compute time. This and the next two fields are in seconds. */
   readonly compute: number;
   readonly longest: number;
   readonly transfer: number;
-  /** Bytes of the results. */
+  /** Total size of the results in bytes. */
   readonly nbytes: number;
 }
 
-/** Returns the page. */
+/** Returns the report's HTML. */
 export function reportPage(facts: ReportFacts): string {
   const totals = totalsOf(facts.runs);
   return markup`<!doctype html>
@@ -102,7 +102,7 @@ function taskStream({ cluster, runs, start, stop }: ReportFacts, totals: readonl
 <span class="error">failed</span></p>`;
 }
 
-/** Sums of the runs by prefix, the one with the most time first. */
+/** Returns the totals by task prefix, sorted by compute time, largest first. */
 export function totalsOf(runs: readonly TaskRun[]): Total[] {
   const byPrefix = Map.groupBy(runs, ({ key }) => keySplit(keyText(key)));
   return Array.from(byPrefix, ([prefix, own]) => ({
@@ -177,7 +177,7 @@ function failedTable(runs: readonly TaskRun[]): Markup {
 
 type Cell = string | number | Markup;
 
-/** `count`: rows that there are, if not all are given. */
+/** Renders a table. `count` is the total number of rows, if `rows` has only some of them. */
 function table(titles: readonly string[], rows: readonly (readonly Cell[])[], count = rows.length): Markup {
   const shown = rows.slice(0, ROWS_MAX);
   const head = titles.map((title) => markup`<th>${title}`);

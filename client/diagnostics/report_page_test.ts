@@ -50,7 +50,7 @@ Deno.test("totalsOf adds up runs by prefix, the most expensive first", () => {
   ]);
 });
 
-Deno.test("reportPage is a page that loads nothing, and takes names for text", () => {
+Deno.test("reportPage loads no external resources, and escapes names", () => {
   const evil = `"><script>alert(1)</script>`;
   const page = reportPage(facts([run(evil, 0, 5, { status: "error", exceptionText: evil })], evil));
   assert(!page.includes("<script"), "a name is markup");
@@ -60,7 +60,7 @@ Deno.test("reportPage is a page that loads nothing, and takes names for text", (
   assertStringIncludes(page, "4.0 KiB"); // the most that the worker had
 });
 
-Deno.test("reportPage joins neighbours that can't be told apart, so that a million runs fit", () => {
+Deno.test("reportPage merges narrow neighbouring runs, so that a million runs fit", () => {
   const many = Array.from({ length: 50_000 }, (_, i) => run(`f-${i}`, i / 5, 0.2));
   const page = reportPage(facts(many));
   const marks = page.match(/<rect /g)?.length ?? 0;

@@ -1,10 +1,10 @@
 /**
- * How a performance report looks.
+ * The style sheet of the performance report.
  *
  * @module
  */
 
-/** Its style sheet. */
+/** The report's CSS. */
 export const STYLE = `
 :root { color-scheme: light dark; font: 15px/1.45 system-ui, sans-serif; --line: light-dark(#ddd, #444) }
 body { margin: 2rem auto; padding: 0 1rem; max-width: 80rem }

@@ -1,5 +1,6 @@
 /**
- * Which tasks ran during a part of a program (`distributed/diagnostics/task_stream.py`, `get_task_stream`).
+ * Records which tasks ran during a section of a program (`get_task_stream` in
+ * `distributed/diagnostics/task_stream.py`).
  *
  * @module
  */
@@ -12,15 +13,17 @@ import { sessionOf, type TaskRun, taskRuns } from "../cluster_view.ts";
 import type { Session } from "../session/session.ts";
 import { WATCH_OPTIONS, type WatchOptions } from "./which_client.ts";
 
-/** Runs of tasks from its beginning to its end. */
+/** A recording of task runs, which lasts until it is disposed of. */
 export interface TaskStream extends AsyncDisposable {
-  /** Returns the runs that ended since it began; once it has ended, always the same ones. */
+  /**
+   * Returns the runs that have ended since the recording started. After disposal, the list no longer changes.
+   */
   runs(options?: WaitOptions): Promise<readonly TaskRun[]>;
 }
 
-/** Values of a message that a run can take: the scheduler keeps 100 steps of 9. */
+/** Upper bound on the message values per task run: the scheduler keeps up to 100 steps of 9 values each. */
 const RUN_VALUES = 1000;
-/** Values that a message may have with any configuration. */
+/** Number of values per message that every configuration allows. */
 const VALUES_MIN = 100_000;
 
 const { get_task_stream_index: INDEX } = SCHEDULER_OPERATIONS;
@@ -28,8 +31,8 @@ const { get_task_stream_index: INDEX } = SCHEDULER_OPERATIONS;
 const OPTIONS: Kinds<WatchOptions> = WATCH_OPTIONS;
 
 /**
- * Watches which tasks run from now on until the result is disposed of. Works with Dask's own scheduler, too.
- * Source: https://distributed.dask.org/en/stable/api.html#distributed.get_task_stream
+ * Records the tasks that run from now until the result is disposed of. Works with Dask's Python scheduler
+ * too. Source: https://distributed.dask.org/en/stable/api.html#distributed.get_task_stream
  *
  * ```ts
  * import { Client, getTaskStream } from "jsr:@dask/distributed";
@@ -46,7 +49,7 @@ export async function getTaskStream(options: WatchOptions = {}): Promise<TaskStr
   checkOptions("getTaskStream", options, OPTIONS);
   const { client = Client.current, ...wait } = options;
   const session = sessionOf(client);
-  // A number, not a time: the clocks of this program and of the workers may differ.
+  // Start from an index, not a time: the clocks of the client and the workers may differ.
   const first = await session.ask(INDEX, {}, wait, INDEX.op);
   let ended: Promise<readonly TaskRun[]> | undefined;
   return {
@@ -61,12 +64,12 @@ export async function getTaskStream(options: WatchOptions = {}): Promise<TaskStr
 }
 
 /**
- * Returns the runs from number `first` on. They can be too many for one message, so they come in pages. The
- * latest come first: the scheduler forgets the oldest meanwhile, which must leave no gap.
+ * Returns the runs from index `first` on. They may not fit into one message, so they are fetched in pages,
+ * newest first: the scheduler keeps evicting the oldest runs, and that must not leave a gap.
  */
 async function runsFrom(session: Session, first: number, options?: WaitOptions): Promise<readonly TaskRun[]> {
   const request = { start: null, stop: null, count: null, start_index: first };
-  if (session.isPython) return await taskRuns(session, request, options); // it has no pages
+  if (session.isPython) return await taskRuns(session, request, options); // Dask's scheduler has no paging
   using deadline = session.deadline(options, "get_task_stream");
   const values = session.config.wholeNumber("distributed.comm.limits.message-values") ?? VALUES_MIN;
   const size = Math.floor(values / RUN_VALUES);

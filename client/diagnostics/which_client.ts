@@ -1,5 +1,5 @@
 /**
- * The client that functions use which are no methods of one.
+ * The `client` option of the diagnostic functions, which are not methods of a client.
  *
  * @module
  */
@@ -8,13 +8,13 @@ import type { Kind } from "../../internal/options/kinds.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { Client } from "../client.ts";
 
-/** Which client watches. */
+/** Options of the diagnostic functions, such as {@linkcode performanceReport}. */
 export interface WatchOptions extends WaitOptions {
-  /** The client. Default: `Client.current`. */
+  /** The client whose cluster is monitored. Default: `Client.current`. */
   client?: Client;
 }
 
 const CLIENT: Kind = { wanted: "a Client", accepts: (value) => value instanceof Client };
 
-/** Kinds of {@linkcode WatchOptions}. */
+/** Validators for {@linkcode WatchOptions}. */
 export const WATCH_OPTIONS = { ...WAIT_OPTIONS, client: CLIENT } as const;

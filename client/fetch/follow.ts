@@ -1,5 +1,5 @@
 /**
- * Follows tasks by the scheduler's numbers, which include all that the tasks need.
+ * Streams the progress of tasks from the scheduler's `feed`, whose counts include all dependencies.
  *
  * @module
  */
@@ -17,17 +17,17 @@ import { type ProgressReport, reportOf, type TaskCounts } from "../futures/progr
 import type { KeyState } from "../state/key_state.ts";
 import { Rounds } from "./rounds.ts";
 
-/** Tasks that a scheduler is asked about at once. With more, only what the client itself knows is told. */
+/** Maximum number of tasks in one feed. With more, progress is computed from the client's own state. */
 const FOLLOWED_MAX = 50_000;
-/** Maximum number of a client's links for this. Further calls tell only what the client itself knows. */
+/** Maximum number of open feeds per client. Further calls compute progress from the client's own state. */
 const FEEDS_MAX = 32;
 /** Maximum milliseconds between checks for released tasks. */
 const LOOK_MS = 250;
 
-/** Number of these links, by client. */
+/** Number of open feed connections, by client. */
 const feeds = new WeakMap<FollowHost, number>();
 
-/** What is needed of a client. */
+/** The parts of a session that progress feeds use. */
 export interface FollowHost extends EndWatch {
   /** Clock and network. */
   readonly platform: Platform;
@@ -35,19 +35,21 @@ export interface FollowHost extends EndWatch {
   readonly schedulerAddress: Address;
   /** @throws {SchedulerClosed} If the scheduler is gone. */
   checkOpen(): void;
-  /** Returns the state of a key that the client wants. */
+  /** Returns the state of a key that the client holds a Future of. */
   get(key: Key): KeyState | undefined;
   /** Resolves when the tasks have ended. */
   waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
 }
 
-/** How a scheduler is asked. */
+/** Options of a progress feed. */
 export interface FollowOptions {
-  /** Options of a link; undefined if the scheduler is Python's, which would have to run a function for it. */
+  /**
+   * Connection options; undefined for Dask's scheduler, whose `feed` would have to run a pickled function.
+   */
   readonly links: LinkOptions | undefined;
   /** Milliseconds between two reports. */
   readonly intervalMs: number;
-  /** Ends it. */
+  /** Stops the feed. */
   readonly signal: AbortSignal | undefined;
 }
 
@@ -68,7 +70,7 @@ export async function* follow(
       comm = await network.connect(host.schedulerAddress, options);
       const keys = states.map(({ key }) => key);
       await comm.write({ op: "feed", setup: { progress: keys }, interval: intervalMs / 1000, reply: false });
-      // The scheduler waits for tasks that it does not know, and these may have been given up.
+      // The scheduler waits for keys that it does not know, so stop waiting if the tasks were released.
       const given = new AbortController();
       const gone = givenUp(host, states, intervalMs, given.signal).catch(() =>
         new Promise<undefined>(() => {})
@@ -81,7 +83,7 @@ export async function* follow(
       }
       break;
     } catch (error) {
-      if (error instanceof MessageTooLarge) break; // as with more than `FOLLOWED_MAX`
+      if (error instanceof MessageTooLarge) break; // fall back, as with more than `FOLLOWED_MAX` tasks
       if (!(error instanceof CommClosed) || signal?.aborted === true) throw error;
       host.checkOpen();
       await clock.sleep(rounds.broke(error), signal);
@@ -100,13 +102,15 @@ export async function* follow(
   }
 }
 
-/** Throws in place of a report of failure if the client has ended: that cancels its tasks. */
+/**
+ * Returns `report`, but throws instead of reporting a failure that is only due to the client having closed.
+ */
 function checked(host: FollowHost, report: ProgressReport): ProgressReport {
   if (report.status === "error") host.checkOpen();
   return report;
 }
 
-/** Resolves when all tasks have ended, and the client no longer wants one of them. */
+/** Resolves when all tasks have ended and the client has released at least one of them. */
 async function givenUp(
   host: FollowHost,
   states: readonly KeyState[],
@@ -119,7 +123,7 @@ async function givenUp(
   }
 }
 
-/** Reads a message of `feed` (`scheduler/extensions/diagnostics/progress.ts`). */
+/** Parses a `feed` message (`scheduler/extensions/diagnostics/progress.ts`). */
 function parseReport(message: unknown): ProgressReport {
   const { all, remaining, status, key } = isRecord(message) ? message : {};
   const left = isRecord(remaining) ? remaining : {};
@@ -131,7 +135,9 @@ function parseReport(message: unknown): ProgressReport {
   return status === "error" ? reportOf(byName, status, keyFromWire(key)) : reportOf(byName, "running");
 }
 
-/** What the client knows itself: of the tasks that it asked for, and not of what they need. */
+/**
+ * Computes progress from the client's own state, which covers the requested tasks but not their dependencies.
+ */
 function ownReport(named: ReadonlyMap<string, readonly KeyState[]>): ProgressReport {
   const byName: Record<string, TaskCounts> = Object.create(null);
   let [isRunning, failed] = [false, undefined as Key | undefined];
@@ -148,7 +154,7 @@ function ownReport(named: ReadonlyMap<string, readonly KeyState[]>): ProgressRep
   return reportOf(byName, isRunning ? "running" : "finished");
 }
 
-/** The function's name in a key that this package made. */
+/** Extracts the function name from a key that this package generated. */
 function nameOf(key: Key): string {
   return key.replace(/-[0-9a-f]{32}$/, "");
 }

@@ -3,7 +3,7 @@ import { systemPlatform } from "../../comm/core/platform.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { follow, type FollowHost } from "./follow.ts";
 
-Deno.test("follow finds the names of tasks once, however often it reports what the client knows", async () => {
+Deno.test("follow computes task names once, however many local reports it yields", async () => {
   let reads = 0;
   const states = ["f", "g", "f"].map((name, i) => ({
     status: "pending",

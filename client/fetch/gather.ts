@@ -1,5 +1,5 @@
 /**
- * Values in place of Futures (`Client.gather` in distributed/client.py).
+ * Replaces Futures by their results (`Client.gather` in distributed/client.py).
  *
  * @module
  */
@@ -22,7 +22,7 @@ export interface GatherOptions extends WaitOptions {
   errors?: "raise" | "skip";
 }
 
-/** What {@linkcode GatherOptions} must be. */
+/** Validators for {@linkcode GatherOptions}. */
 export const GATHER_OPTIONS: Kinds<GatherOptions> = { ...WAIT_OPTIONS, errors: oneOf("raise", "skip") };
 
 /** Returns `value` with every Future replaced by its result; see `Client.gather`. */
@@ -47,7 +47,7 @@ export async function gather(
   return replaceFutures(given, (future) => skipped.has(future) ? undefined : values[next++], WITHOUT_PATHS);
 }
 
-/** Fetches the results of those of `futures` that finish, and adds the others to `skipped`. */
+/** Fetches the results of the Futures that succeed, and adds the other Futures to `skipped`. */
 async function valuesOfFine(
   futures: readonly Future<unknown>[],
   skipped: Set<unknown>,
@@ -58,21 +58,21 @@ async function valuesOfFine(
   noteWaitedFor(futures);
   for (;;) {
     for (const future of futures.filter(hasFailed)) {
-      ownerOf(future).checkOpen(); // the end of a client cancels its tasks, but is no failure of theirs
+      ownerOf(future).checkOpen(); // closing a client cancels its tasks; throw instead of skipping them
       skipped.add(future);
     }
     const fine = futures.filter((future) => !skipped.has(future));
     try {
       return await valuesOfAll(fine, deadline);
     } catch (error) {
-      // A result can be lost for good while it is fetched.
+      // A result can be lost permanently during the fetch: skip it in the next round.
       const isOfTask = error instanceof TaskError || error instanceof CancelledError;
       if (!isOfTask || !fine.some(hasFailed)) throw error;
     }
   }
 }
 
-/** Converts iterators, and everything asynchronous that can be iterated, to arrays. */
+/** Converts iterators and async iterables to arrays. */
 async function listed(value: unknown, signal: AbortSignal | undefined): Promise<unknown> {
   if (value instanceof Iterator) return [...value];
   if (typeof value !== "object" || value === null || !(Symbol.asyncIterator in value)) return value;
@@ -81,7 +81,7 @@ async function listed(value: unknown, signal: AbortSignal | undefined): Promise<
   const items: unknown[] = [];
   try {
     for (;;) {
-      signal?.throwIfAborted(); // before the read, which would else have nobody to hear it fail
+      signal?.throwIfAborted(); // before the read, whose rejection would otherwise be unhandled
       const step = await orAborted(Promise.resolve(source.next()), signal);
       if (step.done === true) return items;
       items.push(step.value);
@@ -92,14 +92,14 @@ async function listed(value: unknown, signal: AbortSignal | undefined): Promise<
   }
 }
 
-/** Waits until all tasks have ended, each by its own client. */
+/** Waits until all tasks have ended, each through the client that owns its Future. */
 async function waitForAll(futures: readonly Future<unknown>[], deadline: Deadline): Promise<void> {
   for (const [owner, own] of Map.groupBy(futures, (future) => ownerOf(future))) {
     await owner.waitFor(own.map((future) => stateOf(future)), deadline);
   }
 }
 
-/** Fetches the results of `futures`, each by its own client. */
+/** Fetches the results of `futures`, each through the client that owns it. */
 async function valuesOfAll(futures: readonly Future<unknown>[], deadline: Deadline): Promise<unknown[]> {
   const byOwner = Map.groupBy(futures, (future) => ownerOf(future));
   const [only] = byOwner.keys();

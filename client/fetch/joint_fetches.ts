@@ -1,6 +1,6 @@
 /**
- * Fetches results together that a program asks for one by one, as in
- * `Promise.all(futures.map((future) => future.result()))`.
+ * Coalesces fetches of results that user code requests one by one, as in `Promise.all(futures.map((future) =>
+ * future.result()))`.
  *
  * @module
  */
@@ -13,26 +13,28 @@ import { isolated } from "../../protocol/framing/payload_copies.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { KeyState } from "../state/key_state.ts";
 
-/** Up to this many fetches run alone, so that no result waits for a much larger one. */
+/** Number of concurrent fetches before coalescing starts. Below it, no result waits for a much larger one. */
 const ALONE_MAX = 8;
-/** Results of up to this many bytes are joined as soon as one fetch runs alone. */
+/** Results of up to this size in bytes are coalesced as soon as one other fetch is in flight. */
 const SMALL_BYTES = 2 ** 14;
-/** A call for more results than these is worth requests of its own. */
+/** A call for more than this number of results gets its own requests. */
 const FEW_MAX = 32;
-/** Maximum number of results that are fetched together. */
+/** Maximum number of results in one batch. */
 const JOINT_MAX = 256;
-/** Bytes that callers with different signals fetch together: each may wait for what the others gave up. */
+/**
+ * Maximum bytes in a batch whose callers have different signals: each may wait for data that others aborted.
+ */
 const SHARED_BYTES = 2 ** 20;
-/** Bytes that are copied for callers who want the same results. All copies are made in one turn. */
+/** Maximum bytes copied for callers that want the same result. All copies are made in one event-loop turn. */
 const COPIED_BYTES = 2 ** 26;
 
 /** Fetched results, still serialized. */
 export type Fetched = Map<KeyState, Serialized>;
 
 /**
- * Adds the results of finished tasks to `fetched`. Returns the tasks whose results no holder gave.
+ * Adds the results of finished tasks to `fetched`. Returns the tasks whose results could not be fetched.
  *
- * @param isGivenUp Whether nobody waits for a key any more, though somebody does for others.
+ * @param isGivenUp Whether all callers of a key have aborted, while callers of other keys still wait.
  */
 export type Fetch = (
   states: readonly KeyState[],
@@ -41,37 +43,37 @@ export type Fetch = (
   isGivenUp?: (key: Key) => boolean,
 ) => Promise<KeyState[]>;
 
-/** Results of one worker that were asked for at the same moment. */
+/** A batch of results on one worker that were requested in the same microtask. */
 interface Joint {
   readonly states: Set<KeyState>;
-  /** Number of callers who have not taken the result of a key yet. */
+  /** Number of callers that have not received their result yet, by key. */
   readonly takers: Map<Key, number>;
   /** The signal of all callers; null if they have different ones. */
   signal: AbortSignal | undefined | null;
-  /** Aborted when all callers have given up. */
+  /** Aborted when all callers have aborted. */
   readonly givenUp: AbortController;
   callers: number;
   nbytes: number;
-  /** Bytes of the copies that callers asked for. */
+  /** Bytes copied so far for callers that want the same result. */
   copied: number;
   readonly fetched: Fetched;
-  /** Resolves to the tasks whose results no holder gave. */
+  /** Resolves to the tasks whose results could not be fetched. */
   readonly missing: Promise<KeyState[]>;
 }
 
-/** Joins fetches of few results while many are under way. */
+/** Batches small fetches while many fetches are in flight. */
 export class JointFetches {
   readonly #fetch: Fetch;
-  /** Those that begin in the next microtask, by their worker. */
+  /** The batches that start in the next microtask, by worker. */
   readonly #open = new Map<Address | undefined, Joint>();
   #alone = 0;
 
-  /** @param fetch Does the work. */
+  /** @param fetch Performs one fetch. */
   constructor(fetch: Fetch) {
     this.#fetch = fetch;
   }
 
-  /** See {@linkcode Fetch}. A result that is expected to be small is joined even if few are under way. */
+  /** See {@linkcode Fetch}. With `isSmall`, the results are batched even if few fetches are in flight. */
   readonly fetch = async (
     states: readonly KeyState[],
     fetched: Fetched,
@@ -97,7 +99,7 @@ export class JointFetches {
     return this.#alone >= (states.every(({ nbytes }) => nbytes <= SMALL_BYTES) ? 1 : ALONE_MAX);
   }
 
-  /** Resolves to undefined if one of the results must be fetched alone. */
+  /** Adds each result to a batch. Resolves to undefined if one of them must be fetched separately. */
   async #joinEach(
     states: readonly KeyState[],
     fetched: Fetched,
@@ -108,7 +110,7 @@ export class JointFetches {
     return missing.every((some) => some !== undefined) ? missing.flat() : undefined;
   }
 
-  /** Resolves to undefined if the result must be fetched alone. */
+  /** Adds a result to a batch. Resolves to undefined if it must be fetched separately. */
   async #join(state: KeyState, fetched: Fetched, signal?: AbortSignal): Promise<KeyState[] | undefined> {
     const joint = this.#jointFor(state, signal);
     const { key } = state;
@@ -123,7 +125,7 @@ export class JointFetches {
       const value = joint.fetched.get(state);
       const left = removeTaker(joint, key);
       if (value === undefined) return missing.includes(state) ? [state] : [];
-      // Each caller may change its memory, so all but the last need a copy.
+      // Each caller may mutate its buffer, so all but the last need a copy.
       if (left > 0) joint.copied += value.nbytes;
       if (left > 0 && joint.copied > COPIED_BYTES) return undefined;
       fetched.set(state, left === 0 ? value : isolated(value));
@@ -135,7 +137,7 @@ export class JointFetches {
         throw error;
       }
       if (joint.takers.size === 1 || error instanceof CommTimeoutError) throw error;
-      return undefined; // the error may be that of another result
+      return undefined; // the error may belong to another result in the batch
     }
   }
 
@@ -149,7 +151,7 @@ export class JointFetches {
       const isGivenUp = (key: Key) => joint.takers.get(key) === 0;
       return this.#fetch([...joint.states], joint.fetched, joint.givenUp.signal, isGivenUp);
     });
-    missing.catch(() => {}); // all callers may have given up
+    missing.catch(() => {}); // all callers may have aborted
     const givenUp = new AbortController();
     const joint: Joint = {
       states: new Set(),
@@ -167,7 +169,7 @@ export class JointFetches {
   }
 }
 
-/** Returns the number of callers who still wait for a key. */
+/** Removes one caller of `key`, and returns the number of callers that still wait for it. */
 function removeTaker({ takers }: Joint, key: Key): number {
   const left = (takers.get(key) as number) - 1;
   takers.set(key, left);

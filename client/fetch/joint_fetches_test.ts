@@ -49,7 +49,7 @@ function busyFetches(underWay = 8) {
   return { joint, fetch, news };
 }
 
-Deno.test("JointFetches asks each worker once for all that is wanted in a turn", async () => {
+Deno.test("JointFetches sends one request per worker for all results requested in a turn", async () => {
   const { fetch, news } = busyFetches();
   const all = Promise.all(["a1", "b1", "a2", "a3"].map((key) => fetch(key)));
   const asked = await news();
@@ -59,7 +59,7 @@ Deno.test("JointFetches asks each worker once for all that is wanted in a turn",
   assertEquals(values.map((value) => value === "missing"), [false, false, true, false]);
 });
 
-Deno.test("JointFetches fetches a result once for all who want it, and gives each memory of its own", async () => {
+Deno.test("JointFetches fetches a result once for all callers, and gives each its own copy", async () => {
   const { fetch, news } = busyFetches();
   const spoil = async (key: string, signal?: AbortSignal) => {
     const value = await fetch(key, signal, 9);
@@ -87,7 +87,7 @@ Deno.test("JointFetches copies a large result for a few callers only, as all cop
   assertEquals((await all).map((value) => value === large), [false, false, false, false, false, true]);
 });
 
-Deno.test("JointFetches lets the error of one result reach no other caller", async () => {
+Deno.test("JointFetches does not pass the error of one result to other callers", async () => {
   const { fetch, news } = busyFetches();
   const [good, bad] = [fetch("a1"), fetch("a2")];
   (await news())[0]?.fail(new Error("a2 is too large"));
@@ -98,7 +98,7 @@ Deno.test("JointFetches lets the error of one result reach no other caller", asy
   assertEquals(await good, serializeValue("a1"));
 });
 
-Deno.test("JointFetches joins large results only for callers who give up together", async () => {
+Deno.test("JointFetches batches large results only for callers with the same signal", async () => {
   const { fetch, news } = busyFetches();
   const [one, other] = [new AbortController(), new AbortController()];
   const ends = Promise.allSettled([fetch("a1", one.signal), fetch("a2", one.signal)]);
@@ -111,7 +111,7 @@ Deno.test("JointFetches joins large results only for callers who give up togethe
   asked[0]?.fail(one.signal.reason);
 });
 
-Deno.test("JointFetches joins small results of callers who give up one by one", async () => {
+Deno.test("JointFetches batches small results of callers with different signals", async () => {
   const { fetch, news } = busyFetches();
   const [one, other] = [new AbortController(), new AbortController()];
   const [first, second] = [fetch("a1", one.signal, 9), fetch("a3", other.signal, 9), fetch("a2")];
@@ -124,7 +124,7 @@ Deno.test("JointFetches joins small results of callers who give up one by one", 
   assertEquals(await second, serializeValue("a3"));
 });
 
-Deno.test("JointFetches joins calls for a few results, and asks alone for the rest after an error", async () => {
+Deno.test("JointFetches batches calls for a few results, and fetches the rest separately after an error", async () => {
   const { joint, news } = busyFetches();
   const gather = async (...keys: string[]) => {
     const fetched: Fetched = new Map();
@@ -140,7 +140,7 @@ Deno.test("JointFetches joins calls for a few results, and asks alone for the re
   assertEquals(await all, [["a1", "a2"], ["a3 b1", ""], ["a4 b2", ""]]);
 });
 
-Deno.test("JointFetches joins small results as soon as one fetch is under way", async () => {
+Deno.test("JointFetches batches small results as soon as one fetch is in flight", async () => {
   const { fetch, news } = busyFetches(0);
   for (const [i, nbytes] of [2000, 2000, 1e7, 2000].entries()) void fetch(`a${i}`, undefined, nbytes);
   assertEquals((await news()).map(({ keys }) => keys), ["a0", "a2", "a1 a3"]);

@@ -1,6 +1,6 @@
 /**
- * Sends values together that a program scatters one by one, as in
- * `Promise.all(values.map((value) => client.scatter(value)))`. A request costs far more than a small value.
+ * Batches values that user code scatters one by one, as in `Promise.all(values.map((value) =>
+ * client.scatter(value)))`. A request costs far more than a small value.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import type { Values } from "../../comm/rpc/scatter_to_workers.ts";
 /** Maximum number of values in one request. */
 const JOINT_MAX = 256;
 
-/** Values that were scattered at the same moment. */
+/** A batch of values that were scattered in the same microtask. */
 interface Joint<Reply> {
   readonly data: Record<Key, Serialized>;
   count: number;
@@ -21,7 +21,7 @@ interface Joint<Reply> {
   readonly stored: Promise<Reply>;
 }
 
-/** Joins values that go to the same target, such as a worker. */
+/** Batches values that go to the same target, such as a worker. */
 export class JointScatters<Target, Reply> {
   readonly #send: (target: Target, data: Values) => Promise<Reply>;
   readonly #bytesMax: number;
@@ -29,15 +29,15 @@ export class JointScatters<Target, Reply> {
   readonly #open = new Map<Target, Joint<Reply>>();
 
   /**
-   * @param send Makes one request.
-   * @param bytesMax Bytes up to which further values join it.
+   * @param send Sends one request.
+   * @param bytesMax Maximum size of a batch of several values, in bytes.
    */
   constructor(send: (target: Target, data: Values) => Promise<Reply>, bytesMax: number) {
     this.#send = send;
     this.#bytesMax = bytesMax;
   }
 
-  /** Sends a value. Resolves to the reply for all that went with it. */
+  /** Sends a value. Resolves to the reply for its whole batch. */
   async store(target: Target, key: Key, payload: Serialized): Promise<Reply> {
     const open = this.#open.get(target);
     const hasRoom = open !== undefined && open.count < JOINT_MAX &&

@@ -4,7 +4,7 @@ import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import { serializeValue } from "../../protocol/values/values.ts";
 import { JointScatters } from "./joint_scatters.ts";
 
-Deno.test("JointScatters joins by target, and fails only the value that is too large by itself", async () => {
+Deno.test("JointScatters batches by target, and fails only the value that is too large by itself", async () => {
   const joint = new JointScatters((_: number, data) => {
     const keys = Object.keys(data).join();
     return "large" in data ? Promise.reject(new MessageTooLarge(keys)) : Promise.resolve(keys);

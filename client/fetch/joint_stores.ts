@@ -1,5 +1,5 @@
 /**
- * Lets calls that scatter an equal value at the same time share one upload.
+ * Lets concurrent calls that scatter an equal value share one upload.
  *
  * @module
  */
@@ -7,23 +7,23 @@
 import { onAbort } from "../../internal/async/abort.ts";
 import { TextMap } from "../../internal/collections/text_map.ts";
 
-/** Ends the wait of a call: with a hold of its own, or without if it has to store the value itself. */
+/** Wakes a waiting call: with its own reference to the value, or with undefined if it must upload itself. */
 type Follower<Hold> = (hold: Hold | undefined) => void;
 
-/** Stores the value of a call. */
+/** Uploads the value of one call. */
 type Store<Hold> = () => Promise<Hold>;
 
-/** The stores that are under way. Each call ends with a `Hold` of the value, such as a Future. */
+/** The uploads in flight. Each call resolves to a `Hold`: a reference to the value, such as a Future. */
 export class JointStores<Hold> {
   readonly #followers = new TextMap<string, Set<Follower<Hold>>>();
   readonly #hold: (first: Hold) => Hold;
 
-  /** @param hold Returns a further hold of a value that was just stored. */
+  /** @param hold Returns another reference to a value that was just stored. */
   constructor(hold: (first: Hold) => Hold) {
     this.#hold = hold;
   }
 
-  /** Calls `store`, unless another call has the same `order` under way, and succeeds. */
+  /** Calls `store`, unless a call with the same `order` (value and placement) is in flight and succeeds. */
   async store(order: string, store: Store<Hold>, signal: AbortSignal | undefined): Promise<Hold> {
     const followers = this.#followers.get(order);
     if (followers === undefined) return await this.#lead(order, store);
@@ -31,7 +31,7 @@ export class JointStores<Hold> {
     const { promise, resolve, reject } = Promise.withResolvers<Hold | undefined>();
     followers.add(resolve);
     const stop = signal && onAbort(signal, () => followers.delete(resolve) && reject(signal.reason));
-    // The first one may have failed by a limit of its own. All try at once then, not one after the other.
+    // The first call may have failed by its own timeout or signal. All others then try concurrently.
     return await promise.finally(stop) ?? await store();
   }
 
@@ -40,11 +40,11 @@ export class JointStores<Hold> {
     this.#followers.set(order, followers);
     try {
       const hold = await store();
-      for (const follower of followers) follower(this.#hold(hold)); // before its caller can release it
+      for (const follower of followers) follower(this.#hold(hold)); // before the first caller can release it
       return hold;
     } finally {
       this.#followers.delete(order);
-      for (const follower of followers) follower(undefined); // no effect on those that have a hold
+      for (const follower of followers) follower(undefined); // no effect on followers that have a reference
       followers.clear();
     }
   }

@@ -12,14 +12,14 @@ function make() {
   return { first, leader, follow };
 }
 
-Deno.test("JointStores stores a key once for all calls that come meanwhile, and anew for later ones", async () => {
+Deno.test("JointStores uploads a key once for concurrent calls, and again for later ones", async () => {
   const { first, leader, follow } = make();
   const calls = Promise.all([leader, follow(), follow()]);
   first.resolve("first");
   assertEquals([await calls, await follow()], [["first", "hold 1", "hold 2"], "own"]);
 });
 
-Deno.test("JointStores has calls store for themselves if the first one fails", async () => {
+Deno.test("JointStores lets each call upload by itself if the first one fails", async () => {
   const { first, leader, follow } = make();
   const calls = Promise.all([follow(), follow()]);
   first.reject(new Error("its own time-out"));
@@ -27,7 +27,7 @@ Deno.test("JointStores has calls store for themselves if the first one fails", a
   assertEquals(await calls, ["own", "own"]);
 });
 
-Deno.test("JointStores holds nothing for a call that has given up", async () => {
+Deno.test("JointStores holds no reference for an aborted call", async () => {
   const { first, follow } = make();
   const controller = new AbortController();
   const [aborted, other] = [follow(controller.signal), follow()];

@@ -1,9 +1,9 @@
 /**
- * Requests to a worker that end when the scheduler has given the worker up. A machine that hangs or is
- * disconnected does not end its links; only the scheduler notices it.
+ * Aborts a request to a worker once the scheduler has removed that worker. A machine that hangs or is
+ * disconnected does not close its connections; only the scheduler notices it.
  *
- * The scheduler is asked, and only about requests that take seconds. To tell clients of each copy that is
- * dropped would cost a message for each, and Dask's scheduler would not do it.
+ * The client polls the scheduler, and only for requests that take seconds. Notifying clients of every dropped
+ * replica would cost a message each, and Dask's scheduler does not do it.
  *
  * @module
  */
@@ -14,12 +14,12 @@ import type { Clock } from "../../internal/async/clock.ts";
 const LOOK_MS = 2000;
 
 /**
- * Settles like `call`. When `look` returns an error, the signal of `call` is aborted with it.
+ * Settles like `call`. When `check` returns an error, the signal of `call` is aborted with it.
  *
  * @param call Sends a request to a worker.
- * @param look Asks the scheduler, from time to time. Returns why waiting is useless, or undefined.
+ * @param check Polls the scheduler. Returns why waiting is pointless, or undefined.
  * @param signal Cancels the call.
- * @param clock Time.
+ * @param clock Times the checks.
  */
 export async function whilePresent<T>(
   call: (signal: AbortSignal) => Promise<T>,
@@ -29,7 +29,7 @@ export async function whilePresent<T>(
 ): Promise<T> {
   const over = new AbortController();
   const given = signal === undefined ? over.signal : AbortSignal.any([signal, over.signal]);
-  // Most calls end before the first check. They need no abort, which builds an error with its stack.
+  // Most calls finish before the first check. They skip the abort, which would build an error with a stack.
   let watching: Promise<void> | undefined;
   const cancelTimer = clock.timer(LOOK_MS, () => watching = watch(look, over, given, clock));
   try {
@@ -57,6 +57,6 @@ async function watch(
     }
     over.abort(reason);
   } catch (error) {
-    over.abort(error); // no effect if the call has ended
+    over.abort(error); // no effect if the call has finished
   }
 }

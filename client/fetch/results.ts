@@ -1,6 +1,6 @@
 /**
- * Fetches results from the workers that hold them, with one request per worker for all of its keys. The
- * scheduler fetches them if a worker can't be reached, and small ones for a distant client.
+ * Fetches results from the workers that hold them, with one request per worker for all of its keys. Results
+ * go through the scheduler if a worker is unreachable, and small ones also if latency is high.
  *
  * @module
  */
@@ -33,16 +33,18 @@ const logger = getLogger("distributed.client");
 
 /** Maximum number of keys in a check whether a worker still holds results. */
 const LOOKED_UP_MAX = 100;
-/** Number of such checks under way from which on fetches from one worker share theirs. */
+/** Once this number of checks is in flight, fetches from the same worker share one check. */
 const LOOKS_MAX = 8;
 
 /**
- * Families of values that clients read. Workers of Python try them in this order. After `error` they give
- * up, so they never get to the last one, which they don't know.
+ * Serializers that clients can read. Python workers try them in this order and stop at `error`, so they never
+ * reach the last one, which they don't know.
  */
 const SERIALIZERS: readonly string[] = ["dask", "pickle", "error", "javascript"];
 
-/** States whose results are missing, by key: a key that was asked for in several turns has several. */
+/**
+ * The states whose results are missing, by key. A key that was submitted in several turns has several states.
+ */
 type Wanted = Map<Key, KeyState[]>;
 
 /** Fetches results in serialized form. */
@@ -52,9 +54,9 @@ export class ResultFetcher {
   #scheduler: Address;
   #sharesMemory: boolean;
   readonly #routes: WorkerRoutes;
-  /** Why workers did not answer the last time, by address. */
+  /** The last error from each worker that failed to reply, by address. */
   #failures = new Map<Address, Error>();
-  /** Checks under way whether workers are still there. */
+  /** Checks in flight of whether a worker still holds results. */
   readonly #looks = new Set<{ readonly worker: Address; readonly holds: Promise<boolean> }>();
   readonly #joint = new JointFetches((...args) => this.#fetch(...args));
 
@@ -72,9 +74,9 @@ export class ResultFetcher {
   }
 
   /**
-   * Adds the results of finished tasks to `fetched`. Returns the tasks whose results no holder gave.
+   * Adds the results of finished tasks to `fetched`. Returns the tasks whose results could not be fetched.
    *
-   * @param ahead The window of the stream that asks. It learns the sizes of the results.
+   * @param ahead The prefetch window of the calling stream, which is told the sizes of the results.
    */
   async fetch(
     states: readonly KeyState[],
@@ -97,7 +99,8 @@ export class ResultFetcher {
     let nbytes = 0;
     let holder: Address | undefined;
     for (const state of states) {
-      if (state.result !== undefined || fetched.has(state)) continue; // hot: came along
+      // hot: the result was inlined in its report
+      if (state.result !== undefined || fetched.has(state)) continue;
       const same = wanted.get(state.key);
       if (same !== undefined) {
         same.push(state);
@@ -110,14 +113,14 @@ export class ResultFetcher {
     if (wanted.size === 0) return [];
     if (this.#routes.shouldGather(nbytes, holder)) await this.#byShortcut(wanted, fetched, signal);
     if (wanted.size > 0) await this.#directly(wanted, fetched, signal);
-    // These were probably released. The scheduler would log an error, and the other callers would wait.
+    // These keys were probably released. The scheduler would log an error, and the other callers would wait.
     for (const key of wanted.keys()) if (isGivenUp?.(key) === true) wanted.delete(key);
     const missing: KeyState[][] = [];
     while (wanted.size > 0) missing.push(await this.#fromScheduler(wanted, fetched, signal));
     return missing.flat();
   }
 
-  /** Takes the keys out of `wanted` that the scheduler gives at the first try. */
+  /** Tries the scheduler once, and removes the keys that it delivered from `wanted`. */
   async #byShortcut(wanted: Wanted, fetched: Fetched, signal: AbortSignal | undefined): Promise<void> {
     try {
       await this.#fromScheduler(new TextMap(wanted), fetched, signal, SHORT_DIAL);
@@ -129,18 +132,18 @@ export class ResultFetcher {
     for (const [key, states] of wanted) if (states.every((state) => fetched.has(state))) wanted.delete(key);
   }
 
-  /** Takes the keys out of `wanted` that workers in reach give. */
+  /** Fetches from reachable workers, and removes the keys that they delivered from `wanted`. */
   async #directly(wanted: Wanted, fetched: Fetched, signal: AbortSignal | undefined): Promise<void> {
     const routes = this.#routes;
     const holders = new TextMap<Key, Address[]>();
     for (const [key, [state]] of wanted) {
-      // One holder is enough: the scheduler knows the others, and whether they can be reached.
+      // One holder is enough: the scheduler knows the others, and whether they are reachable.
       const worker = state?.workers.find((one) => routes.shouldDial(one) && !routes.isSilent(one));
       if (worker !== undefined) holders.set(key, [worker]);
     }
     await this.#fromHolders(holders, wanted, fetched, signal);
     if (routes.isCutOff) return;
-    // The scheduler would wait for a silent holder as long again.
+    // The scheduler would also wait for an unresponsive holder, so try other holders first.
     const unanswered = [...wanted.keys()].filter((key) =>
       wanted.get(key)?.[0]?.workers.some((one) => routes.isSilent(one))
     );
@@ -149,7 +152,7 @@ export class ResultFetcher {
     }
   }
 
-  /** Why a worker did not answer the last time. */
+  /** Returns the message of a worker's last failure to reply. */
   failureOf(worker: Address): string | undefined {
     return this.#failures.get(worker)?.message;
   }
@@ -167,7 +170,7 @@ export class ResultFetcher {
     this.#keep(data, wanted, fetched);
   }
 
-  /** Returns one holder of each key that is not known to be out of reach, where there is one. */
+  /** Returns one holder for each key that has a holder not known to be unresponsive. */
   async #otherHolders(keys: readonly Key[], signal: AbortSignal | undefined): Promise<Map<Key, Address[]>> {
     const holders = new TextMap<Key, Address[]>();
     await inParts(keys, async (some) => {
@@ -207,7 +210,8 @@ export class ResultFetcher {
     } catch (error) {
       if (signal.aborted || !isLinkFailure(error)) throw error;
       if (error instanceof CommTimeoutError) this.#routes.noteSilent(worker, error);
-      // A refused certificate stays refused until it is replaced, so all results take the detour until then.
+      // A refused certificate stays refused until it is replaced, and every fetch is rerouted: warn only
+      // once.
       const isNews = looksRefused(error) && this.failureOf(worker) !== error.message;
       this.#failures.set(worker, error);
       logger[isNews ? "warning" : "debug"](
@@ -221,9 +225,9 @@ export class ResultFetcher {
     return this.#routes.call(worker, WORKER_OPERATIONS.get_data, { keys, who: null }, signal, SHORT_DIAL);
   }
 
-  /** Returns why waiting for a worker is useless; undefined if it is not. */
+  /** Returns why waiting for a worker is pointless; undefined if the worker still holds the keys. */
   async #look(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<Error | undefined> {
-    // Thousands of fetches may wait for one worker. If it holds the keys of one, it is there for all.
+    // Thousands of fetches may wait for one worker. If it holds the keys of one fetch, it is alive for all.
     const other = this.#looks.size < LOOKS_MAX
       ? undefined
       : this.#looks.values().find((one) => one.worker === worker);
@@ -239,7 +243,7 @@ export class ResultFetcher {
     return keys.some((key) => holders[key]?.includes(worker) === true);
   }
 
-  /** Takes at least one key out of `wanted`. Returns the tasks whose results no holder gave. */
+  /** Removes at least one key from `wanted`. Returns the tasks whose results could not be fetched. */
   async #fromScheduler(
     wanted: Wanted,
     fetched: Fetched,

@@ -36,7 +36,7 @@ function finished(workers: readonly Address[], key = "x"): Want {
   return new Want(record, 0, 0, undefined);
 }
 
-Deno.test("ResultFetcher asks a busy worker again, and nobody else", async () => {
+Deno.test("ResultFetcher retries a busy worker without asking others", async () => {
   const answers = [{ status: "busy" }, { status: "OK", data: { x: serializeValue(7) } }];
   let asked = 0;
   const listener = await listen("tcp://127.0.0.1:0", {
@@ -82,7 +82,7 @@ Deno.test("ResultFetcher asks the scheduler if a busy worker did not answer anot
   assertEquals(asked.filter((address) => address === NOWHERE).length, 2);
 });
 
-Deno.test("ResultFetcher asks a worker again that was only slow to take a link, and no other", async () => {
+Deno.test("ResultFetcher retries only a worker that was slow to accept a connection", async () => {
   const slow = new CommTimeoutError(WORKER, "no answer");
   const mute = new UnansweredError({ peerAddress: WORKER } as Comm, 1000, false);
   const cases = [[[slow], 1], [[slow, slow], 3], [[mute], 3]] as const;
@@ -104,7 +104,7 @@ Deno.test("ResultFetcher asks a worker again that was only slow to take a link, 
   }
 });
 
-Deno.test("ResultFetcher tells of more lost results than a call takes arguments", async () => {
+Deno.test("ResultFetcher reports more lost results than a function call can take as arguments", async () => {
   const pool = {
     openComms: [] as Comm[],
     call: () => Promise.resolve({ status: "error", keys: ["x"] }),
@@ -114,7 +114,7 @@ Deno.test("ResultFetcher tells of more lost results than a call takes arguments"
   assertEquals(missing.length, states.length);
 });
 
-Deno.test("ResultFetcher warns once of a worker that refuses this client, or that it refuses", async () => {
+Deno.test("ResultFetcher warns once if either side refuses the other's certificate", async () => {
   const [ours, other] = [await TestCa.make(), await TestCa.make("other")];
   const worker = await linkOptions(await ours.security(), "worker");
   const [stranger, refused] = [await other.security(), { ...await other.security(), tlsCaFile: ours.pem }];
@@ -146,7 +146,7 @@ const HASTY = {
   timer: (_: number, callback: () => void) => systemClock.timer(0, callback),
 };
 
-Deno.test("whilePresent ends a call whose worker is given up, and looks no more once it is over", async () => {
+Deno.test("whilePresent aborts a call whose worker was removed, and stops polling afterwards", async () => {
   let looks = 0;
   const look = () => Promise.resolve(++looks === 3 ? new CommClosed(WORKER, "it is gone") : undefined);
   const hangs = (signal: AbortSignal) => orAborted(new Promise<never>(() => {}), signal);
@@ -156,7 +156,7 @@ Deno.test("whilePresent ends a call whose worker is given up, and looks no more 
   assertEquals(looks, 3);
 });
 
-Deno.test("whilePresent ends a call when nobody can tell of the worker, or the caller gives up", async () => {
+Deno.test("whilePresent aborts a call if the check fails, or the caller aborts", async () => {
   const hangs = (signal: AbortSignal) => orAborted(new Promise<never>(() => {}), signal);
   const fails = () => Promise.reject(new CommClosed(WORKER, "no scheduler"));
   await assertRejects(() => whilePresent(hangs, fails, undefined, HASTY), CommClosed, "no scheduler");
@@ -178,7 +178,7 @@ Deno.test("Rounds waits longer each time, and gives up when the holders stay the
   assertStrictEquals(rounds.failed(state, failureOf), 0);
 });
 
-Deno.test("ResultFetcher does not ask the scheduler for a joined result that its caller gave up", async () => {
+Deno.test("ResultFetcher does not ask the scheduler for a batched result whose caller aborted", async () => {
   const asked = new Set<Address>();
   const states = Array.from({ length: 10 }, (_, i) => finished([WORKER], `x${i}`));
   const data = Object.fromEntries(states.slice(0, -1).map(({ key }) => [key, serializeValue(7)]));

@@ -1,5 +1,6 @@
 /**
- * How long to keep asking for results that no holder gives, although the scheduler names holders.
+ * Retry limits and back-off for results that can't be fetched, although the scheduler names workers that hold
+ * them.
  *
  * @module
  */
@@ -7,23 +8,23 @@
 import { CommClosed } from "../../comm/core/errors.ts";
 import type { KeyState } from "../state/key_state.ts";
 
-/** Number of consecutive rounds with the same holders after which a wait fails. */
+/** Number of consecutive failed attempts with the same holders after which a fetch fails. */
 const ROUNDS_MAX = 10;
-/** Milliseconds before the third round; later ones wait longer. */
+/** Milliseconds before the third attempt; later attempts wait longer. */
 const PAUSE_MS = 100;
 const PAUSE_MAX_MS = 2000;
 
-/** Counts the rounds in which a result was missing. */
+/** Counts the failed attempts of one fetch. */
 export class Rounds {
   #holders = "";
   #count = 0;
   #breaks = 0;
 
   /**
-   * Notes that a link to the scheduler broke while results came over it. Returns the milliseconds until the
-   * next round.
+   * Records that a connection to the scheduler broke during a fetch. Returns the milliseconds until the next
+   * attempt.
    *
-   * @throws {CommClosed} `reason`, if that happened too often.
+   * @throws {CommClosed} `reason`, if that has happened too often.
    */
   broke(reason: CommClosed): number {
     if (++this.#breaks === ROUNDS_MAX) throw reason;
@@ -31,10 +32,10 @@ export class Rounds {
   }
 
   /**
-   * Notes that the result of `state` was missing. Returns the milliseconds until the next round.
+   * Records that the result of `state` was missing. Returns the milliseconds until the next attempt.
    *
-   * @param failureOf Returns why a worker did not answer.
-   * @throws {CommClosed} If more rounds are useless; the message names the worker and the reason.
+   * @param failureOf Returns why a worker did not reply.
+   * @throws {CommClosed} If no attempts are left; the message names the worker and the reason.
    */
   failed(state: KeyState, failureOf: (worker: KeyState["workers"][number]) => string | undefined): number {
     const holders = `${state.key} ${state.workers.join(" ")}`;

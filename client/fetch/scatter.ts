@@ -1,6 +1,6 @@
 /**
  * Stores values on workers (`Client.scatter` in distributed/client.py): directly, or through the scheduler if
- * no worker can be reached. A distant client sends small values and broadcasts through the scheduler, too.
+ * no worker is reachable. A high-latency client also sends small values and broadcasts through the scheduler.
  *
  * @module
  */
@@ -47,43 +47,46 @@ import type { WorkerRoutes } from "./worker_routes.ts";
 
 const logger = getLogger("distributed.client");
 
-/** Bytes up to which a distant client sends a value without asking whether the cluster has it. */
+/** Maximum size in bytes of a value that a high-latency client sends without asking if the cluster has it. */
 const SMALL_BYTES = 2 ** 20;
-/** Bytes up to which values go together to a role of this package. */
+/** Maximum size in bytes of a batch of values for a worker or scheduler of this package. */
 const JOINT_BYTES = 256 * 1024;
-/** Seconds that Dask's scheduler waits for a worker, as for clients of Python. Then it logs an error. */
+/**
+ * Seconds that Dask's scheduler waits for a worker before it logs an error; the same as for Python clients.
+ */
 const PATIENCE_SECONDS = 2;
 /** Number of attempts to store a value when the workers that took it leave, or free it. */
 const TRIES = 6;
 /** Milliseconds before the second attempt, doubled before each further one. */
 const PAUSE_MS = 10;
-/** The hash of a larger value would hold up the program. */
+/** Larger values are hashed in chunks, so that hashing does not block the event loop. */
 const HASHED_AT_ONCE_BYTES = 4 * 2 ** 20;
 
 /** Options of {@linkcode Client.scatter}. */
 export interface ScatterOptions extends WaitOptions {
   /**
-   * `true`: store the value on every worker. A number: on that many workers. Default: on one. Workers of
-   * Python count only if there are no others. A worker that is not reached within two seconds is left out,
-   * and so is one that joined after an equal call began that is still under way; it fetches the value when a
-   * task needs it. More than eight workers pass a value above 1 MiB on to each other; one of TypeScript that
-   * hangs is then waited for 30 s, and 1 s more for each MB.
+   * `true` stores the value on every worker, and a number on that many workers. Default: on one worker.
+   * Python workers are used only if there are no others.
+   *
+   * A worker is skipped if it is not reached within two seconds, or if it joined after an equal call started
+   * that is still in flight; it fetches the value when a task needs it. With more than eight workers, a value
+   * above 1 MiB is passed from worker to worker; the call then waits for a hanging TypeScript worker for 30 s
+   * plus 1 s per MB.
    */
   broadcast?: boolean | number;
   /** Addresses, names or hosts of the workers to choose from. Default: all. */
   workers?: readonly string[];
-  /** Whether the key is made from the value, so that equal values are stored once. Default: true. */
+  /** Whether the key is a hash of the value, so that equal values are stored once. Default: true. */
   hash?: boolean;
   /**
-   * Whether typed arrays and buffers are copied at the call, so that the program may change them at once. A
-   * gigabyte takes most of a second, in which nothing else happens. With `false` they are read where they
-   * are, as in Dask, and must not change until the promise settles; short ones may still be copied.
-   * Default: true.
+   * Whether typed arrays and buffers are copied during the call, so that the caller may modify them right
+   * away. Copying a gigabyte blocks the event loop for most of a second. With `false` they are read in place,
+   * as in Dask, and must not change until the promise settles; short ones may still be copied. Default: true.
    */
   copy?: boolean;
 }
 
-/** What {@linkcode ScatterOptions} must be. */
+/** Validators for {@linkcode ScatterOptions}. */
 export const SCATTER_OPTIONS: Kinds<ScatterOptions> = {
   ...WAIT_OPTIONS,
   broadcast: either(BOOLEAN, whole(1)),
@@ -94,15 +97,15 @@ export const SCATTER_OPTIONS: Kinds<ScatterOptions> = {
 
 /** What a {@linkcode Scatterer} needs from its client. */
 export interface ScatterHost {
-  /** The name under which the client is registered with the scheduler. */
+  /** The id under which the client is registered with the scheduler. */
   readonly id: ClientId;
-  /** Scheduler that is told which worker was given which value. */
+  /** Address of the scheduler, which is informed of the workers that received each value. */
   readonly schedulerAddress: Address;
-  /** Whether it is Dask's own, which gives values to workers itself, and does not tell of unknown keys. */
+  /** Whether the scheduler is Dask's, which forwards values to workers itself and reports no unknown keys. */
   readonly isPython: boolean;
-  /** Knows whether workers are given values without the scheduler. */
+  /** Decides whether values go to workers directly or through the scheduler. */
   readonly routes: WorkerRoutes;
-  /** Whether links pass values by reference. */
+  /** Whether connections pass values by reference. */
   readonly sharesMemory: boolean;
   /** Clock, and source of random keys. */
   readonly platform: Omit<Platform, "network">;
@@ -114,13 +117,13 @@ export interface ScatterHost {
   deadline(options: DeadlineOptions | undefined, what: string): Deadline;
   /** Returns a Future of `state`. */
   future<T>(state: KeyState): Future<T>;
-  /** Returns the state of a key that this client wants. */
+  /** Returns the state of a key that this client holds a Future of. */
   get(key: Key): KeyState | undefined;
-  /** Registers a Future of a value that the scheduler is being given. */
+  /** Registers a Future of a value that is being uploaded to the scheduler. */
   expect(key: Key): KeyState;
   /** Registers a Future of a key that may already be on the cluster. */
   desire(key: Key): KeyState;
-  /** Registers a Future of a value that was stored on workers, and tells the scheduler. */
+  /** Registers a Future of a value that was stored on workers, and informs the scheduler. */
   announce(value: Omit<Announce, "op">): KeyState;
   /** Waits until `count` workers run, counting only `names` if given. Returns their addresses. */
   runningWorkers(
@@ -134,17 +137,17 @@ export interface ScatterHost {
   errorOf(state: KeyState): Error;
 }
 
-/** Whether one copy on any worker will do. */
+/** Whether one replica on any worker is enough. */
 function isAnywhere({ workers, broadcast = false }: ScatterOptions): boolean {
   return workers === undefined && broadcast === false;
 }
 
-/** Returns a text that is the same for calls that store one value in the same places. */
+/** Returns a string that is equal for calls that store the same value on the same workers. */
 function orderOf(key: Key, { workers, broadcast = false }: ScatterOptions): string {
   return JSON.stringify([key, broadcast, workers]);
 }
 
-/** Stores values on workers in turn. */
+/** Stores values on workers, round-robin. */
 export class Scatterer {
   #host: ScatterHost;
   readonly #memory: SpareMemory;
@@ -157,11 +160,16 @@ export class Scatterer {
   );
   readonly #joint: JointStores<Future<unknown>>;
   readonly #uploads = new Uploads();
-  /** Begins by chance: else all clients, such as those of tasks, would fill the same few workers. */
+  /**
+   * Round-robin position. It starts at random, or all clients (such as those of tasks) would fill the same
+   * workers.
+   */
   #turn: number;
-  /** Whether the last value went to workers of Python. It is converted for them, so it is not sent ahead. */
+  /**
+   * Whether the last value went to Python workers. Such values need converting, so they skip the fast relay.
+   */
   #isForPython = false;
-  /** A question for all workers of TypeScript that is about to be sent. */
+  /** A pending request for the list of TypeScript workers, shared by the calls of one microtask. */
   #asking: Promise<readonly Address[] | null> | undefined = undefined;
 
   constructor(host: ScatterHost) {
@@ -172,18 +180,20 @@ export class Scatterer {
     this.#joint = new JointStores(({ key }) => host.future(host.desire(key)));
   }
 
-  /** Stores a value; see `Client.scatter`. Its key begins with `name`; default: the name of its type. */
+  /**
+   * Stores a value; see `Client.scatter`. `name` is the key's prefix; default: the name of the value's type.
+   */
   async scatter(value: unknown, options: ScatterOptions, name = typenameOf(value)): Promise<Future<unknown>> {
     this.#host.checkOpen();
-    options.signal?.throwIfAborted(); // for a value that the cluster has, nothing below waits
+    options.signal?.throwIfAborted(); // if the cluster has the value, nothing below checks the signal
     const { isPython, sharesMemory, platform } = this.#host;
     const { hash = true, copy = true } = options;
     const given = isPython ? serializeForBoth(value) : serializeValue(value);
-    // Workers of this program would keep the very memory.
+    // Workers in this process would otherwise keep the caller's own buffer.
     const sent = (copy && isBorrowed(given)) || sharesMemory ? this.#memory.copy(given) : given;
-    // A simulated cluster does not wait for turns of the real event loop.
+    // A simulated cluster does not wait for real event-loop turns, so it hashes synchronously.
     const isLarge = hash && sent.nbytes > HASHED_AT_ONCE_BYTES && platform.isSimulated !== true;
-    // The key of a large value is not known yet.
+    // The key of a large value is only known after the chunked hashing below.
     let key = isLarge ? undefined : keyOf(name, hash ? valueToken(sent) : platform.ids.token());
     using deadline = this.#host.deadline(options, `workers to take "${key ?? `${name}-…`}"`);
     key ??= keyOf(name, await valueTokenInTurns(sent, deadline.signal));
@@ -196,7 +206,7 @@ export class Scatterer {
     return future;
   }
 
-  /** Stores a payload under a key, unless the cluster has it. */
+  /** Stores a payload under a key, unless the cluster already has it. */
   async #store(
     key: Key,
     sent: Serialized,
@@ -206,7 +216,7 @@ export class Scatterer {
     this.#host.checkOpen();
     const { routes, isPython } = this.#host;
     const isRelayed = (routes.isFar || routes.isCutOff) && !isPython && !this.#isForPython;
-    // To ask whether the cluster has a small value takes as long as to send it.
+    // Asking whether the cluster has a small value takes as long as sending it.
     const isQuick = isRelayed && sent.nbytes <= SMALL_BYTES && this.#host.get(key) === undefined;
     if (isQuick) {
       const stored = await this.#tryThroughScheduler(key, sent, options, deadline.signal);
@@ -223,14 +233,14 @@ export class Scatterer {
       await this.#ended(future, deadline.signal);
       if (future.status !== "cancelled") return future;
       future.release();
-      this.#host.checkOpen(); // closing cancels it, too
+      this.#host.checkOpen(); // closing the client also cancels the Future
       if (tries === TRIES) throw this.#host.errorOf(stateOf(future));
       logger.debug(`Holders of "${key}" left or freed it before the scheduler knew of it; giving it again`);
       await this.#host.platform.clock.sleep(PAUSE_MS * 2 ** (tries - 1), deadline.signal);
     }
   }
 
-  /** Returns the Future of a value that is already on the cluster, if it is. */
+  /** Returns a Future of the value if it is already on the cluster. */
   async #find(key: Key, signal: AbortSignal | undefined): Promise<Future<unknown> | undefined> {
     const future = this.#host.future(this.#host.desire(key));
     await this.#ended(future, signal);
@@ -240,8 +250,8 @@ export class Scatterer {
   }
 
   /**
-   * Has the scheduler store a payload on workers of TypeScript, in one round trip. Returns undefined if that
-   * did not work.
+   * Has the scheduler store a payload on TypeScript workers, in one round trip. Returns undefined if that
+   * failed.
    */
   async #tryThroughScheduler(
     key: Key,
@@ -256,20 +266,22 @@ export class Scatterer {
         ? await this.#toRelay.store(options.broadcast ?? false, key, payload)
         : await this.#relay({ [key]: payload }, options, signal);
       if (!keys.includes(key)) return undefined;
-      // The report is about to come, unless the value overtook earlier messages: then only asking brings one.
+      // The scheduler's report follows by itself, unless the value overtook earlier messages: so ask for it.
       return await this.#find(key, signal);
     } catch (error) {
       this.#disown(key);
       const isRouteFailure = isLinkFailure(error) || error instanceof RpcError;
       if (!isRouteFailure || signal?.aborted === true) throw error;
       host.checkOpen();
-      return undefined; // the usual way reaches other workers, and waits for a link that broke
+      return undefined; // the normal path tries other workers, and waits for a reconnect
     } finally {
       expected.release();
     }
   }
 
-  /** Returns the keys that the cluster has now. New values need a worker of TypeScript. */
+  /**
+   * Relays values through the scheduler, and returns the stored keys. New values need a TypeScript worker.
+   */
   #relay(
     data: Values,
     { workers, broadcast = false }: ScatterOptions,
@@ -285,7 +297,9 @@ export class Scatterer {
     return pool.call(schedulerAddress, SCHEDULER_OPERATIONS.scatter, request, signal);
   }
 
-  /** Gives Dask's own scheduler a value with others. Returns undefined if it must be given alone. */
+  /**
+   * Sends a value to Dask's scheduler as part of a batch. Returns undefined if it must be sent separately.
+   */
   async #tryJointly(
     key: Key,
     payload: Serialized,
@@ -296,7 +310,8 @@ export class Scatterer {
     try {
       return await orAborted(storing, signal) ? this.#host.future(this.#host.desire(key)) : undefined;
     } catch (error) {
-      // The request goes on for the others. If the client has closed by its end, nothing is left to release.
+      // The request continues for the rest of the batch, so release this value when it finishes. If the
+      // client has closed by then, nothing is left to release.
       storing.then((isStored) => isStored && this.#onDask.release(key), () => this.#disown(key))
         .catch(() => {});
       if (error instanceof CommClosed) this.#host.checkOpen();
@@ -304,7 +319,9 @@ export class Scatterer {
     }
   }
 
-  /** Resolves to false if no worker runs, or if any of the values is refused. */
+  /**
+   * Sends a batch to Dask's scheduler. Resolves to false if no worker is running, or any value is refused.
+   */
   async #sendToDask(data: Values): Promise<boolean> {
     try {
       await this.#request({ data });
@@ -316,8 +333,8 @@ export class Scatterer {
   }
 
   /**
-   * Releases a value that the scheduler may have stored though the request failed. It does so a round trip
-   * later: by then the scheduler has seen the end of the request's link, and stores nothing more.
+   * Releases a value that the scheduler may have stored although the request failed. The release is sent one
+   * round trip later: by then the scheduler has seen the request's connection close, and stores nothing more.
    */
   #disown(key: Key): void {
     const host = this.#host;
@@ -327,7 +344,8 @@ export class Scatterer {
       host.future(host.desire(key)).release();
       asked.release();
     };
-    host.waitFor([stateOf(asked)], undefined).then(release, release); // the end of the session ends it, too
+    // The wait also ends when the session closes.
+    host.waitFor([stateOf(asked)], undefined).then(release, release);
   }
 
   /** Waits for the scheduler's report. */
@@ -342,10 +360,10 @@ export class Scatterer {
   }
 
   /**
-   * Chooses workers: those of TypeScript, if there are any. For Python's, which can't read all that this
-   * package writes, the payload is converted. Returns whether they can be given it without the scheduler.
+   * Chooses workers, preferring TypeScript ones. For Python workers the payload is converted, as they can't
+   * read all formats of this package. `isDirect` is whether the payload can bypass the scheduler.
    *
-   * @throws {SerializationError} If Python has no equivalent of a part.
+   * @throws {SerializationError} If a part of the value has no Python equivalent.
    */
   async #place(
     payload: Serialized,
@@ -358,11 +376,11 @@ export class Scatterer {
     if (now !== null) return [now, payload, true];
     const all = await host.runningWorkers(1, names, { signal });
     const later = await this.#ofTypescript(names, signal);
-    // Python's workers may be about to free the same key: the scheduler knows, and waits for that.
+    // Python workers may be about to free the same key. The scheduler knows that and waits, so go through it.
     return later === null ? [all, convertForPython(payload), false] : [later, payload, true];
   }
 
-  /** Returns the workers of TypeScript that run now, of those with `names`; null if there are none. */
+  /** Returns the running TypeScript workers, restricted to `names` if given; null if there are none. */
   #ofTypescript(
     names: readonly string[] | null,
     signal: AbortSignal | undefined,
@@ -378,10 +396,10 @@ export class Scatterer {
   }
 
   /**
-   * Stores the payload on workers, and tells the scheduler.
+   * Stores the payload on workers, and informs the scheduler.
    *
-   * @param mayChooseAgain Whether it turns to those that run now if chosen workers are gone. It does so
-   * once: the value may be what kills them.
+   * @param mayChooseAgain Whether to choose new workers if the chosen ones are gone. That happens only once,
+   * because the value may be what kills them.
    */
   async #give(
     key: Key,
@@ -391,7 +409,7 @@ export class Scatterer {
     mayChooseAgain = true,
   ): Promise<Future<unknown>> {
     const { broadcast = false, workers: names = null, copy = true } = options;
-    // Uncopied memory is the program's again after an abort, when a joint request may still read it.
+    // With `copy: false` the caller may reuse its buffer after an abort, while a batch still reads it.
     if (this.#host.isPython && isAnywhere(options) && copy && value.nbytes <= SMALL_BYTES) {
       const stored = await this.#tryJointly(key, value, signal);
       if (stored !== undefined) return stored;
@@ -404,7 +422,7 @@ export class Scatterer {
       const few = { ...options, broadcast: COPIES_SENT };
       const future = await this.#give(key, value, few, signal, mayChooseAgain);
       if (await this.#passOn(future, payload, options, signal)) return future;
-      future.release(); // the report of its loss may still be on its way
+      future.release(); // the value was lost, but that report may not have arrived yet
     }
     if (this.#shouldRelay(payload, candidates, copies)) {
       const stored = await this.#tryThroughScheduler(key, payload, options, signal);
@@ -422,7 +440,9 @@ export class Scatterer {
     }
   }
 
-  /** Sends the payload to `copies` of the workers, and tells the scheduler. Undefined if none took it. */
+  /**
+   * Sends the payload to `copies` workers, and informs the scheduler. Returns undefined if none accepted it.
+   */
   async #giveDirectly(
     key: Key,
     payload: Serialized,
@@ -436,7 +456,8 @@ export class Scatterer {
     const give = async (worker: Address, values: Values) => {
       if (failure !== undefined || !routes.shouldDial(worker)) return false;
       try {
-        // An abort ends the link of its request, and with it the values of others.
+        // An abort closes the request's connection, which would fail a whole batch: don't batch with a
+        // signal.
         const taken = await (signal === undefined
           ? this.#toWorkers.store(worker, key, payload)
           : this.#sendTo(worker, values, signal));
@@ -455,15 +476,15 @@ export class Scatterer {
       const announced = this.#host.announce({ key, workers: holders, nbytes: payload.nbytes, frees });
       const future = this.#host.future(announced);
       if (failure === undefined) return future;
-      future.release(); // else the workers that took the value would keep it for ever
+      future.release(); // otherwise the workers that accepted the value would keep it forever
     }
     if (failure !== undefined) throw failure;
     return undefined;
   }
 
   /**
-   * Has workers copy a value from each other until enough hold it. Those that fail to are sent it. Returns
-   * false if it was lost with its first holders.
+   * Has workers replicate a value among themselves until enough hold it, and uploads it to those that fail.
+   * Returns false if the value was lost with its first holders.
    */
   async #passOn(
     future: Future<unknown>,
@@ -476,18 +497,20 @@ export class Scatterer {
     const { replicate, who_has } = SCHEDULER_OPERATIONS;
     const { key } = stateOf(future);
     try {
-      // The first copies took a while, and the request is refused if it names a worker that has left.
+      // List the workers again: the first uploads took a while, and naming a departed worker fails the
+      // request.
       const workers = await this.#ofTypescript(names ?? null, signal);
       if (workers === null) return true;
       const n = copiesOf(broadcast, workers.length);
       const request = { keys: [key], n, workers, delete: false };
       const reply = await pool.call(schedulerAddress, replicate, request, signal);
       const holders = new Set((await pool.call(schedulerAddress, who_has, { keys: [key] }, signal))[key]);
-      if (holders.size === 0) return false; // Dask's scheduler replies as for success
+      if (holders.size === 0) return false; // Dask's scheduler reports success even then
       if (reply?.status !== "partial-fail") return true;
       const lacking = workers.filter((worker) => !holders.has(worker));
       const missing = Math.max(n - (workers.length - lacking.length), 0);
-      (await this.#giveDirectly(key, payload, lacking, missing, signal))?.release(); // `future` keeps them
+      // `future` keeps these replicas alive.
+      (await this.#giveDirectly(key, payload, lacking, missing, signal))?.release();
     } catch (error) {
       if (signal?.aborted === true || !(isLinkFailure(error) || error instanceof RpcError)) {
         future.release();
@@ -498,7 +521,10 @@ export class Scatterer {
     return true;
   }
 
-  /** The last try. An order to free the value may be slow to reach a worker: the scheduler waits for that. */
+  /**
+   * The last attempt goes through the scheduler, which waits for `free-keys` messages that are still in
+   * flight.
+   */
   async #giveLast(
     key: Key,
     value: Serialized,
@@ -509,11 +535,11 @@ export class Scatterer {
     return await this.#throughScheduler(key, payload, candidates, options, signal);
   }
 
-  /** Whether a large value takes the way through the scheduler. A small one has tried that before. */
+  /** Whether to send a large value through the scheduler. For a small value that was tried already. */
   #shouldRelay({ nbytes }: Serialized, [worker]: readonly Address[], copies: number): boolean {
     const { routes } = this.#host;
     if (nbytes <= SMALL_BYTES) return false;
-    // Of a broadcast from far away, one copy goes the long way, not one for each worker.
+    // For a broadcast over a slow network, upload one copy instead of one per worker.
     if (routes.isCutOff || (routes.isFar && copies > 1)) return true;
     return worker !== undefined && routes.relaysWhileProbing(nbytes, worker);
   }
@@ -526,7 +552,7 @@ export class Scatterer {
     { broadcast = false, workers: names }: ScatterOptions,
     signal: AbortSignal | undefined,
   ): Promise<Future<unknown>> {
-    // Dask's own scheduler fails if a worker that is named has left since.
+    // Dask's scheduler fails if a listed worker has left in the meantime.
     const workers = this.#host.isPython && names === undefined ? null : candidates;
     try {
       await this.#request({ data: { [key]: payload }, workers, broadcast }, signal);
@@ -537,7 +563,7 @@ export class Scatterer {
     }
   }
 
-  /** Returns the worker's answer; undefined if it did not take the values. */
+  /** Sends values to one worker. Returns its reply; undefined if it did not accept them. */
   async #sendTo(
     worker: Address,
     data: Values,
@@ -562,11 +588,12 @@ export class Scatterer {
 }
 
 /**
- * Returns a payload that both languages read.
+ * Serializes a value in a format that both TypeScript and Python workers read.
  *
- * @throws {SerializationError} If Python has no equivalent of a part.
+ * @throws {SerializationError} If a part of the value has no Python equivalent.
  */
 function serializeForBoth(value: unknown): Serialized {
-  const payload = serializeWithoutColumns(value); // it refuses more than a pickle does, such as shared memory
+  // This step also rejects values that pickling would accept, such as shared memory.
+  const payload = serializeWithoutColumns(value);
   return payload.header["serializer"] === "dask" ? payload : pickleValue(value);
 }

@@ -35,7 +35,7 @@ async function namedToDask(options: ScatterOptions): Promise<unknown[]> {
   return named;
 }
 
-Deno.test("Scatterer names no workers to Dask's own scheduler unless it has to: one may have left since", async () => {
+Deno.test("Scatterer lists workers to Dask's scheduler only if it must, since one may have left", async () => {
   assertEquals(await namedToDask({}), Array(6).fill(null));
   assertEquals(await namedToDask({ broadcast: true }), Array(6).fill(null));
   assertEquals(await namedToDask({ workers: ["w1"] }), Array(6).fill([WORKER]));
@@ -83,7 +83,7 @@ function onDask(parts: Partial<ScatterHost> = {}) {
   return { scatterer: new Scatterer(host), session, news };
 }
 
-Deno.test("Scatterer says that the client is closed if that ends a request to Dask's own scheduler", async () => {
+Deno.test("Scatterer reports a closed client if closing aborts a request to Dask's scheduler", async () => {
   const { scatterer, session, news } = onDask();
   const storing = scatterer.scatter(1, {});
   const [request] = await news();
@@ -92,7 +92,7 @@ Deno.test("Scatterer says that the client is closed if that ends a request to Da
   await assertRejects(() => storing, Error, "This client is closed");
 });
 
-Deno.test("Scatterer lets a value that a worker of Python can't read fail no other", async () => {
+Deno.test("Scatterer fails only the value that a Python worker can't read", async () => {
   const { scatterer, news } = onDask();
   const ends = Promise.allSettled([scatterer.scatter(1, {}), scatterer.scatter(new Float64Array(1), {})]);
   const error = new RpcError(WORKER as Address, "scatter", { name: "ImportError", message: "No numpy" });
@@ -104,7 +104,7 @@ Deno.test("Scatterer lets a value that a worker of Python can't read fail no oth
   assertEquals((await ends).map(({ status }) => status), ["fulfilled", "rejected"]);
 });
 
-Deno.test("Scatterer releases a value that was given up only when no other call stores it", async () => {
+Deno.test("Scatterer releases the value of an aborted call only when no other call stores it", async () => {
   const { scatterer, session, news } = onDask();
   const ended = new AbortController();
   const givenUp = scatterer.scatter(1, { signal: ended.signal });
@@ -121,7 +121,7 @@ Deno.test("Scatterer releases a value that was given up only when no other call 
   assertEquals(session.releases, 1);
 });
 
-Deno.test("Scatterer keeps a value for another call when one that went alone gives up", async () => {
+Deno.test("Scatterer keeps a value for another call when an unbatched call aborts", async () => {
   const { scatterer, session, news } = onDask();
   const givenUp = scatterer.scatter(1, { broadcast: true });
   const kept = scatterer.scatter(1, { workers: [WORKER] });
@@ -134,7 +134,7 @@ Deno.test("Scatterer keeps a value for another call when one that went alone giv
   assertEquals([session.futures, session.releases], [0, 1]);
 });
 
-Deno.test("Scatterer keeps a value for another call when one gives up its wait for the report", async () => {
+Deno.test("Scatterer keeps a value for another call when one aborts while waiting for the report", async () => {
   const reports = [() => Promise.reject(new Error("no need"))];
   const { scatterer, session, news } = onDask({ waitFor: () => reports.pop()?.() ?? Promise.resolve() });
   const givenUp = scatterer.scatter(1, { broadcast: true });

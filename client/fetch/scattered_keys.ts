@@ -1,7 +1,7 @@
 /**
- * Keys of values that are scattered to Dask's own scheduler. It frees a value by other links than it stores
- * one, so a late release would take away a value that has come again under the same key. Hence a value that
- * the client has released gets a new key there.
+ * Chooses keys for values that are scattered to Dask's Python scheduler. That scheduler frees and stores
+ * values over different connections, so a late release could delete a value that was stored again under the
+ * same key. A value that the client has released therefore gets a new key.
  *
  * @module
  */
@@ -13,10 +13,12 @@ import type { Future } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { keyOf } from "../submit/token.ts";
 
-/** Values that are remembered. With more, any value may be a forgotten one that was just released. */
+/**
+ * Maximum number of remembered values. Once one is evicted, every unknown value counts as recently released.
+ */
 const REMEMBERED = 10_000;
 
-/** A client's session, as far as it is used here. */
+/** The parts of a session that this module uses. */
 interface Host {
   readonly platform: { readonly ids: Ids };
   get(key: Key): KeyState | undefined;
@@ -24,24 +26,27 @@ interface Host {
   future(state: KeyState): Future<unknown>;
 }
 
-/** A value that is on its way. */
+/** A value that is being uploaded. */
 interface Storing {
   readonly key: Key;
-  /** Number of calls that store it. */
+  /** Number of calls that are storing the value. */
   calls: number;
-  /** Keeps the key from being released until all of them have ended. */
+  /** Keeps the key from being released until all these calls have finished. */
   hold: Future<unknown> | undefined;
-  /** Whether a request failed that may have stored it. */
+  /** Whether a request failed that may nevertheless have stored the value. */
   isDisowned: boolean;
 }
 
-/** Chooses the keys of a client's values. Most maps are by the key that was made from a value. */
+/**
+ * Chooses the keys of a client's scattered values. Unless noted, its maps are indexed by the value's hash
+ * key.
+ */
 export class ScatteredKeys {
   readonly #host: Host;
-  /** The key under which a value was stored last, or may have been. */
+  /** The key under which each value was last stored, or may have been. */
   readonly #last = new TextMap<Key, Key>();
   readonly #storing = new TextMap<Key, Storing>();
-  /** By the key that is stored; also those that no later call may join. */
+  /** Uploads by the key that is actually stored, including uploads that later calls may no longer join. */
   readonly #underWay = new TextMap<Key, Storing>();
   #hasForgotten = false;
 
@@ -49,7 +54,7 @@ export class ScatteredKeys {
     this.#host = host;
   }
 
-  /** Calls `store` with a key that no release is on its way for. A new one begins with `name`. */
+  /** Calls `store` with a key that has no release in flight. A new key has the prefix `name`. */
   async store(
     hashed: Key,
     name: string,
@@ -75,7 +80,7 @@ export class ScatteredKeys {
     }
   }
 
-  /** Releases a value that was stored for a call that has given up, once no other call stores it. */
+  /** Releases a value that was stored for an aborted call, once no other call is storing it. */
   release(key: Key): void {
     const storing = this.#underWay.get(key);
     if (storing === undefined) this.#hold(key).release();
@@ -83,8 +88,8 @@ export class ScatteredKeys {
   }
 
   /**
-   * The same for a value that may not be stored. It gets no hold meanwhile: the client releases a key that
-   * the scheduler says it does not know, and by then another call may have stored it.
+   * Like `release`, for a value that may not have been stored. No Future is held meanwhile: the client
+   * releases a key that the scheduler reports as unknown, and by then another call may have stored it.
    */
   disown(key: Key): void {
     const storing = this.#underWay.get(key);
@@ -92,7 +97,7 @@ export class ScatteredKeys {
     else storing.isDisowned = true;
   }
 
-  /** Chooses the key for calls that store one value at the same time. */
+  /** Chooses the key for concurrent calls that store the same value. */
   #begin(hashed: Key, name: string): Storing {
     const last = this.#last.get(hashed) ?? (this.#hasForgotten ? hashed : undefined);
     const held = last !== undefined && this.#host.get(last)?.status === "finished" ? last : undefined;

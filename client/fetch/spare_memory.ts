@@ -1,7 +1,7 @@
 /**
- * Memory for copies of large values. New memory takes the machine several times as long as the copying: each
- * page has to be found and cleared. So the memory of the last copy is used again, if it is still there. Until
- * then it is garbage like any other, and can be collected.
+ * Reuses the buffer for copies of large scattered values. Fresh memory costs several times as much as the
+ * copy itself, because each page must be mapped and zeroed. The last buffer is held weakly, so it can still
+ * be garbage collected.
  *
  * @module
  */
@@ -10,17 +10,17 @@ import { assert } from "../../internal/assert.ts";
 import { isolated } from "../../protocol/framing/payload_copies.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 
-/** Smaller copies always get new memory. */
+/** Minimum size in bytes for buffer reuse; smaller copies always get a new buffer. */
 const LARGE = 2 ** 20;
 
-/** Makes copies, one after the other in the same memory if it can. */
+/** Copies payloads, reusing the previous buffer when it can. */
 export class SpareMemory {
   readonly #isKept: boolean;
   #last: WeakRef<ArrayBufferLike> | undefined;
-  /** Bytes of it. */
+  /** Size of `#last` in bytes. */
   #size = 0;
 
-  /** @param isKept Whether workers keep the copies themselves: then each has memory of its own. */
+  /** @param isKept Whether in-process workers keep the copies; buffers are never reused then. */
   constructor(isKept: boolean) {
     this.#isKept = isKept;
   }
@@ -43,7 +43,7 @@ export class SpareMemory {
     return new Serialized(payload.header, frames);
   }
 
-  /** Takes the memory of a copy back. Nobody may read it from now on. */
+  /** Returns a copy's buffer for reuse. The copy must not be read afterwards. */
   giveBack(copy: Serialized): void {
     const memory = copy.frames[0]?.buffer;
     if (this.#isKept || memory === undefined || memory.byteLength < LARGE) return;

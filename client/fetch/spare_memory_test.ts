@@ -8,7 +8,7 @@ function payload(...sizes: number[]): Serialized {
   return new Serialized({ serializer: "dask" }, sizes.map((size, i) => new Uint8Array(size).fill(i + 1)));
 }
 
-Deno.test("SpareMemory copies into the memory that was given back", () => {
+Deno.test("SpareMemory reuses a returned buffer", () => {
   const memory = new SpareMemory(false);
   const first = memory.copy(payload(2 * MIB, 0, 5));
   memory.giveBack(first);
@@ -18,7 +18,7 @@ Deno.test("SpareMemory copies into the memory that was given back", () => {
   assert(second.frames[0]?.buffer === first.frames[0]?.buffer);
 });
 
-Deno.test("SpareMemory gives memory to one copy at a time", () => {
+Deno.test("SpareMemory lends a buffer to one copy at a time", () => {
   const memory = new SpareMemory(false);
   const first = memory.copy(payload(MIB));
   memory.giveBack(first);
@@ -27,7 +27,7 @@ Deno.test("SpareMemory gives memory to one copy at a time", () => {
   assert(second.frames[0]?.buffer !== third.frames[0]?.buffer);
 });
 
-Deno.test("SpareMemory does not squeeze a larger value into it", () => {
+Deno.test("SpareMemory does not reuse a buffer that is too small", () => {
   const memory = new SpareMemory(false);
   memory.giveBack(memory.copy(payload(MIB)));
   const larger = payload(2 * MIB);

@@ -1,6 +1,6 @@
 /**
- * Lets a few values at a time be on their way to a worker. Its time to take one must not run while that waits
- * behind thousands of others in this client.
+ * Limits the concurrent uploads to each worker. An upload's timeout must not run while it is queued behind
+ * thousands of others in this client.
  *
  * @module
  */
@@ -10,21 +10,21 @@ import { TimeoutError } from "../../internal/errors.ts";
 import { Gate } from "../../internal/async/gate.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
 
-/** Uploads at a time to one worker. */
+/** Maximum number of concurrent uploads to one worker. */
 export const UPLOADS_MAX = 16;
-/** An upload counts once for so many of its bytes: a worker can't write to disk what is still arriving. */
+/** An upload takes one slot per 8 MiB, because a worker can't spill data that is still arriving. */
 const UPLOAD_BYTES = 8 * 2 ** 20;
-/** But at most so often, so that one alone holds up no other. */
+/** Maximum number of slots for one upload, so that a single large one does not block all others. */
 const WEIGHT_MAX = UPLOADS_MAX / 2;
 
 /** The uploads of one client. */
 export class Uploads {
-  /** By worker; `taken` counts the uploads that succeeded. */
+  /** The upload queue of each worker; `taken` counts its successful uploads. */
   readonly #lines = new Map<Address, { readonly gate: Gate; taken: number }>();
 
   /**
-   * Calls `upload` when it is its turn. If one times out or is refused, and the worker has taken no other
-   * meanwhile, those that wait for that worker fail with it.
+   * Calls `upload` when slots are free. If an upload times out or is refused, and the worker has accepted no
+   * other meanwhile, all uploads that are queued for that worker fail with the same error.
    */
   async inTurn<T>(
     worker: Address,
@@ -44,7 +44,8 @@ export class Uploads {
       line.taken++;
       return reply;
     } catch (error) {
-      // Else the times of the failures would add up. The time-out of a caller says nothing about the worker.
+      // Fail the queue too, or the timeouts would add up. A caller's own timeout says nothing about the
+      // worker.
       const isSlowFailure = error instanceof TimeoutError || error instanceof CommAuthError;
       if (isSlowFailure && line.taken === taken && signal?.aborted !== true) gate.turnAway(error);
       throw error;

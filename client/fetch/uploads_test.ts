@@ -6,7 +6,7 @@ import { Uploads, UPLOADS_MAX } from "./uploads.ts";
 
 const worker = "tcp://127.0.0.1:1" as Address;
 
-Deno.test("Uploads that wait fail with one that times out, unless its caller gave up", async () => {
+Deno.test("Queued uploads fail with one that times out, unless its caller aborted", async () => {
   for (const signal of [undefined, AbortSignal.abort()]) {
     const uploads = new Uploads();
     const late = () => uploads.inTurn(worker, () => Promise.reject(new TimeoutError("late")), signal);
@@ -17,7 +17,7 @@ Deno.test("Uploads that wait fail with one that times out, unless its caller gav
   }
 });
 
-Deno.test("Uploads that wait go on after a failure, if the worker has taken a value meanwhile", async () => {
+Deno.test("Queued uploads continue after a failure, if the worker accepted a value meanwhile", async () => {
   const uploads = new Uploads();
   const ends = Array.from({ length: UPLOADS_MAX + 2 }, () => Promise.withResolvers<string>());
   const all = ends.map(({ promise }) => uploads.inTurn(worker, () => promise, undefined).catch(String));
@@ -29,7 +29,7 @@ Deno.test("Uploads that wait go on after a failure, if the worker has taken a va
   assertEquals((await Promise.all(all)).at(-1), "taken");
 });
 
-Deno.test("Uploads that wait fail with one that the worker refuses", async () => {
+Deno.test("Queued uploads fail with one that the worker refuses", async () => {
   const uploads = new Uploads();
   let dials = 0;
   const refused = () => (dials++, Promise.reject(new CommAuthError(worker, "refused")));
@@ -37,7 +37,7 @@ Deno.test("Uploads that wait fail with one that the worker refuses", async () =>
   assertEquals(dials, UPLOADS_MAX);
 });
 
-Deno.test("Uploads has the fewer values on their way the larger they are", async () => {
+Deno.test("Uploads allows fewer concurrent uploads for larger values", async () => {
   for (const [sizes, wanted] of [[[0], 16], [[8], 16], [[32], 4], [[1000], 2], [[8, 56], 4]] as const) {
     const uploads = new Uploads();
     let [open, most] = [0, 0];

@@ -1,5 +1,6 @@
 /**
- * The values of tasks: waits for their ends, has `results.ts` fetch them, and begins again if one is lost.
+ * Gets the values of tasks: waits for the tasks, fetches their results with `results.ts`, and starts over if
+ * a result is lost.
  *
  * @module
  */
@@ -24,7 +25,7 @@ interface Host {
   errorOf(state: KeyState): Error;
 }
 
-/** What it needs from the performer of the client's state machine. */
+/** What {@linkcode TaskValues} needs from the driver of the client's state machine. */
 interface Machine {
   has(state: KeyState): boolean;
   handle(stimuli: readonly ClientStimulus[]): unknown;
@@ -50,12 +51,13 @@ export class TaskValues {
     for (;;) {
       await this.#host.waitFor(states, deadline);
       for (const state of states) if (!this.#isAvailable(state, fetched)) throw this.#host.errorOf(state);
-      if (areHere(states, fetched)) return valuesOf(states, fetched); // small ones came with their reports
+      // Small results were inlined in their reports.
+      if (areHere(states, fetched)) return valuesOf(states, fetched);
       const missing = await this.#bring(states, fetched, rounds, deadline.signal, ahead);
       const [first] = missing;
       if (first === undefined) {
         if (areHere(states, fetched)) return valuesOf(states, fetched);
-        continue; // a result from a report was lost while the others were fetched
+        continue; // an inlined result was lost while the others were fetched
       }
       const pause = rounds.failed(first, (worker) => this.#fetcher.failureOf(worker));
       await this.#host.platform.clock.sleep(pause, deadline.signal);
@@ -63,7 +65,7 @@ export class TaskValues {
     }
   }
 
-  /** Whether the result of an ended task is available: it was fetched, or this client still wants it. */
+  /** Whether the result of an ended task is available: it was fetched, or this client still holds its key. */
   #isAvailable(state: KeyState, fetched: Fetched): boolean {
     if (state.ended && state.status !== "finished") return false;
     return state.result !== undefined || fetched.has(state) || this.#machine.has(state);
@@ -80,10 +82,10 @@ export class TaskValues {
       return await this.#fetcher.fetch(states, fetched, signal, ahead);
     } catch (error) {
       if (!(error instanceof CommClosed)) throw error;
-      // Closing released them.
+      // Closing the client cancelled the tasks.
       for (const state of states) if (state.status === "cancelled") throw this.#host.errorOf(state);
       this.#host.checkOpen();
-      // The client's own link may have broken as well, which is noticed a moment later.
+      // The scheduler stream may have broken too, which is noticed a moment later.
       await this.#host.platform.clock.sleep(rounds.broke(error), signal);
       await this.#host.whenBack(signal);
       return [];

@@ -1,7 +1,6 @@
 /**
- * Whether a client is far from its cluster, and whether it reaches workers
- * (`docs/decisions/0118-distant-clients.md`). `results.ts`, `scatter.ts` and `../actors.ts` choose by that
- * between a worker and the scheduler.
+ * Tracks whether a client has high latency to its cluster, and whether it can reach workers. `results.ts`,
+ * `scatter.ts` and `../actors.ts` use this to choose between a direct request and one through the scheduler.
  *
  * @module
  */
@@ -17,46 +16,48 @@ import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
 
 const logger = getLogger("distributed.client");
 
-/** Limits for dialling a worker. They are low, because the scheduler can do the same work. */
+/** Limits for dialling a worker. They are low, because the scheduler can relay the request instead. */
 export const SHORT_DIAL: DialLimits = { timeout: 2000, tries: 1 };
-/** Dials that must fail before all workers count as out of reach. A single worker may just be gone. */
+/** Number of failed dials before all workers count as unreachable. A single worker may just be gone. */
 const FAILURES_MIN = 2;
-/** Bytes of results that a distant client gets through the scheduler at a time: a new link takes longer. */
+/**
+ * Maximum bytes per fetch that a high-latency client relays, which is faster than opening a new connection.
+ */
 const RELAYED_BYTES = 8 * 2 ** 20;
-/** The same for results and values, until a worker was reached: the dial may also be in vain. */
+/** Maximum bytes that are relayed, in either direction, before any worker was reached: a dial may fail. */
 const UNTRIED_BYTES = 64 * 2 ** 20;
-/** Milliseconds for which a silent worker is not asked for results. */
+/** Milliseconds for which an unresponsive worker is not asked for results. */
 const SILENT_MS = 60_000;
 /** First and longest pause between two probes, in milliseconds. */
 const PROBE_MS = { first: 1000, most: 60_000 };
-/** The request of a probe. */
+/** A `get_data` request for no keys, used as a probe. */
 const NO_RESULTS = { keys: [], who: null };
 
 /** What {@linkcode WorkerRoutes} needs from its session. */
 export interface RouteParts {
   /** Connections to workers. */
   readonly pool: Pick<ConnectionPool, "call" | "openComms">;
-  /** Time. */
+  /** The clock for probes and back-off. */
   readonly clock: Pick<Clock, "now">;
-  /** Whether the program lets its client dial workers. Default: true. */
+  /** Whether the client may dial workers (`directToWorkers`). Default: true. */
   readonly mayDial?: boolean;
-  /** Whether the scheduler says that it can ask workers for its clients. Default: false. */
+  /** Whether the scheduler can relay requests to workers. Default: false. */
   readonly relays?: boolean | undefined;
-  /** How far the scheduler is. Default: near. */
+  /** The latency class of the scheduler. Default: low latency. */
   readonly distance?: Pick<Distance, "isFar"> | undefined;
 }
 
-/** What a client has learnt about its ways to workers. */
+/** A client's knowledge of which workers it can reach directly. */
 export class WorkerRoutes {
   readonly #parts: RouteParts;
-  /** Whether any worker ever took a link. From then on, failures are those of single workers. */
+  /** Whether any worker has accepted a connection. After that, a failure only concerns that one worker. */
   #hasReached = false;
   #failures = 0;
   #lastFailure: { readonly worker: Address; readonly time: number } | undefined = undefined;
-  /** When the next probe may begin. */
+  /** Earliest time of the next probe. */
   #probeAt = 0;
   #probePauseMs = PROBE_MS.first;
-  /** Workers that gave no results in time, with the time until which they are not asked again. */
+  /** Workers that timed out, each with the time until which it is skipped. */
   readonly #silent = new Map<Address, number>();
   #isGatherRefused = false;
 
@@ -64,42 +65,49 @@ export class WorkerRoutes {
     this.#parts = parts;
   }
 
-  /** Whether round trips are dear. The scheduler then is the quicker way for small values and broadcasts. */
+  /**
+   * Whether latency is high. Relaying through the scheduler is then faster for small values and broadcasts.
+   */
   get isFar(): boolean {
     return this.#parts.relays === true && this.#parts.distance?.isFar === true;
   }
 
-  /** Whether a failed dial may mean that the client reaches no worker, though the scheduler does. */
+  /**
+   * Whether a failed dial may mean that only the scheduler can reach workers, because none was reached yet.
+   */
   get isInDoubt(): boolean {
     return this.#parts.relays === true && !this.#hasReached;
   }
 
-  /** Whether no worker is dialled: the program said so, or they are all out of reach. */
+  /** Whether workers are not dialled at all: `directToWorkers` is false, or none is reachable. */
   get isCutOff(): boolean {
     return this.#parts.mayDial === false || (this.isInDoubt && this.#failures >= FAILURES_MIN);
   }
 
-  /** Whether to dial a worker. If none is in reach, that is now and then tried again in the background. */
+  /** Whether to dial a worker. While none is reachable, this occasionally probes one in the background. */
   shouldDial(worker: Address): boolean { // hot: per result
     if (!this.isCutOff) return true;
     this.#probe(worker);
     return false;
   }
 
-  /** Whether to ask the scheduler first for results of this size. It may probe `holder`, who has one. */
+  /**
+   * Whether to fetch results of this size through the scheduler first. May probe `holder`, one of their
+   * workers.
+   */
   shouldGather(nbytes: number, holder: Address | undefined): boolean {
     if (!this.isFar || this.isCutOff || this.#isGatherRefused) return false;
     return nbytes <= RELAYED_BYTES || (holder !== undefined && this.relaysWhileProbing(nbytes, holder));
   }
 
-  /** Notes that the scheduler does not fetch results for this client. */
+  /** Records that the scheduler refuses to fetch results for this client. */
   noteGatherRefused(): void {
     this.#isGatherRefused = true;
   }
 
   /**
-   * Whether a distant client, which has reached no worker yet, passes this much through the scheduler. If so,
-   * `worker` is tried in the background, for later values.
+   * Whether a high-latency client that has reached no worker yet relays `nbytes` through the scheduler. If
+   * so, `worker` is probed in the background, for later transfers.
    */
   relaysWhileProbing(nbytes: number, worker: Address): boolean {
     if (!this.isFar || !this.isInDoubt || nbytes > UNTRIED_BYTES) return false;
@@ -107,22 +115,24 @@ export class WorkerRoutes {
     return true;
   }
 
-  /** Notes that a worker could not be dialled, or gave no results in time. */
+  /** Records that a worker could not be dialled, or did not deliver results in time. */
   noteSilent(worker: Address, error: CommTimeoutError): void {
     if (isFailedDial(error) && !this.isSilent(worker)) this.#dialOnceMore(worker);
     this.#silent.set(worker, this.#parts.clock.now() + SILENT_MS);
   }
 
-  /** A dial also fails if this program or the worker is busy meanwhile. An answer ends the silence. */
+  /**
+   * Dials again, because a dial also times out if either side is busy. A reply marks the worker responsive.
+   */
   #dialOnceMore(worker: Address): void {
-    // Not by `call`: a second failure of the same worker says nothing about the others.
+    // Bypass `call`: a second failure of the same worker says nothing about the others.
     this.#parts.pool.call(worker, WORKER_OPERATIONS.get_data, NO_RESULTS, undefined, SHORT_DIAL).then(() => {
       this.#hasReached = true;
       this.#silent.delete(worker);
     }, () => {});
   }
 
-  /** Whether a worker was silent a short while ago. */
+  /** Whether a worker timed out recently. */
   isSilent(worker: Address): boolean { // hot: per result
     const until = this.#silent.get(worker);
     if (until === undefined) return false;
@@ -131,7 +141,7 @@ export class WorkerRoutes {
     return false;
   }
 
-  /** As {@linkcode ConnectionPool.call}; it notes whether the worker was reached. */
+  /** Like {@linkcode ConnectionPool.call}, and records whether the worker was reached. */
   readonly call: ConnectionPool["call"] = async (worker, operation, request, signal, ...more) => {
     const began = this.#parts.clock.now();
     try {
@@ -140,16 +150,17 @@ export class WorkerRoutes {
       return reply;
     } catch (error) {
       if (isFailedDial(error)) this.#noteFailure(worker, began, error);
-      else if (signal?.aborted === true && this.isInDoubt) this.#probe(worker); // short waits tell nothing
+      // An early abort says nothing about reachability, so probe.
+      else if (signal?.aborted === true && this.isInDoubt) this.#probe(worker);
       throw error;
     }
   };
 
   #noteFailure(worker: Address, began: number, error: Error): void {
-    // The first requests to it may still be under way, and fill the network so that further dials are slow.
+    // Earlier requests to this worker may still be in flight, and congest the network so that dials time out.
     this.#hasReached ||= this.#parts.pool.openComms.some(({ peerAddress }) => peerAddress === worker);
     const last = this.#lastFailure;
-    if (last?.worker === worker && began <= last.time) return; // they waited together
+    if (last?.worker === worker && began <= last.time) return; // concurrent dials count as one failure
     this.#lastFailure = { worker, time: this.#parts.clock.now() };
     if (++this.#failures !== FAILURES_MIN || !this.isInDoubt) return;
     logger.warning(
@@ -158,7 +169,7 @@ export class WorkerRoutes {
     );
   }
 
-  /** Asks a worker for no results, if a probe is due. The pool ends the request when it closes. */
+  /** Sends an empty request to a worker, if a probe is due. Closing the pool aborts the request. */
   #probe(worker: Address): void {
     if (this.#parts.mayDial === false || this.#parts.clock.now() < this.#probeAt) return;
     this.#probeAt = Infinity;
@@ -169,7 +180,7 @@ export class WorkerRoutes {
   }
 }
 
-/** Whether a request failed because no link could be opened. Then it was not sent. */
+/** Whether a request failed because no connection could be opened, and so was never sent. */
 export function isFailedDial(error: unknown): error is CommTimeoutError {
   return error instanceof CommTimeoutError && !(error instanceof UnansweredError);
 }

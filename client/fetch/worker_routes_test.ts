@@ -8,7 +8,7 @@ import { WorkerRoutes } from "./worker_routes.ts";
 
 const [SCHEDULER, ONE, OTHER] = ["tcp://s:1", "tcp://a:1", "tcp://b:1"] as [Address, Address, Address];
 
-Deno.test("WorkerRoutes does not count workers as out of reach if one has a link already", async () => {
+Deno.test("WorkerRoutes does not count workers as unreachable if one is already connected", async () => {
   for (const peerAddress of [SCHEDULER, ONE]) {
     const pool = {
       call: (worker: Address) => Promise.reject(new CommTimeoutError(worker, "no answer")),

@@ -1,5 +1,5 @@
 /**
- * Names the body of a function by its content.
+ * The content hash that identifies a serialized function.
  *
  * @module
  */

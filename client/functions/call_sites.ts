@@ -1,10 +1,9 @@
 /**
- * Where functions come from: turns positions in a function that was sent to a worker into positions in the
- * program's files.
+ * Maps stack positions in a function that was sent to a worker back to positions in the user's source files.
  *
- * A function is sent as the text that V8 has of it. For TypeScript that text was compiled, so the function is
- * looked for in its file, compiled the same way, and the source map tells the line. A line is given only if
- * the function is found, and found once.
+ * A function is sent as the source that V8 holds. For TypeScript that source is compiled output, so the
+ * function is searched for in its file, compiled the same way, and the source map gives the line. A line is
+ * reported only if the function is found exactly once.
  *
  * @module
  */
@@ -18,47 +17,48 @@ import { type RawFrame, type Stack, withRawStacks } from "../../internal/v8/raw_
 import { runtime } from "../../internal/runtime.ts";
 import { localTexts } from "./module_graph.ts";
 
-/** Number of functions that are remembered. */
+/** Maximum number of remembered functions. */
 const SITES_MAX = 10_000;
-/** Characters before the function in the text that a worker evaluates: `"use strict";(`. */
+/** Number of characters before the function in the source that a worker evaluates: `"use strict";(`. */
 const PREFIX = 14;
-/** Maximum number of files in which a function is looked for. */
+/** Maximum number of files that are searched for a function. */
 const FILES_MAX = 1000;
-/** Frames of a stack that are looked at: up to four of this package, and the program's. */
+/** Number of stack frames to capture: up to four of this package, then those of user code. */
 const FRAMES_MAX = 6;
-/** The same where a function is refused, which is some calls deeper. */
+/** Number of stack frames to capture when a function is refused, which happens deeper in the stack. */
 const REFUSAL_FRAMES_MAX = 30;
 /**
- * Digits of a function's hash in the name of its text; see `worker/executor/guest/loading/load_function.ts`.
+ * Number of hash digits in a function's script name; see `worker/executor/guest/loading/load_function.ts`.
  */
 const DIGITS = 16;
 /**
- * Such as `at eval (task:inc/0123456789abcdef, <anonymous>:3:11)`; V8 names the outermost function "eval".
+ * Matches a frame such as `at eval (task:inc/0123456789abcdef, <anonymous>:3:11)`. V8 names the outermost
+ * function "eval".
  */
 const FRAME =
   /at (?:(async )?(?:(eval) \(|([^()]*) \()?)task:([^\s/()]*)\/([0-9a-f]{16})(?:, <anonymous>)?:(\d+):(\d+)\)?/;
 const MODULE = /^(?:file|https?):/;
-/** Frames of this package's client, and of what runs tasks that have a client, are no call sites. */
+/** URL prefixes of this package's client and worker code, whose frames are not call sites. */
 const OWN = ["client/", "worker/"].map((folder) => new URL(folder, PACKAGE).href);
-/** The same as paths, if they are some: V8 names files by their paths. */
+/** `OWN` as file paths, because V8 names some files by their paths. */
 const OWN_PATHS = OWN.filter((url) => url.startsWith("file:")).map((url) => fileURLToPath(url));
 const TYPESCRIPT = /\.[cm]?ts$/;
 
 /** A function that was submitted. */
 interface Site {
-  /** Its text, as V8 has it. */
+  /** The function's source, as V8 holds it. */
   readonly text: string;
-  /** Characters before the text in the source that was sent: a class is sent in a function that calls it. */
+  /** Number of characters before `text` in the source that was sent: a class is wrapped in a function. */
   readonly before: number;
-  /** Where the first functions with this text were submitted, each place once. */
+  /** The distinct places where the first functions with this source were submitted. */
   readonly calls: Call[];
-  /** Number of functions with this text whose calls were looked at. */
+  /** Number of function objects with this source whose call sites were captured. */
   looked: number;
-  /** Returns the place of a position in `text`; undefined until looked for, null if it can't be told. */
+  /** Maps a position in `text` to a file position; undefined before the search, null if the search failed. */
   places: Places | null | undefined;
 }
 
-/** A place in a program. */
+/** A position in user code. */
 interface Call {
   /** URL of the module, or its path. */
   readonly file: string;
@@ -68,26 +68,26 @@ interface Call {
 
 type Places = (line: number, column: number) => string | undefined;
 
-/** Number of stacks that are read at a time; that takes some milliseconds. */
+/** Maximum number of captured stacks that wait to be read; reading them takes a few milliseconds. */
 const UNREAD_MAX = 100;
 
-/** Calls a function soon, when nobody waits for what this thread does now. */
+/** Defers a function until it can't delay a message that was just sent. */
 export type Later = (act: () => void) => void;
 
 const sites = new Map<string, Site>();
-/** Sites whose stacks are not read yet. A stack holds on to objects of the program, so that is done soon. */
+/** Sites whose stacks have not been read yet. A stack keeps user objects alive, so it is read soon. */
 let unread: (readonly [site: Site, stack: Stack])[] = [];
 /**
- * Functions with the same text whose calls are looked at. One that is written in a loop is new in each round.
+ * Maximum number of captured call sites per source. A function literal in a loop is a new object each time.
  */
 const CALLS_MAX = 8;
 
 /**
- * Remembers where a function was submitted. Called once per function, by the submitting call, whose stack is
- * looked at from the caller of `inner` on. To read the stack takes longer than all the rest of a submit, so
- * that is done later.
+ * Records where a function was submitted. The submitting call invokes this once per function; the stack is
+ * captured from the caller of `inner` upwards. Reading a stack takes longer than the rest of a submit, so it
+ * is deferred.
  *
- * @param before Characters before `text` in the source that is sent.
+ * @param before Number of characters before `text` in the source that is sent.
  */
 export function rememberSite( // hot: per function
   hash: string,
@@ -97,14 +97,14 @@ export function rememberSite( // hot: per function
   before = 0,
 ): void {
   const digits = hash.slice(0, DIGITS);
-  let site = sites.get(digits); // of another function with the same text
+  let site = sites.get(digits); // exists if another function has the same source
   if (site === undefined) {
     if (sites.size >= SITES_MAX) sites.clear();
     sites.set(digits, site = { text, before, calls: [], looked: 0, places: undefined });
   }
   if (site.looked === CALLS_MAX) return;
   site.looked++;
-  site.places = undefined; // this one may be from another file
+  site.places = undefined; // this function may be from another file
   const stack: Stack = {};
   withRawStacks(() => Error.captureStackTrace(stack, inner), FRAMES_MAX);
   const count = unread.push([site, stack]);
@@ -112,19 +112,19 @@ export function rememberSite( // hot: per function
   else if (count === UNREAD_MAX) readStacks();
 }
 
-/** Notes that the function with `hash` has the same text and place as the one with `known`. */
+/** Records that the function with `hash` has the same source and call site as the one with hash `known`. */
 export function shareSite(hash: string, known: string): void {
   const site = sites.get(known.slice(0, DIGITS));
   if (site !== undefined) sites.set(hash.slice(0, DIGITS), site);
 }
 
-/** Returns file, line and column of the program's call that runs now, if that can be told. It is slow. */
+/** Returns file, line and column of the user code that is calling this package, if known. This is slow. */
 export function currentCall(): string | undefined {
   const call = runningCall();
   return call && `${urlOf(call)}:${call.position}`;
 }
 
-/** Returns the URL of the module of that call, if that can be told. It is slow. */
+/** Returns the URL of the user module that is calling this package, if known. This is slow. */
 export function callingFile(): string | undefined {
   const call = runningCall();
   return call && urlOf(call);
@@ -146,13 +146,13 @@ function readStacks(): void {
   }
 }
 
-/** Returns where the program called this package. */
+/** Returns the position where user code called this package. */
 function callOfProgram(stack: Stack): Call | undefined {
-  if (IS_BUNDLED) return undefined; // both are in one file
+  if (IS_BUNDLED) return undefined; // user code and this package are in one file
   const frames = withRawStacks(() => stack.stack, FRAMES_MAX);
   if (!Array.isArray(frames)) return undefined;
   for (const frame of frames as readonly RawFrame[]) {
-    const file = frame.getScriptNameOrSourceURL(); // a path for files that are no modules
+    const file = frame.getScriptNameOrSourceURL(); // a path for scripts that are not modules
     if (typeof file !== "string" || OWN.some((folder) => file.startsWith(folder))) continue;
     if (isAbsolute(file) ? OWN_PATHS.some((folder) => file.startsWith(folder)) : !MODULE.test(file)) continue;
     return { file, position: `${frame.getLineNumber()}:${frame.getColumnNumber()}` };
@@ -160,12 +160,12 @@ function callOfProgram(stack: Stack): Call | undefined {
   return undefined;
 }
 
-/** URL of the module; made when it is needed, as it takes longer than to find the call. */
+/** Returns the module's URL. It is computed on demand, as that takes longer than finding the call. */
 function urlOf({ file }: Call): string {
   return isAbsolute(file) ? pathToFileURL(file).href : file;
 }
 
-/** Returns a stack in which positions in functions that were sent are positions in this program's files. */
+/** Rewrites a remote stack so that positions in submitted functions refer to the user's source files. */
 export function withOwnLines(stack: string): string {
   return stack.split("\n").filter((frame) => !isBeforeText(frame)).map((frame) =>
     frame.replace(FRAME, (_, isAsync = "", isOutermost, inner, name, hash, line, column) => {
@@ -175,7 +175,7 @@ export function withOwnLines(stack: string): string {
   ).join("\n");
 }
 
-/** Whether a frame is in what this package wrote before the text of the program. */
+/** Whether a frame is in the wrapper code that this package put before the user's source. */
 function isBeforeText(frame: string): boolean {
   const [, , , , , hash = "", line, column] = FRAME.exec(frame) ?? [];
   return line === "1" && Number(column) <= PREFIX + (sites.get(hash)?.before ?? 0);
@@ -185,7 +185,8 @@ function placeOf(site: Site | undefined, line: number, column: number): string {
   const asSent = `line ${line} of the function as it was sent`;
   if (site === undefined) return asSent;
   if (unread.length > 0) readStacks();
-  if (site.places === undefined) site.places = find(site); // null is kept: a search reads all modules
+  // A failed search is cached as null, because a search reads all modules.
+  if (site.places === undefined) site.places = find(site);
   const place = site.places?.(line, column);
   if (place !== undefined) return place;
   const calls = site.calls.map((call) => `${urlOf(call)}:${call.position}`);
@@ -193,12 +194,12 @@ function placeOf(site: Site | undefined, line: number, column: number): string {
 }
 
 /**
- * Looks for a function in the files that submitted it, and in all local modules that these import. The same
- * text in two places could be either.
+ * Searches for a function in the files that submitted it, and in all local modules that they import. Returns
+ * null unless the source occurs exactly once.
  */
 function find({ text, before, calls, looked }: Site): Places | null {
   const files = calls.map(urlOf);
-  // Later calls were not looked at, and can be anywhere in the program.
+  // Later call sites were not captured, and can be anywhere in the program.
   if (looked === CALLS_MAX && files.length > 0) files.push(runtime.mainModule);
   const [found, second] = occurrencesOf(text, files).take(2);
   if (found === undefined || second !== undefined) return null;
@@ -206,11 +207,11 @@ function find({ text, before, calls, looked }: Site): Places | null {
   return (line, column) => places(line, line === 1 ? column - before : column);
 }
 
-/** A place where the text of a function stands. */
+/** An occurrence of a function's source in a module. */
 export interface Occurrence {
   /** URL of the module. */
   readonly file: string;
-  /** The module as V8 has it, or as TypeScript if the runtime blanks out types. */
+  /** The module's code as V8 holds it, or its TypeScript source if the runtime replaces types by spaces. */
   readonly code: string;
   /** Offset of the function in `code`. */
   readonly at: number;
@@ -218,7 +219,7 @@ export interface Occurrence {
   readonly isCompiled: boolean;
 }
 
-/** Yields each place of a function's text in `files`, and in the local modules that these import. */
+/** Yields each occurrence of a function's source in `files`, and in the local modules that they import. */
 export function* occurrencesOf(text: string, files: readonly string[]): Generator<Occurrence> {
   const words = wordsOf(text);
   for (const [url, source] of localTexts(files, resolveOrSkip).take(FILES_MAX)) {
@@ -226,14 +227,16 @@ export function* occurrencesOf(text: string, files: readonly string[]): Generato
   }
 }
 
-/** Resolves by the import map of this program. Names come from its modules, not from this one. */
+/**
+ * Resolves a specifier by the program's import map. The specifiers come from user modules, not from this one.
+ */
 function resolveOrSkip(name: string): string {
   return tryResolveHere(name) ?? `unknown:${name}`;
 }
 
 /**
- * Returns the longest words of a function. A file without one of them can't have the function, and need not
- * be compiled, which takes milliseconds.
+ * Returns the longest identifiers of a function. A file that lacks one of them can't contain the function,
+ * which saves compiling it (milliseconds per file).
  */
 function wordsOf(text: string): string[] {
   const words = new Set(text.match(/(?<![\\\w$])[A-Za-z_$][\w$]{2,}/g));
@@ -250,7 +253,7 @@ function findIn(file: string, source: string, text: string, words: readonly stri
     const starts = isTypeScript && compiled === undefined ? blankedIn(code, text) : startsIn(code, text);
     return Array.from(starts.take(2), (at) => ({ file, code, at, isCompiled: compiled !== undefined }));
   } catch {
-    return []; // it can't be compiled here
+    return []; // the file can't be compiled here
   }
 }
 
@@ -258,7 +261,10 @@ function* startsIn(code: string, text: string): Generator<number> {
   for (let at = code.indexOf(text); at >= 0; at = code.indexOf(text, at + 1)) yield at;
 }
 
-/** Node runs TypeScript with blanks in place of types, so that all else stays where it is. */
+/**
+ * Yields the offsets of `text` in TypeScript `code` on Node, which replaces types by spaces and moves
+ * nothing.
+ */
 function* blankedIn(code: string, text: string): Generator<number> {
   for (let at = 0; at + text.length <= code.length; at++) {
     let same = 0;
@@ -281,7 +287,7 @@ function placesAt({ file, code, at, isCompiled }: Occurrence): Places {
   };
 }
 
-/** Returns a function from lines and columns of compiled code, from 0, to those of its source. */
+/** Returns a function that maps zero-based lines and columns of compiled code to those of its source. */
 function mapOf(code: string): (line: number, column: number) => [number, number] | undefined {
   const [, encoded = ""] = /sourceMappingURL=data:application\/json;base64,(\S+)/.exec(code) ?? [];
   const map = new SourceMap(JSON.parse(atob(encoded)));

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { pathToFileURL } from "node:url";
 import { rememberSite, withOwnLines } from "./call_sites.ts";
 
-Deno.test("withOwnLines looks only once for a function that it can't find", async () => {
+Deno.test("withOwnLines searches only once for a function that it can't find", async () => {
   const hash = "0123456789abcdef";
   // Files of this folder are no call sites.
   const file = await Deno.makeTempFile({ suffix: ".mjs" });

@@ -1,6 +1,6 @@
 /**
- * Names that compilers, bundlers and tools for tests put into a function. Its author never wrote them, and
- * can neither pass nor declare them.
+ * Handles identifiers that compilers, bundlers and test tools inject into a function. The author never wrote
+ * them, and can neither pass nor declare them.
  *
  * @module
  */
@@ -10,23 +10,26 @@ import type { NameUse } from "../../internal/syntax/free_variables.ts";
 import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/node.ts";
 import { TASK_NAMES } from "./thread_globals.ts";
 
-/** What Vitest, esbuild, TypeScript and Babel call this package when they have replaced its `import`. */
+/**
+ * The variable names that Vitest, esbuild, TypeScript and Babel give this package when they rewrite its
+ * `import`.
+ */
 const COMPILED_PACKAGE =
   /^(?:__vite_ssr_import_\d+__|import_(?:distributed|task)\d*|distributed_\d+|_distributed\d*)$/;
-/** What Vitest writes for `import` in `import(…)`. */
+/** Vitest's replacement for `import` in `import(…)`. */
 const IMPORT = "__vite_ssr_dynamic_import__";
 
-/** Whether {@linkcode withWrittenImports} may have to do with this name. */
+/** Whether {@linkcode withWrittenImports} may rewrite this identifier. */
 export function isCompiledImport(name: string): boolean {
   return name === IMPORT || COMPILED_PACKAGE.test(name);
 }
 
 /**
- * Puts `import(…)` and names such as `currentTask` back as they were written. All else stays at its place, so
- * that positions in stacks are still right.
+ * Restores `import(…)` and names such as `currentTask` to how the author wrote them. Nothing else moves, so
+ * stack positions stay correct.
  *
- * @param offset Where `source` begins in the text that `node` was parsed from.
- * @param free Names that the function does not declare.
+ * @param offset Where `source` starts in the string that `node` was parsed from.
+ * @param free The function's free variables.
  */
 export function withWrittenImports(
   source: string,
@@ -50,7 +53,7 @@ export function withWrittenImports(
     for (const child of childrenOf(at)) visit(child);
   };
   visit(node);
-  // A variable of the function could hide the name.
+  // Skip names that a local variable of the function could shadow.
   return found.filter(([, written]) => written === "import" || !names.has(written)).reduce(
     (text, [{ start, end }, written]) =>
       text.slice(0, start - offset) + written.padEnd(end - start) + text.slice(end - offset),
@@ -59,9 +62,10 @@ export function withWrittenImports(
 }
 
 /**
- * Returns who has put a name into a function, and what to do; undefined if its author did.
+ * Returns which tool injected an identifier, and what to do about it; undefined if the author wrote it.
  *
- * @param use Source from the name on. How it is used tells a counter from an author's `cov_matrix`.
+ * @param use The source from the identifier on. The usage distinguishes a coverage counter from a variable
+ * such as `cov_matrix`.
  */
 export function adviceForCompiled(use: string): string | undefined {
   if (/^cov_[a-z\d]{6,}(?:\(\))?\.[bfs]\[/.test(use)) {
@@ -76,7 +80,7 @@ export function adviceForCompiled(use: string): string | undefined {
     : undefined;
 }
 
-/** Returns a sentence for names that a minifier may have made; else it is empty. */
+/** Returns a hint if a minifier may have generated one of `names`; otherwise an empty string. */
 export function noteOnMinified(names: readonly string[]): string {
   return IS_BUNDLED && names.some((name) => name.length <= 3)
     ? ". If a minifier made that name, bundle without minifying names: --minify-whitespace --minify-syntax"

@@ -1,6 +1,6 @@
 /**
- * Exact versions of packages, so that all workers import the same. Where a program names a range, such as
- * `npm:acorn@^8`, its lock file has the version that it uses itself.
+ * Pins package versions, so that all workers import the same one. If a specifier has a range, such as
+ * `npm:acorn@^8`, the program's lock file gives the version that the client uses.
  *
  * @module
  */
@@ -9,17 +9,17 @@ import { locksFor } from "../../internal/modules/lock_file.ts";
 import { isRange, lockedPackage, packageName } from "../../internal/modules/package_versions.ts";
 
 /**
- * Returns the specifier of a package with its exact version; other specifiers as they are. Returns undefined
- * if the version can't be known.
+ * Returns a package specifier with its exact version, and other specifiers unchanged. Returns undefined if
+ * the version can't be determined.
  *
- * @param importer URL of the module that imports it. Default: that of the program.
+ * @param importer URL of the importing module. Default: the main module.
  */
 export function exactPackage(specifier: string, importer?: string): string | undefined {
   if (!isRange(specifier)) return specifier;
   return locksFor(importer).map(({ specifiers }) => lockedPackage(specifier, specifiers)).find(Boolean);
 }
 
-/** Says what to do about a package of which workers could import different versions. */
+/** Returns advice for a package whose version is not pinned. */
 export function adviceFor(specifier: string, file?: string): string {
   const example = `${packageName(specifier)}@1.2.3`;
   const lock = file === undefined ? "" : `, or have the version noted in deno.lock by "deno cache ${file}"`;

@@ -1,5 +1,5 @@
 /**
- * Makes function bodies: the source of a function, checked to be self-contained, and its hash.
+ * Serializes task functions: takes a function's source, checks that it is self-contained, and hashes it.
  *
  * @module
  */
@@ -30,17 +30,17 @@ import { findTestedVariable } from "./tested_names.ts";
 import { findStopPoints } from "./stop_points.ts";
 import { TASK_NAMES, THREAD_GLOBALS } from "./thread_globals.ts";
 
-/** A place in a function's source. */
+/** A position in a function's source. */
 interface SourcePlace {
-  /** Name at this place. */
+  /** The identifier at this position. */
   readonly name: string;
   /** Line within the function, from 1. */
   readonly line: number;
-  /** What stands in this line. */
+  /** The source of that line. */
   readonly text: string;
 }
 
-/** Maximum number of characters of a line in an error. */
+/** Maximum number of characters of a source line in an error message. */
 const LINE_SHOWN = 80;
 
 /**
@@ -59,19 +59,19 @@ const LINE_SHOWN = 80;
  * ```
  */
 export class FunctionSourceError extends TypeError {
-  /** A stable name of the kind of error. */
+  /** A stable code for this kind of error. */
   readonly code = "FUNCTION_SOURCE";
   /** Class name. */
   override readonly name = "FunctionSourceError";
-  /** Variable from the scope around the function, if that is the reason. */
+  /** The variable from the enclosing scope that the function uses, if that is the reason. */
   readonly variable: string | undefined;
   /**
-   * Line within the function, from 1; 0 if the whole function is refused. In TypeScript it is that of the
-   * JavaScript into which it was compiled: lines with nothing but types do not count.
+   * Line within the function, from 1; 0 if the whole function is refused. For TypeScript this is the line in
+   * the compiled JavaScript, so lines that contain only types do not count.
    */
   readonly line: number;
 
-  /** Names the place and the reason. */
+  /** Creates the error. `place` sets `variable` and `line`. */
   constructor(message: string, place?: SourcePlace, options?: ErrorOptions) {
     super(message, options);
     this.variable = place?.name;
@@ -81,38 +81,40 @@ export class FunctionSourceError extends TypeError {
 
 Object.defineProperty(FunctionSourceError.prototype, DISTRIBUTED, { value: true });
 
-/** A body with the name with which keys begin. */
+/** A serialized function, with the name that prefixes its tasks' keys. */
 export interface NamedFunctionBody extends FunctionBody {
   /** The function's name; Dask's `lambda` if it has none. */
   readonly name: string;
-  /** A call in it that depends on time or chance, if there is one. */
+  /** A call in the function that depends on time or randomness, if there is one. */
   readonly impurity?: string | undefined;
-  /** Tests whether it uses a given property of its own; absent if it uses none. */
+  /** Tests whether the function reads a given property of itself; absent if it reads none. */
   readonly usesProperty?: PropertyTest | undefined;
-  /** Code in it whose meaning depends on strict mode, if there is any. */
+  /** Code in the function whose meaning depends on strict mode, if there is any. */
   readonly strictDifference?: string | undefined;
-  /** Names that it uses only after `typeof`, without declaring them. They may be variables around it. */
+  /**
+   * Undeclared names that the function uses only after `typeof`. They may be variables of the enclosing
+   * scope.
+   */
   readonly testedNames?: readonly string[] | undefined;
 }
 
-/** Name of functions without one, as in Dask (`dask.utils.funcname`). */
+/** The name of anonymous functions, as in Dask (`dask.utils.funcname`). */
 const NAMELESS = "lambda";
 
 const bodies = new WeakMap<(...args: never[]) => unknown, NamedFunctionBody>();
-/** Bodies by name and text: a function that is written in a loop is a new object in each round. */
+/** Cache of bodies by name and source: a function literal in a loop is a new object in each iteration. */
 const bodiesByText = new Map<string, NamedFunctionBody>();
-/** Length of all its keys. */
+/** Total length of the keys of `bodiesByText`. */
 let textsLength = 0;
-/** Maximum number of texts that are remembered, and their maximum length together. */
+/** Maximum number of entries in `bodiesByText`, and maximum total length of its keys. */
 const TEXTS_MAX = 1000;
 const TEXTS_LENGTH_MAX = 10_000_000;
 
 /**
- * Returns the body of an arrow function, function or method, asynchronous or not. It is parsed and hashed
- * once.
+ * Serializes an arrow function, function or method, async or not. Each function is parsed and hashed once.
  *
- * @param later Does what can wait until the function is on its way.
- * @throws {FunctionSourceError} If `fn` uses a variable of its surroundings, or is of a kind that can't be
+ * @param later Defers work that can wait until the function has been sent.
+ * @throws {FunctionSourceError} If `fn` uses a variable of the enclosing scope, or is of a kind that can't be
  * sent.
  */
 export function functionBody( // hot: per submit
@@ -121,7 +123,8 @@ export function functionBody( // hot: per submit
 ): NamedFunctionBody {
   const known = bodies.get(fn);
   if (known !== undefined) {
-    if (known.usesProperty !== undefined) checkProperties(fn, known.usesProperty); // it may have new ones
+    // The function may have gained properties since the last call.
+    if (known.usesProperty !== undefined) checkProperties(fn, known.usesProperty);
     return known;
   }
   const name = shortName(fn.name, NAMELESS);
@@ -157,7 +160,7 @@ function rememberText(id: string, body: NamedFunctionBody): void {
   bodiesByText.set(id, body);
 }
 
-/** Refuses a function or class that uses a property which the program gave to it. */
+/** Refuses a function or class that reads a property which user code assigned to it. */
 function checkProperties(fn: (...args: never[]) => unknown, isUsed: PropertyTest): void {
   const key = Reflect.ownKeys(fn).find(isUsed);
   if (key === undefined) return;
@@ -168,7 +171,9 @@ function checkProperties(fn: (...args: never[]) => unknown, isUsed: PropertyTest
   );
 }
 
-/** Refuses a function that asks for the type of a variable around it: a worker would say "undefined". */
+/**
+ * Refuses a function that applies `typeof` to an enclosing variable: on a worker that would be "undefined".
+ */
 function checkTestedNames({ name, testedNames = [] }: NamedFunctionBody, text: string): void {
   const use = testedNames.length === 0 ? undefined : findTestedVariable(text, testedNames);
   if (use !== undefined) throw refuseFree(name, [placeIn(text, use.name, use.start)]);
@@ -179,7 +184,10 @@ function placeIn(source: string, name: string, offset: number): SourcePlace {
   return { name, line, text: (source.split("\n")[line - 1] ?? "").trim().slice(0, LINE_SHOWN) };
 }
 
-/** Whether a function is known not to be strict. Only a plain `function` tells: others throw here. */
+/**
+ * Whether a function is known to be in sloppy mode. Only a plain `function` shows it; for others `caller`
+ * throws.
+ */
 function isSloppy(fn: (...args: never[]) => unknown): boolean {
   try {
     return fn.caller !== undefined;
@@ -188,19 +196,19 @@ function isSloppy(fn: (...args: never[]) => unknown): boolean {
   }
 }
 
-/** What is kept for a class. */
+/** The cache entry for a class. */
 interface KnownClass {
   readonly maker: (...args: never[]) => unknown;
-  /** Absent until the class has a property: most have none, and need not be parsed for this. */
+  /** Computed only once the class has a static property: most have none, and need no parsing for this. */
   usesProperty?: PropertyTest;
 }
 
 const classes = new WeakMap<object, KnownClass>();
-/** Stands before a class in the source of its maker. */
+/** The prefix that wraps a class's source into a factory function. */
 const MAKER = "(...args) => new (";
 
 /**
- * Returns a function that makes an instance of a class, and can be sent; other functions as they are.
+ * For a class, returns a factory function that can be sent to a worker. Returns other functions unchanged.
  *
  * @throws {FunctionSourceError} If the class can't be sent.
  */
@@ -228,7 +236,7 @@ function staticPropertyTest(text: string): PropertyTest {
 function makeBody(name: string, text: string): NamedFunctionBody {
   const standalone = standaloneSource(name, text);
   const { source, stops, sharing } = standalone;
-  const body = encodeMsgpack({ // what is undefined is left out
+  const body = encodeMsgpack({ // undefined fields are omitted
     kind: "source",
     name,
     source,
@@ -247,7 +255,7 @@ interface Refusal {
 
 const refusals = new WeakMap<(...args: never[]) => unknown, Refusal>();
 
-/** Marks a function that makes a task at each call. In a task it could not do that. */
+/** Marks a function that submits a task when called, so that submitting the function itself is refused. */
 export function refuseAsTask<F extends (...args: never[]) => unknown>(call: F, words: Refusal): F {
   refusals.set(call, words);
   return call;
@@ -262,9 +270,9 @@ interface Standalone
   extends Pick<NamedFunctionBody, "impurity" | "usesProperty" | "strictDifference" | "testedNames"> {
   /** An expression that evaluates to the function in any module. */
   readonly source: string;
-  /** Where tasks can be stopped in it. */
+  /** The positions in the source where cancellation checks are inserted. */
   readonly stops: StopPoints;
-  /** What its tasks can share. */
+  /** Which inputs the function's tasks can share without copying. */
   readonly sharing: Sharing;
 }
 
@@ -295,7 +303,7 @@ function standaloneSource(name: string, source: string): Standalone {
     if (text !== source) return standaloneSource(name, text);
   }
   const placeOf = ({ name, start }: NameUse) => placeIn(source, name, start - offset);
-  for (const use of free) { // first, as `this` may be the compiler's, too
+  for (const use of free) { // before the check of `this`, which a compiler may also have injected
     const advice = adviceForCompiled(source.slice(use.start - offset));
     if (advice === undefined) continue;
     throw refusal(
@@ -335,8 +343,8 @@ function standaloneSource(name: string, source: string): Standalone {
 }
 
 /**
- * Returns a method as a function expression, and the offset in the parsed text at which that would begin. It
- * gets no name, because a method can't refer to its own name.
+ * Rewrites a method as a function expression, and returns the offset in the parsed string at which that would
+ * start. The expression is anonymous, because a method can't refer to its own name.
  */
 function asExpression(source: string, method: SyntaxNode, offset: number): [text: string, shift: number] {
   const begin = `${method["async"] === true ? "async " : ""}function`;
@@ -374,7 +382,10 @@ function parseSendable(name: string, source: string): ParsedFunction {
   return parsed;
 }
 
-/** Names the call in the message, as programs often log nothing else, and many functions have no name. */
+/**
+ * Builds the error with the call site in its message: programs often log nothing else, and many functions are
+ * anonymous.
+ */
 function refusal(message: string, place?: SourcePlace, options?: ErrorOptions): FunctionSourceError {
   const call = currentCall();
   return new FunctionSourceError(
@@ -438,7 +449,7 @@ function refuseFree(name: string, places: readonly SourcePlace[]): FunctionSourc
   );
 }
 
-/** A name with the line where it stands; for a function of one line, the line says nothing more. */
+/** Formats an identifier with its source line. The line is omitted if it is the function's first. */
 function shown(name: string, { line, text }: SourcePlace): string {
   return line === 1 ? name : `${name} in "${text}"`;
 }

@@ -30,15 +30,15 @@ Deno.test("functionBody makes a body of kind source and its SHA-256", () => {
   assertEquals(decodeMsgpack(body), { kind: "source", name: "add", source: add.toString(), ...facts });
 });
 
-Deno.test("functionBody takes a function with a long table in it", () => {
+Deno.test("functionBody accepts a function with a very large literal", () => {
   assertEquals(call(of(`(i) => Math.abs([${"-1,".repeat(200_000)}][i])`), 7), 1);
 });
 
-Deno.test("functionBody refuses `escape`, which is more likely the program's own than the global", () => {
+Deno.test("functionBody refuses `escape`, which is more likely a user variable than the global", () => {
   assertEquals(refusal(of("(text) => escape(text)")).variable, "escape");
 });
 
-Deno.test("functionBody parses a long text once, also if it is that of ever new functions", () => {
+Deno.test("functionBody parses a long source once, even for many function objects", () => {
   const make = () => (0, eval)(`(x) => x + "${"long ".repeat(5000)}"`) as AnyFunction;
   assertStrictEquals(functionBody(make()), functionBody(make()));
 });
@@ -226,7 +226,7 @@ const FREE: readonly (readonly [source: string, variable: string, line: number])
   ["() => import('./other.js')", `import("./other.js")`, 1],
 ];
 
-Deno.test("functionBody finds what a function takes from around itself", async (t) => {
+Deno.test("functionBody finds variables from the enclosing scope", async (t) => {
   for (const [source, variable, line] of FREE) {
     await t.step(source, () => {
       const error = refusal(of(source));
@@ -245,7 +245,7 @@ Deno.test("functionBody refuses import.meta and super", () => {
   assertEquals(refusal(object.method).variable, "super");
 });
 
-Deno.test("functionBody refuses what has no source or no meaning elsewhere, and says why", async (t) => {
+Deno.test("functionBody refuses functions that have no source or can't run elsewhere, and says why", async (t) => {
   class Point {
     #x = 1;
     move(by: number) {
@@ -278,7 +278,7 @@ Deno.test("functionBody refuses what has no source or no meaning elsewhere, and 
   }
 });
 
-Deno.test("functionBody leaves out the helper by which esbuild keeps names, and moves nothing else", () => {
+Deno.test("functionBody removes esbuild's keepNames helper, and moves nothing else", () => {
   const compiled = `(x) => {
   const twice = /* @__PURE__ */ __name((y) => 2 * y, "twice");
   function thrice(y) {
@@ -305,7 +305,7 @@ Deno.test("functionBody leaves out the helper by which esbuild keeps names, and 
   assertEquals(refusal(of("() => __name")).variable, "__name");
 });
 
-Deno.test("functionBody puts back imports that a compiler has replaced", async () => {
+Deno.test("functionBody restores imports that a compiler has rewritten", async () => {
   for (const name of ["__vite_ssr_import_0__", "import_distributed", "distributed_1", "_distributed"]) {
     assertEquals(
       call(of(`() => new ${name}.Reschedule().name + typeof (0, ${name}.currentTask)`)),
@@ -321,7 +321,7 @@ Deno.test("functionBody puts back imports that a compiler has replaced", async (
   assertEquals(await call(base, "a/b"), "b");
 });
 
-Deno.test("functionBody says which tool has put a name into a function", () => {
+Deno.test("functionBody names the tool that injected an identifier", () => {
   assertStringIncludes(refusal(of("(x) => { cov_1ldxtivvu4().f[0]++; return x }")).message, "let V8 count");
   assertStringIncludes(refusal(of('() => __webpack_require__.t("node:path", 19)')).message, "webpackIgnore");
   const awaits = refusal(of("(x) => __awaiter(this, void 0, void 0, function* () { return x })"));
@@ -331,7 +331,7 @@ Deno.test("functionBody says which tool has put a name into a function", () => {
   }
 });
 
-Deno.test("functionBody refuses a function that would miss a property of its own", () => {
+Deno.test("functionBody refuses a function that reads a property assigned to it", () => {
   for (const use of ["f.by", "f['by']", "Object.values(f)[0]"]) {
     const fn = of(`function f(x) { return x * (${use} ?? 1) }`);
     assertEquals(call(fn, 2), 2);
@@ -354,7 +354,7 @@ Deno.test("functionBody refuses a function that would miss a property of its own
   }
 });
 
-Deno.test("makerOf refuses a class that would miss a static property", () => {
+Deno.test("makerOf refuses a class that reads a static property assigned to it", () => {
   for (
     const use of [
       "C.by",
@@ -376,7 +376,7 @@ Deno.test("makerOf notices a static property that a class got after its first us
   assertThrows(() => makerOf(Object.assign(type, { by: 3 })), FunctionSourceError, 'its property "by"');
 });
 
-Deno.test("makerOf refuses a class each time", () => {
+Deno.test("makerOf refuses an invalid class on every call", () => {
   const type = of("class { get() { return free } }");
   for (let i = 0; i < 2; i++) assertThrows(() => makerOf(type), FunctionSourceError, '"free"');
 });

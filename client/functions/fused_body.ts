@@ -9,10 +9,13 @@ import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash } from "./body_hash.ts";
 import { type NamedFunctionBody, registerBody } from "./function_source.ts";
 
-/** Characters of the name of a step. Two such names fit into a short one. */
+/** Maximum number of characters of a step's name. Two such names fit within the limit of `shortName`. */
 const PART_LENGTH_MAX = 20;
 
-/** Returns a function that can only be submitted. `steps` has each once, beginning with the first step's. */
+/**
+ * Returns a placeholder function that can only be submitted. `steps` lists each body once, the first step's
+ * first.
+ */
 export function fusedStandIn(steps: readonly NamedFunctionBody[]): () => never {
   const name = fusedName([...new Set(steps.map(({ name }) => name))]);
   const body = encodeMsgpack({ kind: "fused", name, bodies: steps.map(({ body }) => body) });
@@ -23,7 +26,10 @@ export function fusedStandIn(steps: readonly NamedFunctionBody[]): () => never {
   return fn;
 }
 
-/** One word, as the group of a key may end at any dash. If it is too long, it loses steps in the middle. */
+/**
+ * Joins the step names without dashes, since a key's group may end at any dash. Drops middle steps if too
+ * long.
+ */
 function fusedName(names: readonly string[]): string {
   const parts = names.map((name) => name.slice(0, PART_LENGTH_MAX).toWellFormed());
   const whole = () => ["fused", ...parts].join("_");

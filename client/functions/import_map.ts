@@ -1,6 +1,7 @@
 /**
- * The parts of a program's import map that depend on who imports: its scopes, and the names of the members of
- * its workspace. Deno resolves a name only for the module that asks, so they are read from `deno.json`.
+ * Resolves the parts of an import map that depend on the importing module: scopes, and the imports of
+ * workspace members. Deno resolves a specifier only for the calling module, so these are read from
+ * `deno.json`.
  *
  * @module
  */
@@ -11,27 +12,29 @@ import { runtime } from "../../internal/runtime.ts";
 import { isRecord } from "../../protocol/messages/types/common.ts";
 import { exactPackage } from "./exact_packages.ts";
 
-/** Returns what `name` means in the module at `importer`; undefined if it means the same as everywhere. */
+/** Resolves `name` for the module at `importer`; undefined if the top-level import map applies. */
 export type ScopedNames = (name: string, importer: string) => string | undefined;
 
-/** A `deno.json`, or an import map that it names. */
+/** A `deno.json`, or an import map file that it refers to. */
 interface Config {
   readonly url: string;
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
-/** Names for the modules whose URLs begin with `prefix`. Relative ones count from `base`. */
+/** The mappings for modules whose URLs start with `prefix`. Relative targets are resolved against `base`. */
 interface Scope {
   readonly prefix: string;
   readonly names: unknown;
   readonly base: string;
 }
 
-/** What JSON lacks. Both match texts first, so that these stay as they are. */
+/**
+ * Match the JSONC extensions: comments and trailing commas. Both match strings first, to leave those intact.
+ */
 const COMMENT = /("(?:[^"\\]|\\.)*")|\/\/.*|\/\*[^]*?\*\//g;
 const LAST_COMMA = /("(?:[^"\\]|\\.)*")|,(?=\s*[\]}])/g;
 
-/** Reads the scopes of this program. */
+/** Reads the import map scopes of the running program. */
 export function readScopes(): ScopedNames {
   const root = runtime.name === "Deno" ? rootOf(programUrl()) : undefined;
   if (root === undefined || !isInUse(root)) return () => undefined;
@@ -51,16 +54,17 @@ export function readScopes(): ScopedNames {
       .map((scope) => lookUp(absolute(name, importer), scope))
       .find((found) => found !== undefined);
     if (target === undefined) return cachedPackage(name, root, general, importer);
-    // A package of JSR may be a member of the workspace.
+    // A JSR package may be a member of the workspace.
     const member = target.startsWith("jsr:") ? tryResolveHere(target) : undefined;
     return member?.startsWith("file:") === true ? member : target;
   };
 }
 
 /**
- * Returns the package of npm that `name` means, if Deno says a file of it. Other machines lack its cache, and
- * to a Deno without this configuration, `node_modules` has no packages: CommonJS would not load. A file there
- * is left as it is if no version is known, or if it may be of a linked package, which no registry has.
+ * Returns the npm specifier for `name`, if Deno resolves `name` to a file of an npm package. Such a file URL
+ * is useless to workers: other machines lack this cache, and without this configuration Deno does not treat
+ * `node_modules` as packages, so CommonJS would not load. A file in `node_modules` is left as it is if its
+ * version is unknown, or if it may belong to a linked package, which no registry has.
  */
 function cachedPackage(name: string, root: Config, scope: Scope, importer: string): string | undefined {
   const target = lookUp(name, scope);
@@ -71,13 +75,16 @@ function cachedPackage(name: string, root: Config, scope: Scope, importer: strin
   return root.fields["links"] === undefined ? exactPackage(target, importer) : undefined;
 }
 
-/** Returns what the import map of this program puts in the place of a URL, if anything. */
+/** Returns the URL that the program's import map substitutes for `url`, if any. */
 export function remapped(url: string): string | undefined {
   const target = runtime.name === "Deno" && /^(?:file|https?):/.test(url) ? tryResolveHere(url) : undefined;
   return target === URL.parse(url)?.href ? undefined : target;
 }
 
-/** Whether the program has the local names of this configuration. A flag may have named another one. */
+/**
+ * Whether the program resolves local imports as this configuration does. A flag may have selected another
+ * one.
+ */
 function isInUse(config: Config): boolean {
   const { url, fields: { imports } } = mapOf(config);
   return Object.entries(isRecord(imports) ? imports : {}).every(([name, written]) => {
@@ -87,7 +94,7 @@ function isInUse(config: Config): boolean {
   });
 }
 
-/** Returns the configuration of a module; of a member of a workspace, that of the workspace. */
+/** Returns the configuration that applies to a module; for a workspace member, that of the workspace root. */
 function rootOf(url: string): Config | undefined {
   const [own, ...others] = configsAbove(url);
   return own && (others.find((other) => isNamed(membersOf(other), other, own)) ?? own);
@@ -106,7 +113,7 @@ function readConfig(url: string): Config | undefined {
     );
     return isRecord(fields) ? { url, fields } : undefined;
   } catch {
-    return undefined; // Deno reports it
+    return undefined; // Deno reports the invalid file itself
   }
 }
 
@@ -115,13 +122,16 @@ function membersOf({ url, fields: { workspace } }: Config): unknown {
   return [isRecord(workspace) ? workspace["members"] : workspace, ofNpm].filter(Array.isArray).flat();
 }
 
-/** Whether `config` is of a member of the workspace, or of a linked package. Deno ignores all others. */
+/** Whether `config` belongs to a workspace member or a linked package. Deno ignores all other ones. */
 function isPartOf(root: Config, config: Config): boolean {
   return config.url !== root.url &&
     (isNamed(membersOf(root), root, config) || isNamed(root.fields["links"], root, config));
 }
 
-/** Whether a list of folders in `root` names that of `config`. They may have `*`, `**` and a leading `!`. */
+/**
+ * Whether a folder list in `root` matches the folder of `config`. Patterns may have `*`, `**` and a leading
+ * `!`.
+ */
 function isNamed(folders: unknown, root: Config, config: Config): boolean {
   const folder = new URL(".", config.url).href;
   const last = (Array.isArray(folders) ? folders.map(String) : []).findLast((pattern) => {
@@ -150,7 +160,7 @@ function scopeOfImports(config: Config): Scope {
   return { prefix: new URL(".", config.url).href, names: fields["imports"], base };
 }
 
-/** Returns the target of the longest entry that fits. A package's entry stands for its paths, too. */
+/** Returns the target of the longest matching entry. A package's entry also matches its subpaths. */
 function lookUp(name: string, { names, base }: Scope): string | undefined {
   let best: readonly [key: string, target: string] | undefined;
   for (const [written, target] of Object.entries(isRecord(names) ? names : {})) {
@@ -163,7 +173,7 @@ function lookUp(name: string, { names, base }: Scope): string | undefined {
   return best && absolute(best[1], base) + name.slice(best[0].length);
 }
 
-/** Returns a path as a URL; other names as they are. */
+/** Converts a path to a URL, and returns other specifiers unchanged. */
 export function absolute(name: string, base: string): string {
   return /^\.{0,2}\//.test(name) ? new URL(name, base).href : name;
 }

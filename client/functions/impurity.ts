@@ -1,12 +1,13 @@
 /**
- * Finds calls that return something else each time, so that equal arguments don't give equal results.
+ * Detects calls in a function that depend on time or randomness, so that equal arguments don't give equal
+ * results.
  *
  * @module
  */
 
 import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/node.ts";
 
-/** Functions whose results depend on time or chance. A function that names one is assumed to call it. */
+/** Functions whose results depend on time or randomness. Any reference to one counts as a call. */
 const IMPURE: ReadonlySet<string> = new Set([
   "Date.now",
   "Math.random",
@@ -17,10 +18,10 @@ const IMPURE: ReadonlySet<string> = new Set([
   "performance.now",
 ]);
 
-/** Names of the object that has all globals. */
+/** Names of the global object. */
 const GLOBAL_OBJECTS: ReadonlySet<string> = new Set(["globalThis", "global"]);
 
-/** Globals without which a function has no such call. */
+/** A function that uses none of these globals has no impure call. */
 const ROOTS: readonly string[] = [
   "Date",
   ...GLOBAL_OBJECTS,
@@ -28,8 +29,8 @@ const ROOTS: readonly string[] = [
 ];
 
 /**
- * Returns a call in a function whose result depends on time or chance, such as `"Math.random()"`; undefined
- * if there is none. `new Date(x)` with an argument is no such call.
+ * Returns a call in a function whose result depends on time or randomness, such as `"Math.random()"`;
+ * undefined if there is none. `new Date(x)` with an argument does not count.
  *
  * @param globals Names that the function does not declare itself.
  */
@@ -39,7 +40,8 @@ export function findImpurity(fn: SyntaxNode, globals: ReadonlySet<string>): stri
   for (let node = stack.pop(); node !== undefined; node = stack.pop()) {
     const use = impureUse(node, globals);
     if (use !== undefined) return use;
-    for (const child of childrenOf(node)) stack.push(child); // a table has too many to spread
+    // a large literal has too many children to spread
+    for (const child of childrenOf(node)) stack.push(child);
   }
   return undefined;
 }
@@ -74,8 +76,8 @@ function impure(path: string | undefined): string | undefined {
 }
 
 /**
- * Returns what an expression names, such as `"Math.random"` for `globalThis.Math["random"]`; undefined if
- * nothing.
+ * Returns the dotted global path of an expression, such as `"Math.random"` for `globalThis.Math["random"]`;
+ * undefined if it has none.
  */
 function pathOf(node: SyntaxNode | undefined, globals: ReadonlySet<string>): string | undefined {
   if (node?.type === "ChainExpression") return pathOf(asNode(node["expression"]), globals);

@@ -1,20 +1,19 @@
 /**
- * Functions as esbuild compiles them, and tools that use it, such as tsx: it wraps functions in calls of a
- * helper of the module that keeps their names, `__name(() => 1, "one")`.
+ * Removes esbuild's `keepNames` helper from a function's source. esbuild, and tools built on it such as tsx,
+ * wrap functions in calls of a module-level helper: `__name(() => 1, "one")`.
  *
  * @module
  */
 
 import { asNode, type SyntaxNode } from "../../internal/syntax/node.ts";
 
-/** The helper. */
+/** The name of esbuild's helper. */
 export const NAME_KEEPER = "__name";
 
 /**
- * Replaces calls of the helper by their first argument. All else stays at its place, so that positions in
- * stacks are still right.
+ * Replaces calls of the helper by their first argument. Nothing else moves, so stack positions stay correct.
  *
- * @param offset Where `source` begins in the text that `node` was parsed from.
+ * @param offset Where `source` starts in the string that `node` was parsed from.
  */
 export function withoutKeptNames(source: string, node: SyntaxNode, offset: number): string {
   let text = source;
@@ -30,7 +29,7 @@ export function withoutKeptNames(source: string, node: SyntaxNode, offset: numbe
     const [kept, name] = Array.isArray(at["arguments"]) ? at["arguments"].map(asNode) : [];
     if (callee?.["name"] === NAME_KEEPER && kept !== undefined && name?.type === "Literal") {
       blank(callee.start, callee.end);
-      // The argument may stand in brackets of its own.
+      // The argument may have its own parentheses.
       blank(source.indexOf("(", callee.end - offset) + offset + 1, kept.start);
       blank(kept.end, at.end - 1);
     }

@@ -1,6 +1,6 @@
 /**
- * The version of a local module: its text, and that of all local modules that it imports. Workers import
- * exactly this version, or say that they can't.
+ * Computes the version of a local module from its source and that of all local modules it imports. Workers
+ * import exactly this version, or report that they can't.
  *
  * @module
  */
@@ -24,46 +24,46 @@ import { isFromWeb, type WebPins, webPins } from "./web_modules.ts";
 
 const logger = getLogger("distributed.client");
 
-/** What Node and Deno call the text of a module that they turn into JavaScript. */
+/** The file name that Node and Deno give to source whose types they strip. */
 const COMPILED = "file:///stripTypeScriptTypes.ts";
-/** Stands before the source map, at the end of what they make of it. */
+/** The marker before the inline source map, at the end of the compiled code. */
 const SOURCE_MAP = "\n//# sourceMappingURL=data:application/json;base64,";
-/** Maximum number of files that are followed. */
+/** Maximum number of files in a module graph. */
 const FILES_MAX = 10_000;
 const ANY_IMPORT = /(?:\bfrom|\bimport)\s*\(?\s*["'`]([^"'`$\n]+)["'`]/g;
 
-/** A module and the local modules that it needs, as the body of a function has them (`docs/wire.md`). */
+/** A module and its local dependencies, as they appear in a serialized function (`docs/wire.md`). */
 export interface ModuleGraph {
   /**
-   * By the URL of each file: its version, which changes with every file that it needs, and its SHA-256.
-   * That is empty for a file that is imported, but not there.
+   * By file URL: the file's version, which changes with any of its dependencies, and its SHA-256. The SHA-256
+   * is empty for a file that is imported but does not exist.
    */
   readonly files: Readonly<Record<string, readonly [version: string, content: string]>>;
-  /** URLs by name, from the program's import map; packages with their exact versions. */
+  /** URLs by specifier, from the program's import map; packages have their exact versions. */
   readonly imports: Readonly<Record<string, string>>;
-  /** By the URL of a file: the names that mean something else there, and paths that lead elsewhere. */
+  /** By file URL: the specifiers and paths that resolve differently in that file. */
   readonly scopes?: Readonly<Record<string, Readonly<Record<string, string>>>>;
-  /** By the URL of each file: its text in JavaScript or JSON, for workers that don't have the file. */
+  /** By file URL: its source as JavaScript or JSON, for workers that don't have the file. */
   readonly texts?: Readonly<Record<string, string>>;
-  /** What the program's lock file has of modules from the Web, if one is imported. */
+  /** The lock file's entries for remote (HTTP) modules, if one is imported. */
   readonly web?: WebPins;
 }
 
-/** What a file loads. */
+/** The specifiers that a file loads. */
 interface Imports {
-  /** Names that it imports. */
+  /** Specifiers loaded by `import`. */
   readonly names: ReadonlySet<string>;
-  /** Names that it requires. */
+  /** Specifiers loaded by `require`. */
   readonly required: readonly string[];
-  /** Whether the file could be parsed; else these are guesses. */
+  /** Whether the file could be parsed. If not, the specifiers are guesses. */
   readonly areSure: boolean;
 }
 
-/** What depends only on the bytes of a file. */
+/** The cached analysis of a file, which depends only on its bytes. */
 interface Scanned extends Imports {
-  /** Their SHA-256. */
+  /** The SHA-256 of the file. */
   readonly content: string;
-  /** The text for workers, once it was uploaded. */
+  /** The compiled source for workers, once the file was uploaded. */
   runnable?: string;
 }
 
@@ -71,7 +71,7 @@ interface File {
   readonly bytes: Uint8Array;
   readonly scanned: Scanned;
   readonly imported: Set<string>;
-  /** What its version depends on: its text, and what the names in it mean. */
+  /** The input to the file's version: its content hash, and what its specifiers resolve to. */
   needs: string;
 }
 
@@ -82,16 +82,16 @@ const ABSENT: File = {
   needs: "",
 };
 
-/** By URL, for the latest text of each file. A program may call `remoteModule` for each task. */
+/** The latest analysis of each file, by URL. User code may call `remoteModule` for each task. */
 const scans = new Map<string, Scanned>();
 
 /**
  * Reads the module at `url` and the local modules that it imports. Returns undefined if the module is neither
- * from the Web nor a file, or can't be read here: then workers import whatever they find.
+ * remote nor a file, or can't be read here: workers then import whatever they find.
  *
- * @param resolve Resolves a name by the import map of this program; throws if it is not there.
- * @param isUploaded Whether the texts are sent along.
- * @throws {TypeError} If a text can't be sent, or the version of a package can't be known.
+ * @param resolve Resolves a specifier by the program's import map; throws if it is not mapped.
+ * @param isUploaded Whether the sources are sent to the workers.
+ * @throws {TypeError} If a source can't be sent, or the version of a package can't be determined.
  */
 export function readModuleGraph(
   url: string,
@@ -110,7 +110,7 @@ export function readModuleGraph(
     if (files.has(at)) continue;
     const bytes = readBytes(at);
     if (!(bytes instanceof Uint8Array)) {
-      // That an import is gone is a part of the version: else workers take the text that they saw first.
+      // A missing import is part of the version. Otherwise workers would keep the source they loaded first.
       if (bytes.isAbsent && at !== url) files.set(at, ABSENT);
       else if (!isUploaded || at !== url) warnOfUnread(at, bytes);
       continue;
@@ -177,8 +177,8 @@ function joined(pins: readonly WebPins[]): WebPins {
 }
 
 /**
- * Yields the texts of the modules `first` and of the local modules that they may import, by their URLs. It
- * parses nothing: what only looks like an import is followed, too.
+ * Yields the URL and source of the modules in `first`, and of the local modules that they may import. Nothing
+ * is parsed, so anything that looks like an import is followed too.
  */
 export function* localTexts(
   first: readonly string[],
@@ -196,7 +196,7 @@ export function* localTexts(
   }
 }
 
-/** Returns a text that workers can load as it is. */
+/** Returns source that workers can load without compiling. */
 function runnable(url: string, text: string): string {
   const { pathname } = new URL(url);
   if (/\.(?:json|m?js)$/.test(pathname)) return text;
@@ -210,7 +210,7 @@ function runnable(url: string, text: string): string {
   throw wrongArgument(`Cannot upload "${url}": only JavaScript and JSON can be sent, and TypeScript by Deno`);
 }
 
-/** Names the file in a module's source map, so that stacks name it. */
+/** Sets the file's URL in a module's source map, so that stack traces show it. */
 function withSource(code: string, url: string): string {
   const begin = code.lastIndexOf(SOURCE_MAP) + SOURCE_MAP.length;
   const facts = JSON.parse(Buffer.from(code.slice(begin), "base64").toString());
@@ -219,8 +219,8 @@ function withSource(code: string, url: string): string {
 }
 
 /**
- * Returns the names that a module imports. If it can't be parsed, they are not sure: some may only look like
- * imports.
+ * Returns the specifiers that a module imports. If the module can't be parsed, they are guessed by a regular
+ * expression.
  */
 function importsOf(text: string, url: string): Imports {
   const names = new Set<string>();
@@ -239,13 +239,13 @@ function importsOf(text: string, url: string): Imports {
     if (sure.some((node) => textOf(node) === undefined)) warnOfComputed(url);
     return { names, required: [...sure, ...likely].flatMap((node) => textOf(node) ?? []), areSure: true };
   } catch {
-    // Such as JSX; or a mistake, which the worker will report.
+    // The file has JSX, or a syntax error that the worker will report.
     for (const [, name] of text.matchAll(ANY_IMPORT)) if (name !== undefined) names.add(name);
     return { names, required: guessRequired(text), areSure: false };
   }
 }
 
-/** Yields the local files that a CommonJS module needs. Their names may lack an extension. */
+/** Yields the local files that a CommonJS module requires. The specifiers may lack an extension. */
 function* requiredFiles(
   names: readonly string[],
   at: string,
@@ -254,25 +254,26 @@ function* requiredFiles(
     try {
       yield { name, url: pathToFileURL(createRequire(at).resolve(name)).href };
     } catch {
-      // It need not be one; the worker will report a mistake.
+      // The call may not be a real `require`. If it is, the worker will report the error.
     }
   }
 }
 
-/** Returns the names that a WebAssembly module imports. */
+/** Returns the specifiers that a WebAssembly module imports. */
 function importsOfWasm(bytes: Uint8Array): Imports {
   try {
     const module = new WebAssembly.Module(new Uint8Array(bytes));
     const names = new Set(WebAssembly.Module.imports(module).map((one) => one.module));
     return { names, required: [], areSure: true };
   } catch {
-    return { names: new Set(), required: [], areSure: false }; // a mistake, which the worker will report
+    // The module is invalid, which the worker will report.
+    return { names: new Set(), required: [], areSure: false };
   }
 }
 
 const unread = new Set<string>();
 
-/** Warns once that the version of a file can't be known. */
+/** Warns once that the version of a file can't be determined. */
 function warnOfUnread(url: string, { why }: Unread): void {
   if (unread.has(url)) return;
   unread.add(url);
@@ -284,7 +285,7 @@ function warnOfUnread(url: string, { why }: Unread): void {
 
 const computing = new Set<string>();
 
-/** Warns once that a module imports others that can't be known before it runs. */
+/** Warns once that a module has dynamic imports with computed specifiers. */
 function warnOfComputed(url: string): void {
   if (computing.has(url)) return;
   computing.add(url);
@@ -294,7 +295,7 @@ function warnOfComputed(url: string): void {
   );
 }
 
-/** Returns the value of a text without expressions. */
+/** Returns the value of a string literal, or of a template literal without substitutions. */
 function textOf(node: SyntaxNode | undefined): string | undefined {
   if (typeof node?.["value"] === "string") return node["value"];
   const [part, ...others] = node?.type === "TemplateLiteral" ? childrenOf(node) : [];
@@ -302,7 +303,7 @@ function textOf(node: SyntaxNode | undefined): string | undefined {
   return others.length === 0 ? value?.cooked : undefined;
 }
 
-/** Has workers import a package in the version that this program uses. */
+/** Pins a package to the version that this program uses. */
 function pinPackage(importer: string, name: string, imports: Record<string, string>, isSure: boolean): void {
   const wanted = (Object.hasOwn(imports, name) ? imports[name] : undefined) ?? name;
   const exact = exactPackage(wanted, importer);
@@ -317,7 +318,7 @@ function pinPackage(importer: string, name: string, imports: Record<string, stri
   logger.warning(text);
 }
 
-/** Returns the URL of an imported local file. Notes what the import map says of a name. */
+/** Returns the URL of an imported local file. Records the import map's entry for `name` in `imports`. */
 function resolveFrom(
   importer: string,
   name: string,
@@ -339,7 +340,7 @@ function resolveFrom(
   }
 }
 
-/** Returns `url` if it is of a file of the program. Packages that npm installed don't change with it. */
+/** Returns `url` if it is one of the program's own files, and not of a package that npm installed. */
 function localFile(url: string): string | undefined {
   return url.startsWith("file:") && !url.includes("/node_modules/") ? url : undefined;
 }
@@ -353,7 +354,7 @@ function versionsOf(files: ReadonlyMap<string, File>): ModuleGraph["files"] {
     const reached = reach(url, (at) => files.get(at)?.imported ?? [], files);
     const lines = Array.from(reached, (at) => `${at} ${files.get(at)?.needs}`).sort();
     const version = sha256(lines.join("\n")).slice(0, 16);
-    // Files in a cycle reach the same ones, and an index file can tie thousands together.
+    // Files in an import cycle have the same version. Reuse it: an index file can link thousands of them.
     const cycle = reach(url, (at) => incoming.get(at)?.map(({ from }) => from) ?? [], reached);
     for (const at of cycle) known.set(at, version);
     return version;
@@ -363,7 +364,7 @@ function versionsOf(files: ReadonlyMap<string, File>): ModuleGraph["files"] {
   );
 }
 
-/** Returns `first`, and all of `among` to which `next` leads from there. */
+/** Returns `first`, and all files in `among` that are reachable from it through `next`. */
 function reach(
   first: string,
   next: (at: string) => Iterable<string>,

@@ -15,7 +15,7 @@ async function write(files: Readonly<Record<string, string>>) {
   };
 }
 
-Deno.test("readModuleGraph follows imports of every form, and no types nor comments", async () => {
+Deno.test("readModuleGraph follows imports of every form, but not type imports or comments", async () => {
   await using files = await write({
     "a.ts": `import type { T } from "./types.ts";
 // import "./comment.ts";
@@ -35,7 +35,7 @@ export const d = (x: unknown): x is T => import("./d.tsx") !== undefined;
   assertEquals(Object.keys(found).sort(), ["a.ts", "b.ts", "c.js", "d.tsx", "e.json"].map(files.url));
 });
 
-Deno.test("readModuleGraph gives a new version to what needs a changed file, and to nothing else", async () => {
+Deno.test("readModuleGraph changes the version of a changed file's importers, and of no other file", async () => {
   await using files = await write({
     "a.ts": `import "./b.ts";\nimport "./c.ts";`,
     "b.ts": `import "./d.ts";`,
@@ -52,7 +52,7 @@ Deno.test("readModuleGraph gives a new version to what needs a changed file, and
   assertEquals(after[2], before[2]);
 });
 
-Deno.test("readModuleGraph follows WebAssembly, and knows one binary from another", async () => {
+Deno.test("readModuleGraph follows WebAssembly imports, and distinguishes binaries", async () => {
   await using files = await write({ "a.js": 'import "./b.wasm";', "c.js": "" });
   // It imports "./c.js", and has a section of its own that begins with `byte`.
   const imports = [2, 13, 1, 6, ...new TextEncoder().encode("./c.js"), 1, 0x63, 3, 0x7f, 0];
@@ -116,7 +116,7 @@ export const later = () => import("npm:lib@8.x");`,
   assertNotEquals(graph()?.files[files.url("a.ts")]?.[0], before?.files[files.url("a.ts")]?.[0]);
 });
 
-Deno.test("readModuleGraph refuses packages whose version nobody knows, and names who imports them", async () => {
+Deno.test("readModuleGraph refuses unpinned packages, and names the importer", async () => {
   await using files = await write({
     "a.ts": `import "./b.ts";\nimport type { T } from "npm:types";`,
     "b.ts": `// import("npm:comment")\nexport const later = () => import("npm:lib@^7");`,
@@ -131,21 +131,21 @@ Deno.test("readModuleGraph refuses packages whose version nobody knows, and name
   assertStringIncludes(c, `"${files.url("c.ts")}" imports "lib", which is "npm:lib@^7"`);
 });
 
-Deno.test("readModuleGraph warns of a package in a file that it can't parse, where it may be no import", async () => {
+Deno.test("readModuleGraph only warns about an unpinned package in a file that it can't parse", async () => {
   await using files = await write({ "a.tsx": `import "npm:lib@^7";\nexport const view = <b />;` });
   const lines = captureLog(() => readModuleGraph(files.url("a.tsx")));
   assertEquals(lines.length, 1);
   assertStringIncludes(lines[0] ?? "", "workers could take different versions");
 });
 
-Deno.test("readModuleGraph names what the import map does not have", async () => {
+Deno.test("readModuleGraph warns about specifiers that the import map lacks", async () => {
   await using files = await write({ "a.ts": `import "no-such-name";` });
   const lines = captureLog(() => readModuleGraph(files.url("a.ts")));
   assertEquals(lines.length, 1);
   assert(lines[0]?.includes(`imports "no-such-name", which the import map of this program does not have`));
 });
 
-Deno.test("readModuleGraph warns once of a module that computes the name of another one", async () => {
+Deno.test("readModuleGraph warns once about a computed import specifier", async () => {
   await using files = await write({
     "a.ts": "export const load = (name: string) => import(`./${name}.ts`);",
   });
@@ -156,7 +156,7 @@ Deno.test("readModuleGraph warns once of a module that computes the name of anot
   assertStringIncludes(lines[0] ?? "", `"${files.url("a.ts")}" computes the name of a module`);
 });
 
-Deno.test("readModuleGraph follows what is required, whatever the function is called", async () => {
+Deno.test("readModuleGraph follows require calls under any alias", async () => {
   await using files = await write({ "data.json": "1", "read.json": "1" });
   const path = new URL(files.url("data.json")).pathname;
   const head = 'import * as all from "node:module";\nimport { createRequire as make } from "node:module";\n';
@@ -195,20 +195,20 @@ Deno.test("readModuleGraph follows a folder that is required by a dot alone", as
   assertEquals(found.sort(), [files.url("a.cjs"), files.url("index.js")]);
 });
 
-Deno.test("readModuleGraph warns of a module that computes the name of what it requires", async () => {
+Deno.test("readModuleGraph warns about a computed require specifier", async () => {
   await using files = await write({ "a.cjs": 'require(__dirname + "/b.json");' });
   const [line = ""] = await captureLog(() => void readModuleGraph(files.url("a.cjs")));
   assertStringIncludes(line, `"${files.url("a.cjs")}" computes the name of a module`);
 });
 
-Deno.test("readModuleGraph leaves what it can't read to the workers, and warns of a file", () => {
+Deno.test("readModuleGraph leaves unreadable modules to the workers, and warns about files", () => {
   const warnings = (url: string) => captureLog(() => assertEquals(readModuleGraph(url), undefined));
   assertStringIncludes(warnings("file:///no/such/module.ts")[0] ?? "", "there is no such file");
   assertEquals(warnings("file:///no/such/module.ts"), []);
   assertEquals(warnings("npm:lib@1.2.3"), []);
 });
 
-Deno.test("readModuleGraph takes what the lock file has of modules from the Web", async () => {
+Deno.test("readModuleGraph includes the lock file's entries for remote modules", async () => {
   const lock = {
     specifiers: { "npm:lib@1": "1.2.3" },
     remote: { "https://a.example/v2/lib.ts": "12ab", "https://a.example/v2/more.ts": "34cd" },
@@ -225,7 +225,7 @@ Deno.test("readModuleGraph takes what the lock file has of modules from the Web"
   assertEquals(readModuleGraph(files.url("c.ts"))?.web, undefined);
 });
 
-Deno.test("readModuleGraph warns of a module from the Web whose text can change", () => {
+Deno.test("readModuleGraph warns about an unpinned remote module", () => {
   const warnings = (url: string) => captureLog(() => readModuleGraph(url));
   assertStringIncludes(
     warnings("https://a.example/lib.ts")[0] ?? "",
@@ -234,7 +234,7 @@ Deno.test("readModuleGraph warns of a module from the Web whose text can change"
   assertEquals(warnings("https://a.example/lib@1.2.3/mod.ts"), []);
 });
 
-Deno.test("readModuleGraph compiles a file again only if its text has changed", async () => {
+Deno.test("readModuleGraph compiles a file again only if its source has changed", async () => {
   await using files = await write({ "a.ts": 'import "./b.ts";', "b.ts": "", "c.ts": "" });
   const read = () => readModuleGraph(files.url("a.ts"), undefined, true);
   const first = read();

@@ -1,5 +1,5 @@
 /**
- * Functions that Python workers run: a name to import, or source text.
+ * Functions for Python workers, given as an importable name or as source code.
  *
  * @module
  */
@@ -13,13 +13,13 @@ import { bodyHash } from "./body_hash.ts";
 import { MAKE_FUNCTION_PY } from "./embedded.generated.ts";
 import type { NamedFunctionBody } from "./function_source.ts";
 
-/** A function of Python, and the call that makes it on a worker. */
+/** A serialized Python function. */
 export interface PythonFunctionBody extends NamedFunctionBody {
-  /** Description of the function; see `protocol/pickle/pickle.ts`. */
+  /** The expression that creates the function on a worker; see `protocol/pickle/pickle.ts`. */
   readonly callable: PyGlobal | PyObject;
 }
 
-/** `module:function`. A lambda without arguments looks like it, too. */
+/** Matches `module:function`, but not `lambda:x`, which has the same shape. */
 const REFERENCE = /^(?!lambda:)([\w.]+):([\w.]+)$/u;
 const DEFINITION = /^(?:async\s+)?def\s+(\w+)/gmu;
 
@@ -29,10 +29,10 @@ const PARTIAL = new PyObject(EVAL, ["lambda f, names: __import__('functools').pa
 const MAKER = definedBy("make", MAKE_FUNCTION_PY);
 
 /**
- * Returns the body of a Python function.
+ * Serializes a Python function.
  *
- * @param text `module:function`, or source whose last statement is a function or an expression that is one.
- * @param keywords Keyword arguments of all its calls.
+ * @param text `module:function`, or source whose last statement defines a function or evaluates to one.
+ * @param keywords Keyword arguments for all calls.
  * @throws {SerializationError} If a keyword argument can't be passed to Python.
  */
 export function pythonFunction(

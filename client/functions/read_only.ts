@@ -1,5 +1,5 @@
 /**
- * Functions whose program promises that they change no operand (`docs/decisions/0135-read-only.md`).
+ * Marks functions that promise not to mutate their inputs, so that their tasks can share one copy.
  *
  * @module
  */
@@ -11,19 +11,19 @@ import { bodyHash } from "./body_hash.ts";
 import { shareSite } from "./call_sites.ts";
 import { functionBody, type NamedFunctionBody, registerBody } from "./function_source.ts";
 
-/** By the body without the promise. A program may call {@linkcode readOnly} for each task. */
+/** Cache of marked bodies, by unmarked body. User code may call {@linkcode readOnly} for each task. */
 const promised = new WeakMap<NamedFunctionBody, NamedFunctionBody>();
 
 /**
- * Returns `fn` with the promise that it changes nothing in the values of Futures that it gets. Use it where
- * many tasks take one large value, such as a model or a table.
+ * Returns `fn`, marked with the promise that it does not mutate the values of the Futures it receives. Use it
+ * where many tasks take one large value, such as a model or a table.
  *
- * Usually each task gets a copy of such a value, unless its function is on the allow-list of plain reads
- * (`docs/guides/tuning.md`). Asynchronous functions never are. With this promise, tasks of one thread share a
- * copy, as all tasks of a worker
- * [do in Dask](https://docs.dask.org/en/stable/delayed-best-practices.html#don-t-mutate-inputs). That also
- * holds for functions of a `remoteModule`. Values below 4 KiB are not shared. In a graph, write
- * `delayed(readOnly(fn))`; the mark counts for a fused chain only if all its steps have it.
+ * Normally each task gets its own copy of such a value, unless its function is on the allow-list of plain
+ * reads (`docs/guides/tuning.md`), which async functions never are. With this mark, the tasks of one thread
+ * share a copy, as all tasks of a worker [do in
+ * Dask](https://docs.dask.org/en/stable/delayed-best-practices.html#don-t-mutate-inputs). That also holds for
+ * functions of a `remoteModule`. Values below 4 KiB are not shared. In a graph, write
+ * `delayed(readOnly(fn))`; a fused chain is read-only only if all its steps are.
  *
  * If `fn` breaks the promise, later tasks of read-only functions may see the change. Other tasks don't, nor
  * does the Future. A worker with `distributed.worker.validate` fails a task that would see it.
@@ -38,8 +38,8 @@ const promised = new WeakMap<NamedFunctionBody, NamedFunctionBody>();
  * console.log(await client.gather(words)); // [ 257, 257, 257 ]
  * ```
  *
- * @throws {TypeError} If `fn` is no function.
- * @throws {FunctionSourceError} If it can't be sent to a worker.
+ * @throws {TypeError} If `fn` is not a function.
+ * @throws {FunctionSourceError} If `fn` can't be sent to a worker.
  */
 export function readOnly<F extends (...args: never[]) => unknown>(fn: F): F {
   if (typeof fn !== "function") throw wrongArgument(`readOnly needs a function, not ${typenameOf(fn)}`);
@@ -47,7 +47,7 @@ export function readOnly<F extends (...args: never[]) => unknown>(fn: F): F {
   let made = promised.get(plain);
   if (made === undefined) promised.set(plain, made = withPromise(plain));
   shareSite(made.hash, plain.hash);
-  const marked = new Proxy(fn, {}); // the same in all but identity, by which its body is found
+  const marked = new Proxy(fn, {}); // behaves like `fn`, but has its own identity for the body lookup
   registerBody(marked, made);
   return marked;
 }

@@ -5,7 +5,7 @@ import { readOnly } from "./read_only.ts";
 
 const size = (table: unknown[]) => table.length;
 
-Deno.test("readOnly returns the function with another body, and leaves the given one as it is", () => {
+Deno.test("readOnly returns a marked function, and leaves the original unchanged", () => {
   const marked = readOnly(size);
   const { hash, name } = functionBody(marked);
   assertEquals([marked([1]), marked.name, marked.length, name], [1, "size", 1, "size"]);
@@ -18,6 +18,6 @@ Deno.test("readOnly refuses what can't be submitted", () => {
   assertThrows(() => readOnly(() => size([])), FunctionSourceError, '"size"');
 });
 
-Deno.test("readOnly tells the right order for a delayed function", () => {
+Deno.test("readOnly of a delayed function suggests delayed(readOnly(fn))", () => {
   assertThrows(() => readOnly(delayed(() => 1)), FunctionSourceError, "delayed(readOnly(fn))");
 });

@@ -1,5 +1,5 @@
 /**
- * Functions of modules that workers import, so that no source is sent.
+ * Task functions that workers import from a module, so that no function source is sent.
  *
  * @module
  */
@@ -20,8 +20,8 @@ const SCHEMES: ReadonlySet<string> = new Set(["file:", "https:", "http:", "npm:"
 /** Options of {@linkcode remoteModule}. */
 export interface RemoteModuleOptions {
   /**
-   * Whether workers get the text of the module, and of all local modules that it imports, so that they don't
-   * need the files. Default: false.
+   * Whether to send workers the source of the module and of all local modules that it imports, so that they
+   * don't need the files. Default: false.
    */
   readonly upload?: boolean;
 }
@@ -29,8 +29,8 @@ export interface RemoteModuleOptions {
 const OPTIONS: Kinds<RemoteModuleOptions> = { upload: BOOLEAN };
 
 /**
- * The functions of a module, for `submit` and `map`, and its classes, for `actor`. This program can't call
- * them.
+ * Placeholders for a module's functions (for `submit` and `map`) and classes (for `actor`). They can't be
+ * called locally.
  */
 export type RemoteModule<M> = {
   readonly [
@@ -42,17 +42,17 @@ export type RemoteModule<M> = {
 
 /**
  * Returns the functions of the module at `url`, for `submit` and `map`. Each worker imports the module
- * itself, once per thread, so the functions can use everything that the module declares and imports. This
- * program does not load the module.
+ * itself, once per thread, so the functions can use everything that the module declares and imports. The
+ * client does not load the module.
  *
- * A `file:` URL must lead to the same file on all workers, unless the module is uploaded. The version that
- * counts is that of this call: the text of the module, and of all local modules that it imports, is part of
- * the tasks' keys, and a worker that finds another text fails the task. So after a change, call this again.
- * Names from this program's import map are resolved for the workers. Packages (`npm:`, `jsr:`) are imported
- * in the exact version that they name, or that the program's `deno.lock` has. Modules from `https:` URLs must
- * have the text that `deno.lock` has of them; if it has none, name a version in the URL.
+ * A `file:` URL must lead to the same file on all workers, unless the module is uploaded. The module's
+ * version is fixed by this call: the source of the module, and of all local modules that it imports, is part
+ * of the tasks' keys, and a worker that finds different source fails the task. So call this again after a
+ * change. Specifiers from the program's import map are resolved for the workers. Packages (`npm:`, `jsr:`)
+ * are imported in the exact version that the specifier or the program's `deno.lock` gives. Modules from
+ * `https:` URLs must match their hash in `deno.lock`; if it has none, put a version in the URL.
  *
- * Each call reads the files, so don't make one for each task.
+ * Each call reads the files, so don't call it for each task.
  *
  * ```ts
  * import { Client, remoteModule } from "jsr:@dask/distributed";
@@ -64,7 +64,7 @@ export type RemoteModule<M> = {
  * ```
  *
  * @throws {TypeError} If `url` is not absolute, has a scheme that workers can't import, or can't be uploaded;
- * or if the exact version of a package can't be known.
+ * or if the exact version of a package can't be determined.
  */
 export function remoteModule<M extends object>(
   url: string | URL,
@@ -113,7 +113,7 @@ function absoluteUrl(url: string | URL): string {
   return exact;
 }
 
-/** Returns a stand-in for an export; its URL and name are sent. */
+/** Returns a placeholder for an export. Only the module's URL and the export's name are sent. */
 function remoteFunction(
   url: string,
   name: string,

@@ -1,23 +1,26 @@
 /**
- * Finds what a module loads by `require`, also by what `createRequire` gives, under other names.
+ * Finds a module's `require` calls, including calls through aliases and through the result of
+ * `createRequire`.
  *
  * @module
  */
 
 import { asNode, type SyntaxNode } from "../../internal/syntax/node.ts";
 
-/** What looks like such a call with a path, in a text that can't be parsed. */
+/** Matches likely `require` calls with a path, in source that can't be parsed. */
 const REQUIRED = /require\b[^"'`\n]{0,100}\(\s*["'`](\.{0,2}\/[^"'`$\n]+)["'`]/gi;
 
-/** First arguments of calls. */
+/** The first arguments of a module's `require` calls. */
 export interface RequiredNames {
-  /** Of calls that are known to load a module. */
+  /** Arguments of calls that are known to load a module. */
   readonly sure: readonly SyntaxNode[];
-  /** Of calls that seem to, such as a bundler's `__require`, or `this.load` if that was given a loader. */
+  /**
+   * Arguments of calls that probably load one, such as a bundler's `__require`, or an alias like `this.load`.
+   */
   readonly likely: readonly SyntaxNode[];
 }
 
-/** Finds such calls among `nodes`, which are all those of a module. */
+/** Finds the `require` calls among `nodes`, which are all syntax nodes of one module. */
 export function requiredIn(nodes: readonly SyntaxNode[]): RequiredNames {
   const makers = new Set<unknown>(["createRequire"]);
   for (const node of nodes) { // { createRequire as make }, { createRequire: make }
@@ -42,7 +45,7 @@ export function requiredIn(nodes: readonly SyntaxNode[]): RequiredNames {
         return false;
     }
   };
-  for (let known = 0; known < loaders.size;) { // until no name is new
+  for (let known = 0; known < loaders.size;) { // repeat until no new alias is found
     known = loaders.size;
     for (const node of nodes) {
       const target = asNode(node["id"] ?? node["left"]);
@@ -78,14 +81,14 @@ const LIKE_REQUIRE = /require[_$\d]*$/i;
 /** Objects whose `require` is Node's. */
 const OWNERS: ReadonlySet<unknown> = new Set(["global", "globalThis", "module"]);
 
-/** Nodes that give a name to a value. */
+/** Types of nodes that bind a value to a name. */
 const NAMING: ReadonlySet<string> = new Set([
   "AssignmentExpression",
   "AssignmentPattern",
   "VariableDeclarator",
 ]);
 
-/** Returns the paths that a text may require. */
+/** Returns the paths that unparsable source may require. */
 export function guessRequired(text: string): string[] {
   return Array.from(text.matchAll(REQUIRED), ([, name = ""]) => name);
 }

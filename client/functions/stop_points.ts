@@ -1,7 +1,8 @@
 /**
- * Finds where a task can be stopped: in each round of a loop, and at each call of a function inside the sent
- * one. No JavaScript of its own runs for long without passing one of them. There is one more at the length of
- * a new array: V8 does not interrupt loops that make arrays of a constant length, even if the heap is full.
+ * Finds the stop points of a function, where the worker inserts cancellation checks: in each loop iteration,
+ * and at each call of an inner function. The function's own code can't run for long without passing one.
+ * There is another at the length of a new array, because V8 does not interrupt loops that allocate arrays of
+ * constant length, even if the heap is full.
  *
  * @module
  */
@@ -29,7 +30,7 @@ const STATEMENT = /Statement$|^VariableDeclaration$|^PropertyDefinition$/;
 /**
  * Returns the stop points of a function.
  *
- * @param shift Offset in the parsed text at which the sent source begins.
+ * @param shift Offset in the parsed string at which the sent source starts.
  */
 export function findStopPoints(fn: SyntaxNode, shift: number): StopPoints {
   const found: (readonly [offset: number, kind: StopPoint])[] = [];
@@ -40,16 +41,16 @@ export function findStopPoints(fn: SyntaxNode, shift: number): StopPoints {
   return found.sort(([a], [b]) => a - b).flatMap(([offset, kind]) => [offset - shift, kind]);
 }
 
-/** Whether a node of a function has a stop point of its own. The first one is the function. */
+/** Whether a node has a stop point of its own. The node at index 0 is the task function itself. */
 function hasStopPoint(node: SyntaxNode, index: number): boolean {
   return LOOPS.has(node.type) || (index > 0 && FUNCTIONS.has(node.type)) ||
     lengthOfNewArray(node) !== undefined;
 }
 
 /**
- * Adds the stop points in `node`. Of two that are at the same offset, the inner one comes first.
+ * Adds the stop points in `node`. Of two at the same offset, the inner one comes first.
  *
- * @param around End of the statement that has the node.
+ * @param around End offset of the statement that contains the node.
  */
 function visit(node: SyntaxNode, found: (readonly [offset: number, kind: StopPoint])[], around = -1): void {
   const end = STATEMENT.test(node.type) ? node.end : around;
@@ -68,7 +69,7 @@ function visit(node: SyntaxNode, found: (readonly [offset: number, kind: StopPoi
   if (!isBlock) found.push([body.end, isLoop ? StopPoint.afterStatement : StopPoint.afterExpression]);
 }
 
-/** As {@linkcode visit}, for a body whose end must stay as it is: its first operand gets the check. */
+/** Like {@linkcode visit}, for a body whose end must stay unchanged: the check wraps its first operand. */
 function visitOperands(
   body: SyntaxNode,
   found: (readonly [offset: number, kind: StopPoint])[],
@@ -84,8 +85,9 @@ function visitOperands(
 }
 
 /**
- * Whether the body of an arrow function ends in `x++` or `() => {}`. A next line that begins with a bracket
- * is then a statement of its own, also without a semicolon. After the `)` of a check it would not be.
+ * Whether the body of an arrow function ends in `x++` or `() => {}`. A following line that starts with a
+ * bracket is then a new statement, even without a semicolon. After the `)` of an inserted check it would not
+ * be.
  */
 function endsForGood(body: SyntaxNode): boolean {
   if (body.type === "BlockStatement") return false;
@@ -96,7 +98,7 @@ function endsForGood(body: SyntaxNode): boolean {
   );
 }
 
-/** The argument of `Array(n)` or `new Array(n)`. */
+/** Returns the argument of `Array(n)` or `new Array(n)`. */
 function lengthOfNewArray(node: SyntaxNode): SyntaxNode | undefined {
   if (node.type !== "NewExpression" && node.type !== "CallExpression") return undefined;
   if (asNode(node["callee"])?.["name"] !== "Array") return undefined;

@@ -41,7 +41,7 @@ const ENDLESS: readonly string[] = [
   "{ async method() { for (;;); } }.method",
 ];
 
-Deno.test("Functions have a check on every way to run for long", async (t) => {
+Deno.test("Every long-running construct gets a cancellation check", async (t) => {
   for (const source of ENDLESS) {
     await t.step(source, async () => {
       const fn = withChecks(
@@ -67,7 +67,7 @@ const ARRAYS: readonly string[] = [
   "(n) => { const row = () => { return Array(1000).fill(1) }; row() }",
 ];
 
-Deno.test("Functions have a call in loops that V8 would not interrupt for want of memory", () => {
+Deno.test("Array allocations get a check in loops that V8 would not interrupt when out of memory", () => {
   for (const source of ARRAYS) {
     assertThrows(() => withChecks(source, 0, 0, 1)(), Error, "stopped", source);
     withChecks(source, 0, 0, 0)();
@@ -110,13 +110,13 @@ const MEANINGS: readonly (readonly [source: string, result: unknown])[] = [
   ["function f(n = 3) { return n === 0 ? 0 : n + f(n - 1) }", 6],
 ];
 
-Deno.test("Functions mean the same with checks", async (t) => {
+Deno.test("Inserted checks do not change a function's result", async (t) => {
   for (const [source, result] of MEANINGS) {
     await t.step(source, () => assertEquals(withChecks(source, 0)(), result));
   }
 });
 
-Deno.test("Functions with checks tell their text as it was written, once the checks are taken out", () => {
+Deno.test("Removing the inserted checks restores a function's original source", () => {
   for (const source of [...ENDLESS, ...MEANINGS.map(([text]) => text)]) {
     if (source.startsWith("{")) continue; // methods are sent in an object
     // As a task sees it: what is loaded may be a caller around the function.

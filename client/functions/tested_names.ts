@@ -1,6 +1,7 @@
 /**
- * Tells `typeof DEBUG`, for a variable of the program, from `typeof window`, a test for a global. The source
- * of a function alone can't, so this module looks at the file in which the function stands.
+ * Distinguishes `typeof DEBUG`, which tests a variable of the enclosing scope, from `typeof window`, which
+ * tests a global. The function's source alone can't show that, so this module parses the file that contains
+ * it.
  *
  * @module
  */
@@ -10,18 +11,19 @@ import { globalsTestedIn, type NameUse } from "../../internal/syntax/free_variab
 import { asNode, nodesIn, type SyntaxNode } from "../../internal/syntax/node.ts";
 import { callingFile, type Occurrence, occurrencesOf } from "./call_sites.ts";
 
-/** Maximum number of verdicts that are remembered. */
+/** Maximum number of cached results. */
 const VERDICTS_MAX = 1000;
 
 /**
- * By calling file and function text. A function in a loop is a new object each time, and a search is slow.
+ * Cached results by calling file and function source. A function in a loop is a new object each time, and a
+ * search is slow.
  */
 const verdicts = new Map<string, NameUse | undefined>();
 
 /**
- * Returns the first use of `typeof` on one of `names` that refers to a declaration outside of the function.
- * Its `start` is an offset in `text`. The function is looked for in the calling file and the local modules
- * that it imports. If it is not found, as in a bundle or without read permission, all names count as globals.
+ * Returns the first use of `typeof` on one of `names` that refers to a declaration outside the function. Its
+ * `start` is an offset in `text`. The function is searched for in the calling file and the local modules that
+ * it imports. If it is not found, as in a bundle or without read permission, all names count as globals.
  */
 export function findTestedVariable(text: string, names: readonly string[]): NameUse | undefined {
   const file = callingFile();

@@ -32,7 +32,7 @@ undefined
 export const THREAD_GLOBALS: ReadonlySet<string> = new Set(NAMES.trim().split(/\s+/));
 
 /**
- * Names that a function has on a worker beside the globals. A program imports them from this package, so that
- * it knows their types.
+ * Names that a task function can use on a worker besides the globals. User code imports them from this
+ * package to get their types.
  */
 export const TASK_NAMES: ReadonlySet<string> = new Set(["currentTask", "workerClient", "Reschedule"]);

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { Worker } from "node:worker_threads";
 import { THREAD_GLOBALS } from "./thread_globals.ts";
 
-Deno.test("THREAD_GLOBALS are all there in a thread", async () => {
+Deno.test("Every name in THREAD_GLOBALS exists in a worker thread", async () => {
   const worker = new Worker(
     new URL(
       `data:text/javascript,import { parentPort } from "node:worker_threads";` +

@@ -1,5 +1,5 @@
 /**
- * Modules from the Web: the texts that the program's `deno.lock` has of them are those that workers may run.
+ * Pins remote (HTTP) modules: workers may only run the contents that the program's `deno.lock` records.
  *
  * @module
  */
@@ -9,25 +9,25 @@ import { type Lock, locksFor } from "../../internal/modules/lock_file.ts";
 
 const logger = getLogger("distributed.client");
 
-/** A release, or a commit: the text behind such a URL does not change. */
+/** Matches a release number or a commit hash. The content behind such a URL does not change. */
 const VERSION = /\d+\.\d+\.\d+|\b[0-9a-f]{40}\b/;
 
-/** What workers are told of modules from the Web (`docs/wire.md`). */
+/** The lock entries for remote modules that are sent to workers (`docs/wire.md`). */
 export interface WebPins extends Lock {
-  /** URLs of those that are imported first: by the program, or by a local module. */
+  /** URLs of the remote modules that the program or a local module imports directly. */
   readonly roots: readonly string[];
 }
 
-/** Whether a specifier is the URL of a module from the Web. */
+/** Whether a specifier is an `http:` or `https:` URL. */
 export function isFromWeb(specifier: string): boolean {
   return /^https?:/.test(specifier);
 }
 
 /**
- * Returns what a lock file has of the module from the Web at `url`, with all others and all packages, for it
- * may import them. Warns if that is nothing, and `url` names no version.
+ * Returns the lock file that records the remote module at `url`, with all its other modules and packages,
+ * because that module may import them. Warns if no lock file records it and `url` has no version.
  *
- * @param importer URL of the module that imports it. Default: the program.
+ * @param importer URL of the importing module. Default: the main module.
  */
 export function webPins(url: string, importer?: string): WebPins {
   const lock = locksFor(importer).find(({ remote, redirects }) =>

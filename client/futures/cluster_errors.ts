@@ -1,5 +1,5 @@
 /**
- * Errors of tasks that the cluster raises, and not the code of the task.
+ * Task errors that the cluster raises, as opposed to errors that the task's own code throws.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import { TaskError } from "./errors.ts";
 
-/** The worker that died last, in the words of our schedulers, and of Dask's. */
+/** Extracts the last dead worker from the error message of either scheduler, ours or Dask's. */
 const LAST_WORKER = /The last (?:one|worker that attempt to run the task) was (\S+?)\.(?:\s|$)/;
 
 /**
@@ -28,7 +28,7 @@ export class KilledWorker extends TaskError {
   /** Address of the last worker that died, if the scheduler's message names it. */
   readonly lastWorker: Address | undefined;
 
-  /** Made by the client. */
+  /** Not for user code: the client creates these errors. */
   constructor(key: Key, message: string, options?: ErrorOptions) {
     super(key, "KilledWorker", message, options);
     this.lastWorker = LAST_WORKER.exec(message)?.[1] as Address | undefined;
@@ -36,8 +36,8 @@ export class KilledWorker extends TaskError {
 }
 
 /**
- * A run of a task took longer than the `timeout` of `Client.with`, and was stopped. `message` names the task
- * and the time; `cause` is what the task threw when it was told to end, if anything.
+ * A task run exceeded the `timeout` of `Client.with`, and was stopped. `message` names the task and the
+ * limit; `cause` is the error that the task threw when its signal was aborted, if any.
  *
  * ```ts
  * import { Client, TaskTimeoutError } from "jsr:@dask/distributed";
@@ -53,18 +53,19 @@ export class KilledWorker extends TaskError {
 export class TaskTimeoutError extends TaskError {
   /** `"TASK_TIMEOUT"`. */
   override readonly code: string = "TASK_TIMEOUT";
-  /** The time-out in milliseconds. */
+  /** The timeout in milliseconds. */
   declare readonly timeout: number;
 
-  /** Made by the client. */
+  /** Not for user code: the client creates these errors. */
   constructor(key: Key, message: string, options?: ErrorOptions) {
     super(key, "TaskTimeoutError", message, options);
   }
 }
 
 /**
- * No worker could run the task within `distributed.scheduler.no-workers-timeout`: none was there, or none had
- * what the task needs. `message` says which. Source: `NoWorkerError` in `distributed/scheduler.py`.
+ * No worker could run the task within `distributed.scheduler.no-workers-timeout`: either there was none, or
+ * none met the task's restrictions. `message` says which. Source: `NoWorkerError` in
+ * `distributed/scheduler.py`.
  *
  * ```ts
  * import { Config, LocalCluster, NoWorkerError } from "jsr:@dask/distributed";
@@ -80,14 +81,14 @@ export class NoWorkerError extends TaskError {
   /** `"NO_WORKER"`. */
   override readonly code: string = "NO_WORKER";
 
-  /** Made by the client. */
+  /** Not for user code: the client creates these errors. */
   constructor(key: Key, message: string, options?: ErrorOptions) {
     super(key, "NoWorkerError", message, options);
   }
 }
 
 /**
- * The thread that ran the task ended before the task did: it called `Deno.exit`, or ran out of memory.
+ * The thread that ran the task exited before the task finished: it called `Deno.exit`, or ran out of memory.
  * `message` says which. Other tasks are not affected.
  *
  * ```ts
@@ -102,15 +103,15 @@ export class ThreadEndedError extends TaskError {
   /** `"THREAD_ENDED"`. */
   override readonly code: string = "THREAD_ENDED";
 
-  /** Made by the client. */
+  /** Not for user code: the client creates these errors. */
   constructor(key: Key, message: string, options?: ErrorOptions) {
     super(key, "ThreadEndedError", message, options);
   }
 }
 
 /**
- * The process that ran the task ended before the task did, on a worker that runs tasks in processes.
- * `message` says why, as far as that is known.
+ * The process that ran the task exited before the task finished, on a worker that runs tasks in processes.
+ * `message` gives the reason, if it is known.
  *
  * ```ts
  * // needs --allow-run
@@ -126,7 +127,7 @@ export class ProcessEndedError extends TaskError {
   /** `"PROCESS_ENDED"`. */
   override readonly code: string = "PROCESS_ENDED";
 
-  /** Made by the client. */
+  /** Not for user code: the client creates these errors. */
   constructor(key: Key, message: string, options?: ErrorOptions) {
     super(key, "ProcessEndedError", message, options);
   }
@@ -149,14 +150,14 @@ export class FunctionLoadError extends TaskError {
   /** `"FUNCTION_LOAD"`. */
   override readonly code: string = "FUNCTION_LOAD";
 
-  /** Made by the client. */
+  /** Not for user code: the client creates these errors. */
   constructor(key: Key, message: string, options?: ErrorOptions) {
     super(key, "FunctionLoadError", message, options);
   }
 }
 
 /**
- * The task asked for permissions that its worker does not give (`--task-permissions`). `message` names them.
+ * The task requested permissions that its worker does not grant (`--task-permissions`). `message` names them.
  *
  * ```ts
  * // needs --allow-run
@@ -176,25 +177,25 @@ export class TaskPermissionError extends TaskError {
   /** `"TASK_PERMISSION"`. */
   override readonly code: string = "TASK_PERMISSION";
 
-  /** Made by the client. */
+  /** Not for user code: the client creates these errors. */
   constructor(key: Key, message: string, options?: ErrorOptions) {
     super(key, "TaskPermissionError", message, options);
   }
 }
 
-/** The classes by name. */
+/** The cluster error classes by name. */
 const CLUSTER_ERRORS = {
   KilledWorker,
   TaskTimeoutError,
   NoWorkerError,
-  NoValidWorkerError: NoWorkerError, // Dask's name, if there are workers, and none may run it
+  NoValidWorkerError: NoWorkerError, // Dask's name when workers exist, but none is eligible
   ThreadEndedError,
   ProcessEndedError,
   FunctionLoadError,
   TaskPermissionError,
 };
 
-/** Returns the class that errors of this name have if they come from a task; undefined if it is not ours. */
+/** Returns the cluster error class with this name; undefined if there is none. */
 export function clusterErrorClass(
   name: string,
 ): (new (key: Key, message: string, options?: ErrorOptions) => TaskError) | undefined {

@@ -1,27 +1,27 @@
 /**
- * Collections of garbage in the program of a client, on each runtime.
+ * Triggers garbage collection in the client process, on Deno, Node and Bun.
  *
  * @module
  */
 
 import { systemClock } from "../../internal/async/clock.ts";
 
-/** Collects garbage when it is asked to. */
+/** Collects garbage on request. */
 export interface Collector {
-  /** Number of collections that have ended after a request. */
+  /** Number of requested collections that have finished. */
   readonly count: number;
-  /** Begins one, unless the last was too recent. */
+  /** Starts a collection, unless the last one was too recent. */
   request(): void;
 }
 
-/** Bun collects only at once. It rests so many times as long as that took. */
+/** Bun only collects synchronously, so after a collection wait 20 times as long as it took. */
 const BUN_REST = 20;
 
 class ProgramCollector implements Collector {
   count = 0;
   #isRequested = false;
   #restsUntil = 0;
-  /** Loaded when it is needed, as Node's modules for it would slow the start of each client. */
+  /** Loaded on demand, because the Node modules that it needs would slow every client's start. */
   #collectInV8: Promise<() => void> | undefined = undefined;
 
   request(): void {
@@ -43,9 +43,10 @@ class ProgramCollector implements Collector {
       });
       return collectGarbage;
     });
-    this.#collectInV8.then((collect) => collect()).catch(() => {}); // then V8 collects when it wants to
+    // On failure, V8 still collects on its own schedule.
+    this.#collectInV8.then((collect) => collect()).catch(() => {});
   }
 }
 
-/** That of this thread. */
+/** The collector of this thread. */
 export const PROGRAM_COLLECTOR: Collector = new ProgramCollector();

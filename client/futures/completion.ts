@@ -1,5 +1,5 @@
 /**
- * Waiting for many Futures: all of them, the first, or one after the other.
+ * Waits for many Futures: for all, for the first, or for each in order of completion.
  *
  * @module
  */
@@ -24,7 +24,7 @@ const OPTIONS: Kinds<WaitForManyOptions> = {
   returnWhen: oneOf("all-completed", "first-completed"),
 };
 
-/** Answer of {@linkcode wait}. */
+/** The result of {@linkcode wait}. */
 export interface DoneAndNotDone<T> {
   /** Futures whose tasks have ended, in success or failure, in the given order. */
   done: Future<T>[];
@@ -33,8 +33,8 @@ export interface DoneAndNotDone<T> {
 }
 
 /**
- * Waits until all of `futures` have ended, or one of them. A task that fails has ended, too. Results stay on
- * the cluster; one that is lost meanwhile is waited for again. Each call looks at all Futures: to handle
+ * Waits until all of `futures` have ended, or the first of them. A failed task counts as ended. Results stay
+ * on the cluster; a result that is lost meanwhile is waited for again. Each call scans all Futures: to handle
  * thousands as they end, use {@linkcode asCompleted}. Source:
  * https://distributed.dask.org/en/stable/api.html#distributed.wait
  *
@@ -65,7 +65,7 @@ export async function wait<F extends Future<unknown>>(
     done = all.filter((future) => future.done());
   } while (done.length < enough);
   for (const future of done) {
-    const state = stateOf(future); // the program itself did not look at it
+    const state = stateOf(future); // `future.status` would mark an error as observed
     if (isReleased(future) || state.status === "cancelled") throw ownerOf(future).errorOf(state);
   }
   return { done, notDone: all.filter((future) => !future.done()) };
@@ -74,13 +74,13 @@ export async function wait<F extends Future<unknown>>(
 /** The type of a Future's result. */
 export type ResultOf<F> = F extends Future<infer R> ? R : never;
 
-/** Futures in the order in which their tasks end; answer of {@linkcode asCompleted}. */
+/** Futures in the order in which their tasks end; the result of {@linkcode asCompleted}. */
 export interface AsCompleted<T> extends AsyncIterableIterator<Future<T>> {
   /**
-   * Waits for more Futures. Source:
+   * Adds more Futures to wait for. Source:
    * https://distributed.dask.org/en/stable/api.html#distributed.as_completed.add
    *
-   * @throws {TypeError} If one is no Future, or the loop has ended because no Future was left.
+   * @throws {TypeError} If an item is not a Future, or the loop has already ended because no Future was left.
    */
   add(futures: Future<T> | Iterable<Future<T>>): void;
   /**
@@ -148,7 +148,7 @@ export function asCompleted<F extends Future<unknown>>(
   };
 }
 
-/** Returns `steps` as an iterator that disposes of `ends` when it is left. */
+/** Wraps `steps` in an iterator that disposes of `ends` when the loop is left. */
 function disposingOf<Step>(
   ends: Disposable,
   steps: AsyncGenerator<Step, undefined>,
@@ -156,7 +156,7 @@ function disposingOf<Step>(
   return {
     next: () => steps.next(),
     return(): Promise<IteratorResult<Step>> {
-      ends[Symbol.dispose](); // a generator that never started would not
+      ends[Symbol.dispose](); // a generator that never started would not dispose of it
       return steps.return(undefined);
     },
     [Symbol.asyncIterator]() {
@@ -188,20 +188,20 @@ async function* yieldEnded<T, Step>(
   return undefined;
 }
 
-/** The wait for one Future. */
+/** The subscription to one Future. */
 interface Watch {
-  /** How often the Future was given. */
+  /** Number of times that the Future was added. */
   times: number;
   readonly unwatch: () => void;
 }
 
-/** Futures that ended, in the order of their ends. */
+/** A queue of Futures in order of completion. */
 class Ends<T> implements Disposable {
   /** Number of Futures that have ended. */
   count = 0;
-  /** Whether a loop took them all, and ended for that reason. */
+  /** Whether a loop finished because it had taken all Futures. */
   ranDry = false;
-  /** Whether it waits no longer. */
+  /** Whether the queue has stopped watching its Futures. */
   isDisposed = false;
   readonly #queue = new Fifo<Future<T>>();
   #taken = 0;
@@ -218,7 +218,7 @@ class Ends<T> implements Disposable {
     return this.#total - this.#taken;
   }
 
-  /** Waits for more Futures, which can be among the others already. */
+  /** Adds Futures to watch. A Future can be added more than once. */
   add(futures: readonly Future<T>[]): void {
     if (this.isDisposed) return;
     this.#total += futures.length;
@@ -242,14 +242,14 @@ class Ends<T> implements Disposable {
     return watch;
   }
 
-  /** Returns the next one that ended, if there is one. */
+  /** Returns the next completed Future, if there is one. */
   take(): Future<T> | undefined {
     const future = this.#queue.shift();
     if (future !== undefined) this.#taken++;
     return future;
   }
 
-  /** Returns all that ended and were not taken yet, if there are any. */
+  /** Returns all completed Futures that were not taken yet, if there are any. */
   takeAll(): Future<T>[] | undefined {
     const futures = [...this.#queue];
     this.#queue.drop(futures.length);
@@ -257,13 +257,13 @@ class Ends<T> implements Disposable {
     return futures.length > 0 ? futures : undefined;
   }
 
-  /** Waits until another one has ended. */
+  /** Waits until another Future has ended. */
   async next(signal: AbortSignal | undefined): Promise<void> {
     this.#change ??= Promise.withResolvers();
     await orAborted(this.#change.promise, signal);
   }
 
-  /** Waits for none of them any longer. */
+  /** Stops watching all Futures. */
   [Symbol.dispose](): void {
     this.isDisposed = true;
     this.#total = this.#taken;

@@ -1,5 +1,5 @@
 /**
- * Classes of errors that a program shares with its tasks.
+ * The registry of user-defined error classes, for rebuilding task errors on the client.
  *
  * @module
  */
@@ -15,9 +15,9 @@ export type { ErrorClass };
 const registered = new Map<string, ErrorClass>();
 
 /**
- * Registers a class of errors of this program by its name: the error of a task that throws one of this name
- * is an `instanceof` the class. Classes that are globals, such as `RangeError` and `DOMException`, and those
- * of this package, `Deno.errors` and `WebAssembly` need no registration. Constructors are not called.
+ * Registers an error class by its name: when a task throws an error of that name, the error on the client is
+ * an `instanceof` this class. Global classes such as `RangeError` and `DOMException`, and those of this
+ * package, `Deno.errors` and `WebAssembly`, need no registration. Constructors are not called.
  *
  * ```ts
  * import { Client, registerErrorClass } from "jsr:@dask/distributed";
@@ -33,7 +33,7 @@ const registered = new Map<string, ErrorClass>();
  * console.log(await future.exception() instanceof OutOfStock); // true
  * ```
  *
- * @throws {TypeError} If it is no class of errors.
+ * @throws {TypeError} If `errorClass` does not extend `Error`.
  */
 export function registerErrorClass(errorClass: ErrorClass): void {
   checkArgument("registerErrorClass", "errorClass", errorClass, FUNCTION);
@@ -46,5 +46,5 @@ export function registerErrorClass(errorClass: ErrorClass): void {
   registered.set(errorClass.name, errorClass);
 }
 
-/** Rebuilds remote errors with the classes and the lines of this program. */
+/** Rebuilds remote errors with the client's error classes and source positions. */
 export const PROGRAM_ERRORS: ErrorBuilder = new ErrorBuilder(registered, withOwnLines);

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { runToEnd } from "../../tests/support/processes.ts";
 
-Deno.test("PROGRAM_ERRORS.classOf knows no class of another name, also without WebAssembly", async () => {
+Deno.test("PROGRAM_ERRORS.classOf finds no class for an unknown name, even without WebAssembly", async () => {
   const program = `import { PROGRAM_ERRORS } from ${
     JSON.stringify(import.meta.resolve("./error_classes.ts"))
   };

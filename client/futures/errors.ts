@@ -1,5 +1,5 @@
 /**
- * Errors that a client's waits reject with.
+ * The errors that Futures and other client calls reject with.
  *
  * @module
  */
@@ -13,7 +13,8 @@ import { keyText } from "../../protocol/msgpack/keys.ts";
 export const OF_TASK = Symbol("error of a task");
 
 /**
- * The task that raised a {@linkcode TaskError}, whatever fields the error itself has.
+ * Identifies the task that raised a {@linkcode TaskError}, even if the error has its own fields of these
+ * names.
  *
  * ```ts
  * import { Client, TaskError } from "jsr:@dask/distributed";
@@ -25,25 +26,25 @@ export const OF_TASK = Symbol("error of a task");
  * ```
  */
 export interface RemoteTask {
-  /** Its key. Tasks that depend on it fail with the same error. */
+  /** Key of the task that raised the error. Its dependents fail with the same error. */
   readonly key: Key;
-  /** Keys from this task to the one that was asked for. A long path lacks its middle. */
+  /** The dependency path from the failed task to the requested one. The middle of a long path is omitted. */
   readonly path: readonly Key[];
   /** Address of the worker on which the error was raised; absent if the scheduler raised it. */
   readonly worker?: Address;
-  /** Number of the run that raised it, from 1; absent if unknown. */
+  /** Number of the attempt that raised the error, from 1; absent if unknown. */
   readonly attempt?: number;
 }
 
 /**
  * A task failed. This error has the name, message, stack, `cause`, `errors` and own fields, such as `code`,
- * of the error in the task. It is also an instance of the remote error's class if this program has that: a
- * global, one of `Deno.errors`, or one given to {@linkcode registerErrorClass}. So `error instanceof
- * RangeError` works. If the program lacks the class, the nearest one above it counts.
+ * of the error in the task. It is also an instance of the remote error's class if the client has that class:
+ * a global, one of `Deno.errors`, or one passed to {@linkcode registerErrorClass}. So `error instanceof
+ * RangeError` works. Otherwise it is an instance of the nearest known base class.
  *
- * The stack has lines of the program's own files, if the function can be found there. Otherwise it says that
- * the line is one of the function as it was sent, and where it was submitted. Its last line names the task,
- * as Deno prints nothing but the stack of an uncaught error.
+ * The stack refers to the user's source files, if the function can be found there. Otherwise it gives the
+ * line within the function as it was sent, and where the function was submitted. The last line names the
+ * task, because Deno prints only the stack of an uncaught error.
  *
  * ```ts
  * import { Client, TaskError } from "jsr:@dask/distributed";
@@ -59,7 +60,7 @@ export interface RemoteTask {
  * ```
  */
 export class TaskError extends DistributedError {
-  /** Which task raised the error, where, and how that led to the one that was asked for. */
+  /** The task that raised the error, its worker, and the dependency path to the requested task. */
   declare readonly remoteTask: RemoteTask;
   /** Same as `remoteTask.key`, unless the error in the task has a `key` of its own, of any type. */
   readonly key: unknown;
@@ -74,10 +75,10 @@ export class TaskError extends DistributedError {
   /** The own fields of the error in the task, and no others. */
   declare readonly remoteFields: Readonly<Record<string, unknown>>;
 
-  /** Made by the client. */
+  /** Not for user code: the client creates these errors. */
   constructor(key: Key, remoteName: string, message: string, options?: ErrorOptions) {
     super("TASK_ERROR", message, options);
-    this.message = message; // exactly what the task said
+    this.message = message; // exactly the task's message
     this.key = keyText(key);
     this.remoteName = remoteName;
   }
@@ -105,10 +106,10 @@ Object.defineProperty(TaskError.prototype, OF_TASK, { value: true });
  * ```
  */
 export class CancelledError extends DistributedError {
-  /** Name of the task. */
+  /** Key of the task. */
   readonly key: Key;
 
-  /** Made by the client. */
+  /** Not for user code: the client creates these errors. */
   constructor(key: Key, reason: string | undefined) {
     super("CANCELLED", `Task "${keyText(key)}" was cancelled${reason === undefined ? "" : `: ${reason}`}`);
     this.key = keyText(key) as Key;
@@ -116,8 +117,8 @@ export class CancelledError extends DistributedError {
 }
 
 /**
- * The scheduler is gone, or the client was closed. This is final: the client's Futures are cancelled, and the
- * program needs a new client. If only the link broke, a client looks for the scheduler first
+ * The scheduler is gone, or the client was closed. This is final: the client's Futures are cancelled, and a
+ * new client is needed. If only the connection broke, the client first tries to reconnect
  * ({@linkcode ClientOptions.reconnect}).
  *
  * ```ts
@@ -136,7 +137,7 @@ export class SchedulerClosed extends CommClosed {
   /** `"SCHEDULER_CLOSED"`. */
   override readonly code: string = "SCHEDULER_CLOSED";
 
-  /** Made by the client. */
+  /** Not for user code: the client creates these errors. */
   constructor(address: Address, message: string, options?: ErrorOptions) {
     super(address, message, options);
   }

@@ -14,7 +14,7 @@ Deno.test("FetchWindow grows with each small result up to a limit, and stays nar
   assertEquals(rooms(), [8, 1, 0, 0]);
 });
 
-Deno.test("FetchWindow takes a compressed result for a large one", () => {
+Deno.test("FetchWindow treats a compressed result as large", () => {
   const ahead = new FetchWindow();
   ahead.note({ header: { compression: [null] }, nbytes: 4000 });
   assertEquals(ahead.areSmall, true);

@@ -1,7 +1,6 @@
 /**
- * Frees results whose Futures a program has dropped. JavaScript does not know that a Future stands for memory
- * on a worker, and a program that only waits collects no garbage
- * (`docs/decisions/0141-clients-collect-garbage.md`).
+ * Triggers garbage collection to free the results of Futures that user code has dropped. JavaScript does not
+ * know that a Future stands for memory on a worker, and a program that only waits never collects garbage.
  *
  * @module
  */
@@ -11,26 +10,31 @@ import { TextMap } from "../../internal/collections/text_map.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
 import { type Collector, PROGRAM_COLLECTOR } from "./collector.ts";
 
-/** Smaller results are added up, and each time that they reach this size it is noted for the last of them. */
+/**
+ * Smaller results are not tracked one by one: their sizes are summed, and each 64 KiB is booked on the last
+ * key.
+ */
 const LARGE_BYTES = 2 ** 16;
-/** Growth in bytes and in results, below which nothing is collected. */
+/** Minimum growth, in bytes and in number of results, that triggers a collection. */
 const GROWTH_BYTES = 128 * 2 ** 20;
 const GROWTH_COUNT = 4;
-/** Growth as a part of what was held. Garbage of the size of a large data set would not fit beside it. */
+/**
+ * Minimum growth as a fraction of the bytes held. Garbage as large as a big data set would not fit beside it.
+ */
 const GROWTH_PART = 1 / 4;
 
-/** Collects garbage each time that the results of a client have grown by a quarter. */
+/** Collects garbage whenever the results that a client holds have grown by a quarter. */
 export class ForgottenResults {
   readonly #isWanted: (key: Key) => boolean;
   readonly #collector: Collector;
   /** Number of collections at the last check. */
   #collections: number;
-  /** Bytes of results. Some may have been released since the last check. */
+  /** Result sizes in bytes, by key. Some results may have been released since the last check. */
   readonly #sizes = new TextMap<Key, number>();
-  /** Bytes of small results that are not noted yet. */
+  /** Summed bytes of the small results that are not booked in `#sizes` yet. */
   #smallBytes = 0;
   #bytesUntilCheck = 0;
-  /** The least that was held since the last collection. */
+  /** The minimum that was held since the last collection: the baseline for growth. */
   #least = { bytes: 0, count: 0 };
 
   constructor(isWanted: (key: Key) => boolean, collector: Collector = PROGRAM_COLLECTOR) {
@@ -39,7 +43,7 @@ export class ForgottenResults {
     this.#collections = collector.count;
   }
 
-  /** Notes the size of a result; `Infinity` if the scheduler has not told it. */
+  /** Records the size of a result; `Infinity` if the scheduler did not report it. */
   add(key: Key, nbytes: number): void { // hot: per task
     if (nbytes === Infinity) return;
     if (nbytes < LARGE_BYTES) {

@@ -32,7 +32,7 @@ Deno.test("ForgottenResults collects when results have grown by a quarter, and n
   assertEquals(collections("releases", 1000), []);
 });
 
-Deno.test("ForgottenResults lets a loop beside a large data set leave only a part of its size behind", () => {
+Deno.test("ForgottenResults limits a loop's garbage to a fraction of a large held data set", () => {
   let [count, oldest, most] = [0, 100, 0];
   const results = new ForgottenResults((key) => Number(key) < 100 || Number(key) >= oldest, {
     get count() {
@@ -49,7 +49,7 @@ Deno.test("ForgottenResults lets a loop beside a large data set leave only a par
   assert(most <= 35, `${most} dropped results beside 100`);
 });
 
-Deno.test("ForgottenResults adds up small results, and asks about few of them", () => {
+Deno.test("ForgottenResults sums small results, and checks only a few of their keys", () => {
   const collectionsOf = (isKept: boolean) => {
     const asked = new Set<Key>();
     const collector = { count: 0, request: () => void collector.count++ };
@@ -61,7 +61,7 @@ Deno.test("ForgottenResults adds up small results, and asks about few of them", 
   assertEquals([collectionsOf(true), collectionsOf(false)], [1, 0]);
 });
 
-Deno.test("ForgottenResults frees the earlier steps of a loop, though its program makes little garbage", async () => {
+Deno.test("ForgottenResults frees a loop's earlier results, even if the program creates little garbage", async () => {
   const program = `import { LocalCluster } from "${import.meta.resolve("../../mod.ts")}";
     await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, processes: true });
     await using client = await cluster.connectClient();

@@ -31,22 +31,22 @@ const logger = getLogger("distributed.client");
 
 /** Options of {@linkcode Future.cancel}. */
 export interface CancelOptions {
-  /** Cancel it even if other clients need the task. Default: false. */
+  /** Whether to cancel the task even if other clients need it. Default: false. */
   force?: boolean;
-  /** Shown to the clients that need the task. */
+  /** The reason shown to the clients that need the task. */
   reason?: string;
 }
 
-/** What {@linkcode CancelOptions} must be. */
+/** Validators for {@linkcode CancelOptions}. */
 export const CANCEL_OPTIONS: Kinds<CancelOptions> = { force: BOOLEAN, reason: REASON };
 
 /** What a Future needs from its client. */
 export interface FutureOwner {
   /** Clock for waits, and whether it is simulated. */
   readonly platform: Pick<Platform, "clock" | "isSimulated">;
-  /** Scheduler that knows the tasks. */
+  /** Address of the scheduler that has the tasks. */
   readonly schedulerAddress: Address;
-  /** Begins a wait that lasts until the result is disposed of; `what` names it in errors. */
+  /** Starts a wait that lasts until the result is disposed of; `what` names it in errors. */
   deadline(options: DeadlineOptions | undefined, what: string): Deadline;
   /** Resolves when the tasks have ended; rejects if the wait is cancelled or times out. */
   waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
@@ -60,17 +60,17 @@ export interface FutureOwner {
   errorOf(state: KeyState): Error;
   /** @throws {SchedulerClosed} If the session has ended. */
   checkOpen(): void;
-  /** Drops a Future. */
+  /** Releases one Future's reference to its key. */
   drop(state: KeyState): void;
-  /** Has the scheduler run tasks to their end, even if no client wants their results. */
+  /** Has the scheduler run tasks to completion, even if no client wants their results. */
   runToEnd(states: readonly KeyState[]): void;
-  /** Resolves when the scheduler has answered all that was said, or is gone. */
+  /** Resolves when the scheduler has acknowledged all messages sent so far, or is gone. */
   answered(options: DeadlineOptions | undefined): Promise<void>;
   /** Calls `watcher` once, when the task ends. The task must not have ended yet. */
   watch(state: KeyState, watcher: () => void): void;
   /** Removes a watcher. */
   unwatch(state: KeyState, watcher: () => void): void;
-  /** Yields how far tasks are, and all that they need; see `progressOf`. */
+  /** Yields the progress of tasks and their dependencies; see `progressOf`. */
   follow(
     states: readonly KeyState[],
     intervalMs: number,
@@ -87,8 +87,8 @@ export let stateOf: (future: Future<unknown>) => KeyState;
 const holders = new WeakMap<readonly KeyState[], readonly Future<unknown>[]>();
 
 /**
- * Returns the states of Futures. The list holds the Futures, so that none is collected, and its task
- * cancelled, while a call waits for it.
+ * Returns the states of Futures. The list keeps the Futures alive, so that none is garbage collected, which
+ * would cancel its task, while a call waits for it.
  */
 export function statesOf(futures: readonly Future<unknown>[]): KeyState[] {
   const states = futures.map((future) => stateOf(future));
@@ -96,7 +96,7 @@ export function statesOf(futures: readonly Future<unknown>[]): KeyState[] {
   return states;
 }
 
-/** The key of a Future as messages have it; see `protocol/msgpack/keys.ts`. */
+/** Returns the key of a Future in its wire form; see `protocol/msgpack/keys.ts`. */
 export function keyOfFuture(future: Future<unknown>): Key {
   return stateOf(future).key;
 }
@@ -107,10 +107,7 @@ export let ownerOf: (future: Future<unknown>) => FutureOwner;
 /** Whether a Future was released. */
 export let isReleased: (future: Future<unknown>) => boolean;
 
-/**
- * Calls `watcher` once, when a Future that is not done yet ends or is released, unless the returned function
- * is called before.
- */
+/** Calls `watcher` once, when a pending Future ends or is released. The returned function unsubscribes. */
 export let whenDone: (future: Future<unknown>, watcher: () => void) => () => void;
 
 /** Returns why a client of the scheduler at `address` can't use a Future; undefined if it can. */
@@ -126,9 +123,9 @@ export function whyUnusable(future: Future<unknown>, address: Address): string |
 export let isFuture: (value: unknown) => value is Future<unknown>;
 
 /**
- * Returns an array with the given Futures.
+ * Collects an iterable of Futures into an array.
  *
- * @throws {TypeError} If `futures` is not iterable, or has an item that is no Future.
+ * @throws {TypeError} If `futures` is not iterable, or has an item that is not a Future.
  */
 export function futuresOf<T>(what: string, futures: Iterable<Future<T>>): Future<T>[] {
   const all = listFrom(what, "an array, or another iterable, of Futures", futures);
@@ -154,24 +151,27 @@ export async function firstError(
   return undefined;
 }
 
-/** What is to be released if a Future is collected. */
+/** The key reference to release when a Future is garbage collected. */
 interface Held {
   readonly owner: FutureOwner;
   /** Undefined once the Future is released: V8 keeps this record until its next full collection. */
   state: KeyState | undefined;
 }
 
-/** Errors that the program has seen, by the key of the task that raised them. */
+/** Keys of the tasks whose errors user code has observed. */
 const seenErrors = new TextSet<Key>();
 const SEEN_MAX = 10_000;
 
-/** Notes that the program was given the error of a task. */
+/** Records that user code has observed the error of a task. */
 export function noteSeen(state: KeyState): void {
   if (seenErrors.size >= SEEN_MAX) seenErrors.clear();
   seenErrors.add(state.blame?.path[0] ?? state.key);
 }
 
-/** Notes that a task runs, perhaps again, with the one that made it fail: another failure is news. */
+/**
+ * Records that a task is running, perhaps again: a new failure of it, or of the input that failed it, is
+ * unobserved.
+ */
 export function noteRun(state: KeyState): void { // hot: per task
   waitedFor.delete(state);
   if (seenErrors.size === 0) return;
@@ -181,12 +181,12 @@ export function noteRun(state: KeyState): void { // hot: per task
   if (culprit !== undefined) seenErrors.delete(culprit);
 }
 
-/** Tasks that were waited for together with one that failed. */
+/** Tasks that were awaited together with one that failed. */
 const waitedFor = new WeakSet<KeyState>();
 
 /**
- * Notes that the program waited for all of these tasks, and was given one error: the others are handled, too,
- * as with `Promise.all`.
+ * Records that user code awaited all these tasks and received one error. The other errors count as handled
+ * too, as with `Promise.all`.
  */
 export function noteWaitedFor(futures: readonly Future<unknown>[]): void {
   for (const future of futures) waitedFor.add(stateOf(future));
@@ -194,7 +194,7 @@ export function noteWaitedFor(futures: readonly Future<unknown>[]): void {
 
 const unseenLogs = new WeakMap<FutureOwner, UnseenLog>();
 
-/** Logs the error of a task that failed, if the program never looked at it. */
+/** Logs the error of a failed task, if user code never observed it. */
 function tellUnseen(owner: FutureOwner, state: KeyState): void {
   const isUnseen = state.status === "error" && !waitedFor.has(state) &&
     !seenErrors.has(state.blame?.path[0] ?? state.key);
@@ -205,7 +205,7 @@ function tellUnseen(owner: FutureOwner, state: KeyState): void {
   log.add(state);
 }
 
-/** Logs the unseen ones among the last failures of a client, and how many were only counted. */
+/** Logs a closing client's unobserved failures, and the counts of suppressed ones. */
 export function tellLastUnseen(owner: FutureOwner, failures: readonly KeyState[]): void {
   for (const state of failures) tellUnseen(owner, state);
   unseenLogs.get(owner)?.flush();
@@ -238,7 +238,7 @@ export class Future<out T> implements Disposable {
   #owner: FutureOwner;
   #state: KeyState;
   readonly #held: Held;
-  /** Told of a release: the state does not end by that if another Future shares it. */
+  /** Callbacks for this Future's release, which does not end the state if another Future shares it. */
   #watchers: Set<() => void> | undefined;
 
   private constructor(owner: FutureOwner, state: KeyState) {
@@ -246,7 +246,7 @@ export class Future<out T> implements Disposable {
     this.#state = state;
     this.#held = { owner, state };
     if (!state.ended) noteRun(state);
-    // Garbage is collected by real time, which must not change a simulated run.
+    // Garbage collection follows real time, so it must not influence a simulated run.
     if (owner.platform.isSimulated !== true) forgotten.register(this, this.#held, this);
   }
 
@@ -263,7 +263,7 @@ export class Future<out T> implements Disposable {
     isFuture = (value) => typeof value === "object" && value !== null && #held in value;
   }
 
-  /** Name of the task, unique in the cluster. A tuple of Python looks as it does there: `('x', 0)`. */
+  /** Key of the task, unique in the cluster. A Python tuple key is shown in Python's syntax: `('x', 0)`. */
   get key(): Key {
     return keyText(this.#state.key) as Key;
   }
@@ -283,8 +283,8 @@ export class Future<out T> implements Disposable {
   /**
    * Waits for the task and fetches its value.
    *
-   * @throws {TaskError} If the task failed. It is also an instance of the remote error's class, if this
-   * program has that class.
+   * @throws {TaskError} If the task failed. It is also an instance of the remote error's class, if the client
+   * has that class.
    * @throws {CancelledError} If the task was cancelled, or this Future was released.
    * @throws {TimeoutError} If `timeout` passes first.
    */
@@ -310,13 +310,15 @@ export class Future<out T> implements Disposable {
 
   /**
    * Cancels the task and all tasks that depend on it. If other clients need the task, it continues for them.
-   * All Futures of this client with the same key are cancelled; submitting the task again starts it again. A
-   * task that is already running is told to end (`currentTask().signal`), then stopped if that is possible.
+   * All Futures of this client with the same key are cancelled; submitting the task again restarts it. A
+   * running task has its signal aborted (`currentTask().signal`), and is then stopped by force if possible.
    * Its result is dropped.
    *
-   * Resolves when the scheduler has done it: then the Futures of dependent tasks are cancelled, too.
+   * Resolves when the scheduler has confirmed the cancellation; the Futures of dependent tasks are then
+   * cancelled too.
    *
-   * @param options `force` cancels it for all clients; `reason` is given to the clients that wait.
+   * @param options `force` cancels the task for all clients; `reason` is shown to the clients that wait for
+   * it.
    */
   async cancel(options?: CancelOptions): Promise<void> {
     checkOptions("Future.cancel", options, CANCEL_OPTIONS);
@@ -336,8 +338,8 @@ export class Future<out T> implements Disposable {
   }
 
   /**
-   * Calls `callback` with this Future when the task has ended, in success or failure; soon if it already has.
-   * Errors that `callback` throws or rejects with are logged.
+   * Calls `callback` with this Future when the task has ended, in success or failure; in a microtask if it
+   * already has. Errors that `callback` throws or rejects with are logged.
    */
   addDoneCallback(callback: (future: Future<T>) => unknown): void {
     checkArgument("Future.addDoneCallback", "callback", callback, FUNCTION);
@@ -384,11 +386,11 @@ export class Future<out T> implements Disposable {
 showAs(Future.prototype, ({ status, key }) => ({ status, key }));
 
 /**
- * Has tasks run to their end, also when their Futures are released and this program has ended: for tasks that
- * are wanted for their effects. Source:
+ * Runs tasks to completion, even if their Futures are released and the client exits. Use it for tasks that
+ * run for their side effects. Source:
  * https://distributed.dask.org/en/stable/api.html#distributed.fire_and_forget
  *
- * Their results are freed when they have ended. An error is in the log of the worker.
+ * The results are freed when the tasks end. Errors appear in the worker's log.
  *
  * ```ts
  * import { Client, fireAndForget } from "jsr:@dask/distributed";

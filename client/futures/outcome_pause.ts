@@ -1,5 +1,5 @@
 /**
- * A pause between two reports of progress, which ends early when the last report is due.
+ * The sleep between two progress reports, which is cut short when the final report is due.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import type { Clock } from "../../internal/async/clock.ts";
 import type { KeyState } from "../state/key_state.ts";
 
-/** Tells when tasks end. */
+/** Notifies watchers when tasks end. */
 export interface EndWatch {
   /** Calls `watcher` once, when the task ends. */
   watch(state: KeyState, watcher: () => void): void;
@@ -41,7 +41,7 @@ export class OutcomePause implements Disposable {
       await clock.sleep(milliseconds, signal === undefined ? due : AbortSignal.any([signal, due]));
     } catch (error) {
       if (error !== due.reason) throw error;
-      this.#due = new AbortController(); // reports go on if a result was lost meanwhile
+      this.#due = new AbortController(); // reports continue if a result was lost meanwhile
     }
   }
 

@@ -1,5 +1,5 @@
 /**
- * How far tasks are: bars in a terminal, or numbers for programs that draw themselves
+ * Task progress, as bars in a terminal or as counts for custom displays
  * (`distributed/diagnostics/progressbar.py`).
  *
  * @module
@@ -20,11 +20,11 @@ const STDERR = 2;
 /** Options of {@linkcode progress}. */
 export interface ProgressOptions extends WaitOptions {
   /**
-   * Time between two reports: milliseconds, or a text such as `"1s"`. Default: `"100ms"`, or `"5s"` where
-   * lines are written because stderr is no terminal.
+   * Time between two reports: milliseconds, or a string such as `"1s"`. Default: `"100ms"` for bars, and
+   * `"5s"` for the plain lines that are written if stderr is not a terminal.
    */
   interval?: number | string;
-  /** Whether to draw bars that replace each other. Default: whether stderr is a terminal. */
+  /** Whether to redraw bars in place, instead of writing lines. Default: whether stderr is a terminal. */
   terminal?: boolean;
 }
 
@@ -32,8 +32,8 @@ const STEP_OPTIONS: Kinds<Omit<ProgressOptions, "terminal">> = { ...WAIT_OPTIONS
 const OPTIONS: Kinds<ProgressOptions> = { ...STEP_OPTIONS, terminal: BOOLEAN };
 
 /**
- * Shows on stderr how far the tasks of `futures` are, and all that they need, with a bar for each function.
- * Returns when all are done, or one has failed; its error comes with its result. Source:
+ * Shows the progress of `futures` and their dependencies on stderr, with one bar per function. Resolves when
+ * all are done or one has failed; it does not throw the task's error. Source:
  * https://distributed.dask.org/en/stable/api.html#distributed.progress
  *
  * ```ts
@@ -62,9 +62,10 @@ export async function progress(
 }
 
 /**
- * Yields how far the tasks of `futures` are, and all that they need: at once, then whenever that has changed.
- * The last report says how it ended, and does not wait for the `interval`. Only the tasks of `futures` count
- * if they are more than 50,000, if the scheduler is Dask's own, or if 32 other calls of the client are open.
+ * Yields the progress of `futures` and their dependencies: immediately, then whenever it changes. The final
+ * report has the outcome, and does not wait for the `interval`. Dependencies are not counted if there are
+ * more than 50,000 Futures, if the scheduler is Dask's Python scheduler, or if 32 other such calls of the
+ * client are open.
  *
  * ```ts
  * import { Client, progressOf } from "jsr:@dask/distributed";

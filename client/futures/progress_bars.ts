@@ -1,5 +1,5 @@
 /**
- * Draws how far tasks are: bars that replace each other in a terminal, else lines.
+ * Draws task progress: bars that are redrawn in place in a terminal, and plain lines elsewhere.
  *
  * @module
  */
@@ -9,24 +9,24 @@ import { printable } from "../../internal/printable.ts";
 import { runtime } from "../../internal/runtime.ts";
 import type { ProgressReport, TaskCounts } from "./progress_report.ts";
 
-/** Characters of a bar. */
+/** Width of a bar in characters. */
 const BAR = 40;
-/** Longer names are cut. */
+/** Maximum length of a function name; longer names are truncated. */
 const NAME_MAX = 30;
-/** Bars at a time; further functions are counted together. */
+/** Maximum number of bars; further functions share the last bar. */
 const BARS_MAX = 15;
-/** Moves the cursor up by some lines, and clears what is below. */
+/** Returns the escape sequence that moves the cursor up by `lines`, and clears everything below. */
 const clear = (lines: number): string => lines === 0 ? "" : `\x1b[${lines}F\x1b[J`;
 
-/** Writes to stderr. */
+/** Draws progress reports on stderr. */
 export class ProgressBars {
   readonly #isTerminal: boolean;
   readonly #clock: Clock;
   readonly #began: number;
-  /** Lines that the next drawing replaces. */
+  /** Number of lines that the next drawing overwrites. */
   #drawn = 0;
 
-  /** Starts the clock. */
+  /** Elapsed time is measured from this call. */
   constructor(isTerminal: boolean, clock: Clock) {
     this.#isTerminal = isTerminal;
     this.#clock = clock;
@@ -57,7 +57,7 @@ function barOf({ all, done }: TaskCounts): string {
   } of ${all}`;
 }
 
-/** Returns what has a bar: each function, those with the most tasks first, and the last ones together. */
+/** Returns one row per function, those with the most tasks first. Rows beyond `BARS_MAX` are merged. */
 function rowsOf(byName: ProgressReport["byName"]): (readonly [name: string, counts: TaskCounts])[] {
   const byCount = Object.entries(byName).sort(([, left], [, right]) => right.all - left.all);
   const rows = byCount.map(([name, counts]) => {

@@ -1,5 +1,5 @@
 /**
- * Numbers that tell how far tasks are.
+ * The task counts in a progress report.
  *
  * @module
  */
@@ -7,25 +7,25 @@
 import type { Key } from "../../protocol/messages/types/common.ts";
 import { keyText } from "../../protocol/msgpack/keys.ts";
 
-/** Numbers of tasks. */
+/** Task counts for a progress report. */
 export interface TaskCounts {
-  /** All of them. */
+  /** Total number of tasks. */
   readonly all: number;
-  /** Those that have a result. */
+  /** Number of tasks that have a result. */
   readonly done: number;
 }
 
-/** How far tasks are; see {@linkcode progressOf}. */
+/** The progress of a set of tasks; see {@linkcode progressOf}. */
 export interface ProgressReport extends TaskCounts {
-  /** The same for each function, by its name. */
+  /** The counts for each function, by its name. */
   readonly byName: Readonly<Record<string, TaskCounts>>;
-  /** `"error"` if a task failed or was cancelled: then the others are not followed any more. */
+  /** `"error"` if a task failed or was cancelled; no further reports follow then. */
   readonly status: "running" | "finished" | "error";
   /** Key of the task that failed. */
   readonly failed?: Key;
 }
 
-/** Adds up the numbers of functions. */
+/** Builds a report by summing the counts of all functions. */
 export function reportOf(
   byName: ProgressReport["byName"],
   status: ProgressReport["status"],

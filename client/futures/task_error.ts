@@ -1,5 +1,5 @@
 /**
- * Errors of tasks become errors of the program.
+ * Rebuilds the errors of failed tasks as `Error` objects on the client.
  *
  * @module
  */
@@ -13,12 +13,13 @@ import { clusterErrorClass } from "./cluster_errors.ts";
 import { type ErrorClass, PROGRAM_ERRORS } from "./error_classes.ts";
 import { OF_TASK, type RemoteTask, TaskError } from "./errors.ts";
 
-/** Rebuilds the error of a task that was asked for as `key`. */
+/** Rebuilds the error of the task `key`. `blame` names the dependency that raised it, if known. */
 export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error {
   const culprit = blame?.path[0] ?? key;
   const options = PROGRAM_ERRORS.causeOf(info);
   const nearest = PROGRAM_ERRORS.classOf(info);
-  const known = nearest === TaskError || nearest === DistributedError ? undefined : nearest; // all are these
+  // Every task error is an instance of these two classes anyway.
+  const known = nearest === TaskError || nearest === DistributedError ? undefined : nearest;
   const ours = known === undefined ? clusterErrorClass(info.name) : undefined;
   const error = ours !== undefined
     ? new ours(culprit, info.message, options)
@@ -32,7 +33,7 @@ export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error
     ...blame?.attempt !== undefined && { attempt: blame.attempt },
   };
   const own = ownFields(info);
-  /** The error's own field counts more than the task's. `dressed` sets those that are errors. */
+  /** A field of the error itself takes precedence over the task's. `dressed` sets fields that hold errors. */
   const field = (name: keyof RemoteTask): unknown => {
     if (info.errorFields?.[name] !== undefined) return undefined;
     return own[name] === undefined ? task[name] : own[name];
@@ -40,7 +41,8 @@ export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error
   const named = PROGRAM_ERRORS.dressed(error, info, {
     code: error instanceof DistributedError && ours !== undefined ? error.code : "TASK_ERROR",
     ...info.fields,
-    key: own["key"] === culprit ? task.key : field("key"), // the scheduler's errors have it as it is sent
+    // Errors that the scheduler raises have the key in its wire form.
+    key: own["key"] === culprit ? task.key : field("key"),
     remoteName: info.name,
     path: field("path"),
     worker: field("worker"),
@@ -53,7 +55,7 @@ export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error
   });
 }
 
-/** Returns an error's own fields: one that a task throws again also has those that `taskError` added. */
+/** Returns an error's own fields, without those that `taskError` added before a task rethrew the error. */
 function ownFields({ fields = {} }: RemoteErrorInfo): Readonly<Record<string, unknown>> {
   const { remoteTask: task, remoteFields: first, remoteName: _, ...rest } = fields;
   if (!isRecord(task) || !isRecord(first)) return fields;
@@ -72,10 +74,7 @@ function isSame(left: unknown, right: unknown): boolean {
 
 const prototypes = new Map<ErrorClass, object>();
 
-/**
- * Returns the prototype of errors that are of a class of this program and also count as
- * {@linkcode TaskError}.
- */
+/** Returns a prototype for errors that are instances of both `known` and {@linkcode TaskError}. */
 function taskPrototype(known: ErrorClass): object {
   let made = prototypes.get(known);
   if (made === undefined) {

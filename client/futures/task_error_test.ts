@@ -21,7 +21,7 @@ import { taskError } from "./task_error.ts";
 const ADDRESS = "tls://h:1" as Address;
 const KEY = "x" as Key;
 
-Deno.test("Errors have codes that stay, and names of their classes", () => {
+Deno.test("Errors have stable codes, and the names of their classes", () => {
   const errors = [
     new api.AddressError("h", "m"),
     new api.CommClosed(ADDRESS, "m"),
@@ -52,12 +52,12 @@ Deno.test("Errors have codes that stay, and names of their classes", () => {
   assertEquals(new api.SerializationError("m").code, "SERIALIZATION");
 });
 
-Deno.test("CommAuthError and SchedulerClosed are ends of comms", () => {
+Deno.test("CommAuthError and SchedulerClosed extend CommClosed", () => {
   assertInstanceOf(new api.CommAuthError(ADDRESS, "m"), api.CommClosed);
   assertInstanceOf(new api.SchedulerClosed(ADDRESS, "m"), api.CommClosed);
 });
 
-Deno.test("KilledWorker names the worker that died last, in the scheduler's words", () => {
+Deno.test("KilledWorker extracts the last dead worker from the scheduler's message", () => {
   const info = { address: ADDRESS, name: "w", status: "running", nthreads: 1, memory_limit: null } as const;
   const { name, message } = new LastWorkerDied(KEY, info, 4);
   const error = taskError(KEY, { name, message });
@@ -66,7 +66,7 @@ Deno.test("KilledWorker names the worker that died last, in the scheduler's word
   assertEquals(new api.KilledWorker(KEY, "from Python").lastWorker, undefined);
 });
 
-Deno.test("taskError has the classes of this package for what its workers and schedulers throw", () => {
+Deno.test("taskError uses this package's classes for errors that workers and schedulers raise", () => {
   const thrown = [
     new NoWorkerError(KEY, 5, null, null, "deno"),
     new ThreadEndedError("m"),
@@ -97,7 +97,7 @@ Deno.test("taskError has a code for each error that a scheduler raises", () => {
   );
 });
 
-Deno.test("KilledWorker and NoWorkerError are also what Dask's scheduler says in its own words", () => {
+Deno.test("KilledWorker and NoWorkerError also match the errors of Dask's scheduler", () => {
   const killed = taskError(KEY, {
     name: "KilledWorker",
     message:
@@ -109,20 +109,20 @@ Deno.test("KilledWorker and NoWorkerError are also what Dask's scheduler says in
   assertInstanceOf(taskError(KEY, { name: "NoValidWorkerError", message: "m" }), api.NoWorkerError);
 });
 
-Deno.test("taskError is of the program's own class if that has the name of one of this package", () => {
+Deno.test("taskError prefers a registered class over this package's class of the same name", () => {
   class NoWorkerError extends RangeError {}
   api.registerErrorClass(NoWorkerError);
   const error = taskError(KEY, { name: "NoWorkerError", message: "m" });
   assert(error instanceof NoWorkerError && !(error instanceof api.NoWorkerError));
 });
 
-Deno.test("taskError is of the remote class and a TaskError, with a code", () => {
+Deno.test("taskError returns an instance of both the remote class and TaskError, with a code", () => {
   const error = taskError(KEY, { name: "RangeError", message: "m" });
   assert(error instanceof RangeError && error instanceof api.TaskError);
   assertEquals((error as unknown as { code: string }).code, "TASK_ERROR");
 });
 
-Deno.test("taskError is of the nearest class that this program has, also inside", () => {
+Deno.test("taskError uses the nearest known base class, also for nested errors", () => {
   class GaveUp extends DOMException {}
   class TooFar extends RangeError {
     override readonly name = "TooFar";
@@ -145,7 +145,7 @@ Deno.test("taskError ends its stack with the task, named as in Python", () => {
   assertEquals(taskError(key, { name: "E", message: "m" }).stack, `E: m\n    at task "('x', 0)"`);
 });
 
-Deno.test("taskError does not take what it added to an error that is thrown again for its own fields", () => {
+Deno.test("taskError does not treat fields that it added as own fields of a rethrown error", () => {
   const worker = new Error("an error as a field");
   const thrown = (key: string, error: Error) => taskError(key as Key, decodeError(encodeError(error)));
   const inner = thrown("inner", Object.assign(new Error("m"), { path: "/file", worker, attempt: undefined }));
@@ -169,7 +169,7 @@ Deno.test("taskError keeps the fields that a task sets on an error before it thr
   }
 });
 
-Deno.test("TaskError promises no type for the fields that an error can have of its own", () => {
+Deno.test("TaskError types as unknown the fields that a remote error can override", () => {
   const own = { key: 1, path: "/file", worker: 2, attempt: "last" };
   const error = taskError(KEY, errorInfo(Object.assign(new Error("m"), own))) as api.TaskError;
   const { key, path, worker, attempt } = error;

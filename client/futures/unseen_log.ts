@@ -1,6 +1,6 @@
 /**
- * Logs failures that the program never looked at. One mistake can fail thousands of tasks, so only the first
- * few of a kind are logged, and the others are counted.
+ * Logs task failures that user code never observed. One bug can fail thousands of tasks, so only the first
+ * few of each kind are logged, and the rest are counted.
  *
  * @module
  */
@@ -15,19 +15,19 @@ import { taskError } from "./task_error.ts";
 
 const logger = getLogger("distributed.client");
 
-/** Failures of one kind that are logged in a period. */
+/** Maximum number of failures of one kind that are logged per period. */
 const LOGGED_MAX = 5;
-/** Stacks that are told apart in a period. A recursive function can have another one for each failure. */
+/** Maximum number of distinct stacks per period. A recursive function can have a new one for each failure. */
 const PLACES_MAX = 20;
-/** Milliseconds after which failures are logged again: in a long run, later ones may have another cause. */
+/** Length of a period in milliseconds. Logging resumes after it, as later failures may have another cause. */
 const PERIOD_MS = 60_000;
-/** A frame in a stack of JavaScript or of Python. */
+/** Matches a frame of a JavaScript or Python stack trace. */
 const FRAME = /^ +(?:at|File) .*/gm;
 
-/** The unseen failures of one client. It has no timer, which could keep the program running. */
+/** The unobserved failures of one client. It uses no timer, which could keep the process alive. */
 export class UnseenLog {
   readonly #clock: Pick<Clock, "now">;
-  /** Failures in this period by the name and the place of their error. The first one gives the title. */
+  /** Failure counts in this period, by error name and stack. The first failure provides the title. */
   readonly #kinds = new Map<string, { readonly title: string; count: number }>();
   #periodEnd = -Infinity;
 
@@ -44,7 +44,7 @@ export class UnseenLog {
     }
     const info = decodeError(exception);
     const title = `"${keySplit(keyText(blame?.path[0] ?? key))}" with ${info.name}`;
-    // The name of a task says little: all functions without a name are "lambda".
+    // Group by stack, not by task name: all anonymous functions are named "lambda".
     const place = `${info.name} ${info.stack?.match(FRAME)?.join() ?? title}`;
     const id = this.#kinds.size < PLACES_MAX || this.#kinds.has(place) ? place : title;
     const kind = this.#kinds.get(id) ?? { title, count: 0 };

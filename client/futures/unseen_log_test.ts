@@ -4,7 +4,7 @@ import { errorReply } from "../../protocol/values/remote_error.ts";
 import { captureLog } from "../../tests/support/logs.ts";
 import { UnseenLog } from "./unseen_log.ts";
 
-Deno.test("UnseenLog counts each place of an error apart, and logs again after a minute", () => {
+Deno.test("UnseenLog counts each distinct stack separately, and logs again after a minute", () => {
   let now = 0;
   const log = new UnseenLog({ now: () => now });
   const usual = errorReply(new RangeError("no"));

@@ -1,5 +1,5 @@
 /**
- * Callbacks that wait for news of tasks: for their ends, or for changes of their results.
+ * One-shot callbacks for task events: a task's end, or a change of its result.
  *
  * @module
  */
@@ -8,14 +8,14 @@ import type { KeyState } from "../state/key_state.ts";
 
 type Watcher = () => void;
 
-/** Callbacks by task. */
+/** One-shot callbacks by task. */
 export class Watchers {
-  /** Called when there is a callback again. */
+  /** Called when a callback is added to an empty collection. */
   onFirst: () => void = () => {};
-  /** Most tasks have one, and no set is made for that. */
+  /** Most tasks have a single callback, which is stored without a Set. */
   readonly #byState = new Map<KeyState, Watcher | Set<Watcher>>();
 
-  /** Calls `watcher` once, at the next news of `state`, however often it is added. It must not throw. */
+  /** Calls `watcher` once, at the next event of `state`, even if it is added twice. It must not throw. */
   add(state: KeyState, watcher: () => void): void {
     const others = this.#byState.get(state);
     if (others instanceof Set) others.add(watcher);
@@ -24,8 +24,8 @@ export class Watchers {
   }
 
   /**
-   * Calls `watcher` once, when each of `states` has had its next end. Returns a function that removes it.
-   * One state is watched at a time: most tasks end in their order, many of them at once.
+   * Calls `watcher` once, after each of `states` has ended (again). Returns a function that removes it. Only
+   * one state is watched at a time, because most tasks end in order, many of them at once.
    */
   addForAll(states: readonly KeyState[], watcher: () => void): () => void {
     const before = states.map(({ ends }) => ends);
@@ -55,7 +55,7 @@ export class Watchers {
     if (wasLast) this.#byState.delete(state);
   }
 
-  /** Calls the watchers of `states`, and forgets them. */
+  /** Calls the watchers of `states`, and removes them. */
   tell(states: readonly KeyState[]): void {
     if (this.isEmpty) return;
     for (const state of states) { // hot: per task

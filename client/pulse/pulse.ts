@@ -1,6 +1,6 @@
 /**
- * Signs of life of a client while its program is busy: a thread beside the program gives them, over a link of
- * its own (`docs/decisions/0036-a-thread-for-signs-of-life.md`).
+ * Keeps a client's heartbeats going while user code blocks the event loop: a background thread sends them
+ * over its own connection.
  *
  * @module
  */
@@ -17,12 +17,12 @@ import type { PulseTask } from "./thread.ts";
 
 const logger = getLogger("distributed.client");
 
-/** Milliseconds after which the thread is started: short programs need none, and it takes a while to load. */
+/** Milliseconds before the thread is started: short programs don't need it, and it is slow to load. */
 const START_AFTER_MS = 1000;
 
 /**
- * The signs of life of one client. Where no thread can run, the scheduler is promised nothing, and never
- * takes a busy program for one that is gone.
+ * The background heartbeats of one client. If no thread can run, the client does not announce them, so the
+ * scheduler never mistakes a busy client for a dead one.
  */
 export class Pulse {
   readonly #task: Omit<PulseTask, "security">;
@@ -30,7 +30,7 @@ export class Pulse {
   readonly #pool: Pick<ConnectionPool, "call">;
   #stop: () => void;
 
-  /** Begins in a while. */
+  /** Starts the heartbeats after `START_AFTER_MS`. */
   constructor(
     task: Omit<PulseTask, "security">,
     context: TlsContext | undefined,
@@ -43,7 +43,7 @@ export class Pulse {
     this.#stop = clock.timer(START_AFTER_MS, () => this.#start());
   }
 
-  /** Ends the signs of life, or keeps them from beginning. Idempotent. */
+  /** Stops the heartbeats, or prevents their start. Idempotent. */
   stop(): void {
     this.#stop();
   }
@@ -57,11 +57,11 @@ export class Pulse {
     }
     const thread = SharedThread.join((message) => {
       logger.debug(`No signs of life while the program is busy: ${message}`);
-      // Only after the promise below has arrived: the two requests may take different links.
+      // Withdraw only after the announcement below has arrived: the two may use different connections.
       void promised.then(() => this.#promise(false));
     });
     const context = this.#context;
-    // A copy, because the record may have methods.
+    // Send a plain copy, because the `Security` object may have methods.
     const send = () => thread.send({ ...this.#task, security: { ...context && TlsContext.record(context) } });
     const unwatch = context?.onChange(send);
     this.#stop = () => {
@@ -72,7 +72,7 @@ export class Pulse {
     const promised = this.#promise(true);
   }
 
-  /** Tells the scheduler whether it can count on signs of life. */
+  /** Informs the scheduler whether it can rely on background heartbeats. */
   async #promise(isGiven: boolean): Promise<void> {
     const { scheduler, client, secret } = this.#task;
     const request = { client, secret, ends: !isGiven };

@@ -1,5 +1,5 @@
 /**
- * The one thread that gives signs of life for all clients of a program. It ends with the last of them.
+ * Manages the single heartbeat thread that all clients of a process share. It exits with the last client.
  *
  * @module
  */
@@ -8,18 +8,18 @@ import { PACKAGE } from "../../internal/modules/package_files.ts";
 import { runtime, type Thread } from "../../internal/runtime.ts";
 import type { PulseCommand, PulseFailure, PulseTask } from "./thread.ts";
 
-/** A client's use of the thread. */
+/** One client's handle on the heartbeat thread. */
 export interface ThreadUse {
-  /** Begins the signs of life, or gives them other certificates. */
+  /** Starts the client's heartbeats, or updates their certificates. */
   send(task: PulseTask): void;
-  /** Ends them. Idempotent. */
+  /** Stops the client's heartbeats. Idempotent. */
   end(): void;
 }
 
-/** Told why a client has no signs of life. */
+/** Receives the reason why a client's heartbeats can't be sent. */
 type OnFailure = (reason: string) => void;
 
-/** A thread, and the clients that use it. */
+/** The heartbeat thread, and the clients that use it. */
 export class SharedThread {
   static #current: SharedThread | undefined;
   readonly #thread: Thread;
@@ -27,7 +27,7 @@ export class SharedThread {
   #lastId = 0;
 
   private constructor() {
-    // The package for Node and Bun is JavaScript.
+    // The package for Node and Bun is compiled to JavaScript.
     const entry = new URL(`client/pulse/thread.${import.meta.url.endsWith(".js") ? "js" : "ts"}`, PACKAGE);
     this.#thread = runtime.startThread(
       entry.href,

@@ -1,5 +1,5 @@
 /**
- * The thread that `shared_thread.ts` starts.
+ * The entry point of the heartbeat thread, which `shared_thread.ts` starts.
  *
  * @module
  */
@@ -19,41 +19,41 @@ import { call } from "../../comm/rpc/call.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import type { Security } from "../../security/security.ts";
 
-/** Data that the thread gets, and again whenever the client has other certificates. */
+/** The heartbeat settings of one client. They are sent again whenever its certificates change. */
 export interface PulseTask {
-  /** The scheduler. */
+  /** The scheduler's address. */
   readonly scheduler: Address;
-  /** IP address at which the client's stream has reached it. */
+  /** The IP address at which the client's stream reached the scheduler. */
   readonly ip?: string | undefined;
-  /** Name of the client. */
+  /** The client's id. */
   readonly client: ClientId;
-  /** Secret from the scheduler, which proves that signs of life are this client's. */
+  /** A secret from the scheduler, which proves that the heartbeats are this client's. */
   readonly secret: string;
-  /** Milliseconds between two signs of life. */
+  /** Milliseconds between two heartbeats. */
   readonly intervalMs: number;
   /** Certificates and policy. */
   readonly security: Security;
 }
 
-/** Program → thread. */
+/** A message from the main thread to the heartbeat thread. */
 export interface PulseCommand {
-  /** Number of the client in this thread. */
+  /** Identifies the client within the heartbeat thread. */
   readonly id: number;
-  /** Null ends its signs of life. */
+  /** The client's settings; null stops its heartbeats. */
   readonly task: PulseTask | null;
 }
 
-/** Thread → program: a client gets no signs of life. */
+/** A message from the heartbeat thread to the main thread: a client's heartbeats can't be sent. */
 export interface PulseFailure {
-  /** Number of the client. */
+  /** Identifies the client within the heartbeat thread. */
   readonly id: number;
-  /** Why not. */
+  /** Why the heartbeats can't be sent. */
   readonly reason: string;
 }
 
-/** A client that is served. */
+/** A client whose heartbeats this thread sends. */
 interface Served {
-  /** What it sent last. */
+  /** The client's latest settings. */
   task: PulseTask;
   readonly end: AbortController;
 }
@@ -61,14 +61,16 @@ interface Served {
 const clients = new Map<number, Served>();
 
 /**
- * Gives signs of life until they are ended, or the scheduler does not know the client.
+ * Sends heartbeats until they are stopped, or the scheduler no longer knows the client.
  *
- * @throws {SecurityError} If it never could read the certificates. The client then takes its promise back.
+ * @throws {SecurityError} If the first load of the certificates fails. The client then withdraws its
+ * announcement of heartbeats.
  */
 async function beat(served: Served): Promise<void> {
   const { task: { scheduler, ip, client, secret, intervalMs }, end: { signal } } = served;
   const route = new SchedulerRoute();
-  route.follow({ peerAddress: scheduler, peerIp: ip, closed: false }); // this call ends with the stream
+  // The stream counts as open, because this function is stopped when the stream closes.
+  route.follow({ peerAddress: scheduler, peerIp: ip, closed: false });
   const load = () => linkOptions(served.task.security, "client", new Config());
   for (let links: LinkOptions = await load();;) {
     try {
@@ -101,5 +103,5 @@ function handle({ id, task }: PulseCommand): void {
   }
 }
 
-setLogLevel("distributed", "critical"); // the program's own links tell what is wrong
+setLogLevel("distributed", "critical"); // the main thread's connections report the same problems
 runtime.onValue((command) => handle(command as PulseCommand));

@@ -1,5 +1,5 @@
 /**
- * Options of a client.
+ * The options of `Client.connect`, and their validators.
  *
  * @module
  */
@@ -18,31 +18,32 @@ export interface ClientOptions extends WaitOptions {
    * `Security.fromConfig(config)`.
    */
   security?: Security;
-  /** Shown in the scheduler's logs. */
+  /** A name for this client, shown in the scheduler's logs. */
   name?: string;
   /**
-   * File with the scheduler's address, written by a scheduler; used instead of an address. Waits until the
-   * file is there, and reads it again while there is no answer at the address.
+   * Path of a file in which a scheduler has written its address; used instead of an address. The client waits
+   * until the file exists, and reads it again as long as the address does not answer.
    */
   schedulerFile?: string;
   /**
-   * Time to look for the scheduler if the link to it breaks: milliseconds, or a text such as `"2m"`; 0 for
-   * none. Futures are kept meanwhile, if the scheduler is the same one, and waits for them go on. The
-   * scheduler has a limit of its own, `distributed.scheduler.client-ttl`. Default:
+   * How long to try reconnecting if the connection to the scheduler breaks: milliseconds, or a string such as
+   * `"2m"`; 0 disables reconnecting. Futures stay valid and pending waits continue, unless the scheduler was
+   * restarted. The scheduler has its own limit, `distributed.scheduler.client-ttl`. Default:
    * `distributed.client.reconnect`, `"30s"`.
    */
   reconnect?: number | string;
   /**
-   * Whether `gather`, `scatter` and actors may ask workers directly. The scheduler helps if they can't be
-   * reached, and takes small values if it is far away. With false, all goes through the scheduler, for
-   * clients outside of the workers' network. Default: `distributed.client.direct-to-workers`, true.
+   * Whether `gather`, `scatter` and actors may connect to workers directly. The scheduler still relays if
+   * workers are unreachable, and relays small values if latency is high. With false, everything goes through
+   * the scheduler, which suits clients outside the workers' network. Default:
+   * `distributed.client.direct-to-workers`, true.
    */
   directToWorkers?: boolean;
   /** Configuration. Default: Dask's files and environment variables, as far as permissions allow. */
   config?: Config;
 }
 
-/** What {@linkcode ClientOptions} must be. */
+/** Validators for {@linkcode ClientOptions}. */
 export const CLIENT_OPTIONS: Kinds<ClientOptions> = {
   ...WAIT_OPTIONS,
   security: RECORD,
@@ -53,7 +54,7 @@ export const CLIENT_OPTIONS: Kinds<ClientOptions> = {
   config: CONFIG,
 };
 
-/** The scheduler's address. The error for other values names the right way to connect. */
+/** Validator for the scheduler's address. Its error message shows the right way to connect. */
 export const SCHEDULER: Kind = {
   ...PLACE,
   wanted: `the scheduler's address, such as "tls://10.0.0.5:8786" (options come second; a LocalCluster has ` +

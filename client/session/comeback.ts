@@ -1,6 +1,5 @@
 /**
- * Finds the scheduler of a client whose link broke, and takes up the registration on another link
- * (`docs/decisions/0062-clients-come-back.md`).
+ * Reconnects a client whose connection to the scheduler broke, and resumes its registration.
  *
  * @module
  */
@@ -20,19 +19,19 @@ import { clientId, register, type RegisteredLink, type Registration } from "./re
 
 const logger = getLogger("distributed.client");
 
-/** Milliseconds before the next try, if the scheduler took a link and ended it. */
+/** Milliseconds before the next attempt, if the scheduler accepted a connection and then closed it. */
 const PAUSE_MS = 200;
 /**
- * Milliseconds for the first answer: the other end of a new link may be silent, as behind a proxy. Each try
- * waits twice as long as the one before, because a busy scheduler is silent, too.
+ * Milliseconds to wait for the reply to the first attempt: a new connection may be dead, as behind a proxy.
+ * The wait doubles with each attempt, because a busy scheduler is slow to reply too.
  */
 const ANSWER_MS = 2000;
 
 /**
- * Looks for a scheduler for as long as `registration` says.
+ * Tries to reconnect and register for up to `registration.reconnectMs`.
  *
- * @throws {TimeoutError} If the scheduler is not there in time.
- * @throws {DistributedError} If it does not know this client any more.
+ * @throws {TimeoutError} If the scheduler is not reached in time.
+ * @throws {DistributedError} If the scheduler no longer knows this client.
  * @throws {CommAuthError} If one side refuses the other's certificate.
  */
 export async function comeBack(
@@ -59,12 +58,12 @@ export async function comeBack(
   }
 }
 
-/** A scheduler took the link, but was silent. */
+/** The scheduler accepted the connection, but did not reply. */
 class Unanswered extends Error {}
 
 /**
- * Registers on `comm`. With a scheduler that forgets clients, the client takes a new name: when Dask's
- * scheduler notices at last that the old link broke, it removes whoever has the name of that link.
+ * Registers on `comm`. Without a ticket the client takes a new id: when Dask's scheduler eventually notices
+ * that the old connection broke, it removes whichever client has that connection's id.
  */
 async function registerAgain(
   comm: Comm,
@@ -83,8 +82,9 @@ async function registerAgain(
 }
 
 /**
- * Whether a failure may pass: the link broke again, or a proxy answers for a scheduler that it does not
- * reach. A link that ends behind TLS was ended by the scheduler itself, which refuses this client.
+ * Whether a failure may be transient: the connection broke again, or a proxy accepted it but can't reach the
+ * scheduler. A connection that closes after the TLS handshake was closed by the scheduler itself, which
+ * refuses this client.
  */
 function mayPass(error: unknown): boolean {
   if (error instanceof Unanswered) return true;
@@ -95,8 +95,8 @@ function mayPass(error: unknown): boolean {
 }
 
 /**
- * Waits until the scheduler has the tasks that are to run on without a client that closes. The link may be
- * broken, and nobody may know yet.
+ * Before a client closes, waits until the scheduler has acknowledged its fire-and-forget tasks. The
+ * connection may have broken without either side knowing yet.
  *
  * @param whyLost Returns why the scheduler is lost, if it is.
  */
@@ -112,7 +112,7 @@ export async function handOver(
   if (failure !== undefined) warnOfFired(failure);
 }
 
-/** Logs that the scheduler has not confirmed the tasks that are to run on without this client. */
+/** Logs that the scheduler has not acknowledged the client's last fire-and-forget tasks. */
 export function warnOfFired(failure: unknown): void {
   logger.warning(`The last tasks of fireAndForget may be lost: ${messageOf(failure)}`);
 }

@@ -1,7 +1,7 @@
 /**
- * The pool of a client that is far from its scheduler. Many calls at once, such as puts into a queue, would
- * each need a link, or wait a round trip for one. They go as channels of one link instead
- * (`docs/decisions/0124-bursts-use-channels.md`).
+ * The connection pool of a client with high latency to its scheduler. In a burst of concurrent calls, such as
+ * queue puts, each would need its own connection or wait a round trip for one. This pool multiplexes them as
+ * channels of one connection instead.
  *
  * @module
  */
@@ -17,20 +17,23 @@ import type { Distance } from "../../comm/rpc/distance.ts";
 import { ConnectionPool, type ConnectionPoolOptions } from "../../comm/rpc/pool.ts";
 import { SharedLinks } from "../../comm/rpc/shared_links.ts";
 
-/** Locks, queues and the like. What observers may ask stays out, as they get no channels. */
+/**
+ * The operations that may use channels: locks, queues and the like. Operations that read-only clients may
+ * call are excluded, because such clients get no channels.
+ */
 const BURSTING: ReadonlySet<string> = new Set(
   Object.entries(COORDINATION)
     .filter(([, { access }]) => !mayUse(access, { role: "client", access: "observe" }))
     .map(([op]) => op),
 );
 
-/** Ends a dial for a channel if the scheduler gives none. Callers never get it. */
+/** Internal signal that the scheduler offers no channels. Callers never see it. */
 const NO_CHANNELS = new Error("The scheduler gives no channels");
 
 /** Options of a client's pool. */
 type Options = ConnectionPoolOptions & { readonly platform: Platform };
 
-/** Returns the pool of a client that is registered on `comm`. */
+/** Returns the connection pool for a client that is registered on `comm`. */
 export function clientPool(comm: Comm, options: Options): ConnectionPool {
   const { distance } = options;
   const mayCarry = !isPython(comm.peerInfo) && comm.becomeCarrier !== undefined && comm.carrier === undefined;
@@ -39,7 +42,7 @@ export function clientPool(comm: Comm, options: Options): ConnectionPool {
     : new ConnectionPool(options);
 }
 
-/** Hands requests that would wait for a link to a second pool, whose comms are channels. */
+/** Hands requests that would wait for a connection to a second pool, whose comms are multiplexed channels. */
 class DistantPool extends ConnectionPool {
   readonly #scheduler: Address;
   readonly #distance: Distance;

@@ -56,7 +56,7 @@ async function start(together: number, options: Partial<ServerOptions> = {}, dis
   };
 }
 
-Deno.test("A distant client has a whole burst under way at once, on a few links", async () => {
+Deno.test("A high-latency client sends a whole burst at once, on a few connections", async () => {
   await using peer = await start(BURST);
   for (let round = 0; round < 2; round++) {
     await peer.burst();
@@ -64,7 +64,7 @@ Deno.test("A distant client has a whole burst under way at once, on a few links"
   }
 });
 
-Deno.test("Values for workers, and all requests of a near client, use no channels", async () => {
+Deno.test("Values for workers, and all requests of a low-latency client, use no channels", async () => {
   await using far = await start(1);
   await far.burst("scatter");
   await using near = await start(1, {}, new Far(1));
@@ -72,14 +72,14 @@ Deno.test("Values for workers, and all requests of a near client, use no channel
   assertEquals([far.carriers().size, near.carriers().size], [0, 0]);
 });
 
-Deno.test("A burst waits for links if the scheduler gives no channels", async () => {
+Deno.test("A burst waits for connections if the scheduler offers no channels", async () => {
   using _log = new LogWatch();
   await using peer = await start(1, { blockedHandlers: ["open_channels"] });
   await peer.burst();
   assertEquals(peer.carriers().size, 0);
 });
 
-Deno.test("A burst after a break does not use the old link", async () => {
+Deno.test("A burst after a disconnect does not use the old connection", async () => {
   await using peer = await start(BURST);
   await peer.burst();
   const [old] = peer.carriers();
@@ -89,7 +89,7 @@ Deno.test("A burst after a break does not use the old link", async () => {
 });
 
 for (const how of ["close", "remove"] as const) {
-  Deno.test(`${how} ends a burst, and the link of its channels`, async () => {
+  Deno.test(`${how} aborts a burst, and closes the connection of its channels`, async () => {
     await using peer = await start(Infinity);
     const held = peer.allHeld();
     const failures = peer.ask().map((asked) => assertRejects(() => asked, CommClosed));
@@ -100,7 +100,7 @@ for (const how of ["close", "remove"] as const) {
     assertEquals(carrier?.closed, true);
   });
 
-  Deno.test(`${how} ends a burst whose link is being dialled`, async () => {
+  Deno.test(`${how} aborts a burst whose connection is being dialled`, async () => {
     await using peer = await start(Infinity);
     const failures = peer.ask().map((asked) => assertRejects(() => asked, CommClosed));
     await peer.pool[how](peer.scheduler);

@@ -1,30 +1,32 @@
 /**
- * Decides when a client sends what waits in its outbox.
+ * Decides when a client flushes its outbox.
  *
- * Usually that is in the next microtask. But a loop with an `await` in it would then make a message for each
- * task. So if flushes follow each other closely, the next one waits for some microtasks, as long as the
- * program goes on (`docs/decisions/0146-loops-share-messages.md`).
+ * Usually that is in the next microtask. But a loop that contains an `await` would then send one message per
+ * task. So if flushes follow each other closely, the next one is delayed by some microtasks, for as long as
+ * user code keeps submitting.
  *
  * @module
  */
 
-/** Number of flushes of a burst that don't wait. A single task makes two: its submit and its release. */
+/**
+ * Number of flushes in a burst that are not delayed. A single task causes two: its submit and its release.
+ */
 const PROMPT_FLUSHES = 2;
-/** Milliseconds within which flushes belong to one burst, and for which one of them waits for more. */
+/** Flushes within this number of milliseconds form a burst. It is also the maximum delay of a flush. */
 const BURST_MS = 1;
-/** Microtasks without a request after which the program is taken to wait for something else. */
+/** Number of microtasks without a request after which user code is assumed to wait for something else. */
 const QUIET_MICROTASKS = 32;
 
-/** Calls a function once for many requests, before the event loop goes on. */
+/** Coalesces many flush requests into one call, within the current event-loop turn. */
 export class FlushTiming {
   readonly #now: () => number;
   readonly #flush: () => void;
   #isDue = false;
-  /** Flushes in this burst. */
+  /** Number of flushes in this burst. */
   #count = 0;
-  /** When the last flush was requested, or ended its wait. */
+  /** Time at which the last flush was requested, or finished its delay. */
   #lastAt = -Infinity;
-  /** Microtasks since the last request. */
+  /** Number of microtasks since the last request. */
   #quiet = 0;
 
   /** @param now Returns the time in milliseconds. */
@@ -33,18 +35,18 @@ export class FlushTiming {
     this.#flush = flush;
   }
 
-  /** Whether a flush will come. */
+  /** Whether a flush is scheduled. */
   get isDue(): boolean { // hot: per task
     return this.#isDue;
   }
 
-  /** Whether it waits for more than the next microtask. */
+  /** Whether the scheduled flush is delayed beyond the next microtask. */
   get isWaiting(): boolean {
     return this.#isDue && this.#count > PROMPT_FLUSHES;
   }
 
   /**
-   * Asks for a flush. The arguments count only if none is due.
+   * Requests a flush. The arguments are ignored if one is already scheduled.
    *
    * @param mayWait False for Dask's scheduler: see `Outbox.mayMixCallers`.
    */
@@ -58,7 +60,7 @@ export class FlushTiming {
     else void this.#flushWhenQuiet(now + BURST_MS);
   }
 
-  /** The event loop has gone on, so the next flush is the first of a burst. */
+  /** Records that a new event-loop turn has started, so the next flush starts a new burst. */
   endBurst(): void { // hot: per batch
     this.#count = 0;
   }

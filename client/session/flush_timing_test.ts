@@ -19,7 +19,7 @@ async function served(gaps: readonly number[], between?: (timing: FlushTiming) =
 
 const even = (count: number, gap: number) => new Array<number>(count).fill(gap);
 
-Deno.test("FlushTiming flushes a quick loop once a millisecond, and its rest in the same turn", async () => {
+Deno.test("FlushTiming flushes a fast loop once per millisecond, and the remainder in the same turn", async () => {
   assertEquals(await served(even(23, 1 / 8)), [1, 1, 9, 9, 3]);
 });
 

@@ -1,5 +1,5 @@
 /**
- * Tells why a program does not end. An open client keeps it running, and nothing else would say so.
+ * Tracks whether user code is using a client, and warns if an idle, unclosed client keeps the process alive.
  *
  * @module
  */
@@ -11,33 +11,33 @@ import type { Watchers } from "../futures/watchers.ts";
 
 const logger = getLogger("distributed.client");
 
-/** Milliseconds without use after which a client counts as forgotten. */
+/** Milliseconds without use after which the warning is logged. */
 const IDLE_MS = 5000;
 
-/** How much a program uses a client. */
+/** Tracks the calls and pending waits of one client. */
 export class ClientUse {
-  /** Number of its waits and Futures so far. */
+  /** Number of waits and Futures created so far. */
   calls = 0;
-  /** Called when the program begins to wait. */
+  /** Called when user code starts to wait. */
   onWait: () => void = () => {};
-  /** Called when a call is refused, as the client has ended. */
+  /** Called when a call is refused because the client has closed. */
   onRefused: () => void = () => {};
-  /** What a call is told after the client was closed. */
+  /** The error message for calls after the client has closed. */
   refusal = "This client is closed";
   #waits = 0;
-  /** Ends a wait; there is one for all, as there is one for each request. */
+  /** Ends one wait. All waits share this object, to save an allocation per request. */
   readonly #wait: Disposable = { [Symbol.dispose]: () => void this.#waits-- };
   readonly #watchers: Watchers;
 
-  /** @param watchers What waits for tasks. */
+  /** @param watchers The callbacks that wait for tasks. */
   constructor(watchers: Watchers) {
     this.#watchers = watchers;
     watchers.onFirst = () => this.onWait();
   }
 
   /**
-   * Notes that the program waits, until the result is disposed of, once. All that a program can wait for is
-   * noted: the time of a simulated cluster passes only meanwhile.
+   * Records that user code is waiting, until the result is disposed of (exactly once). Every wait must be
+   * recorded, because the virtual time of a simulated cluster advances only during waits.
    */
   wait(): Disposable {
     this.calls++;
@@ -45,7 +45,7 @@ export class ClientUse {
     return this.#wait;
   }
 
-  /** Whether the program waits for an answer or for a task. */
+  /** Whether user code is waiting for a reply or for a task. */
   get isAwaited(): boolean {
     return this.#waits > 0 || !this.#watchers.isEmpty;
   }
@@ -58,7 +58,7 @@ runtime.onceLoaded(() => {
   if (open.size > 0) lookLater();
 });
 
-/** Notes an open client. Call the returned function when it closes. */
+/** Registers an open client. Call the returned function when it closes. */
 export function noteOpen(client: ClientUse): () => void {
   open.add(client);
   return () => {
@@ -67,7 +67,9 @@ export function noteOpen(client: ClientUse): () => void {
   };
 }
 
-/** A program may go on in callbacks, so it is only told when it has not used any client for a while. */
+/**
+ * A program may continue in callbacks after its main module, so warn only if no client is used for `IDLE_MS`.
+ */
 function lookLater(): void {
   const before = new Map(Array.from(open, (client) => [client, client.calls]));
   stopLooking = systemClock.timer(IDLE_MS, () => {

@@ -1,5 +1,5 @@
 /**
- * Events of topics that a scheduler tells of: those that the program has asked for, and warnings for people.
+ * Dispatches the scheduler's topic events to the client's subscribers, and logs the scheduler's warnings.
  *
  * @module
  */
@@ -14,15 +14,17 @@ const logger = getLogger("distributed.client");
 /** Listeners by topic. */
 export class TopicListeners {
   readonly #byTopic = new Map<string, Set<TopicListener>>();
-  /** Events since the first of the present listeners of each topic. */
+  /** Number of events received on each topic since its current subscription started. */
   readonly #heard = new Map<string, number>();
 
-  /** Topics that somebody listens to, with the number of events that have arrived. */
+  /** The subscribed topics, each with the number of events received. */
   get heard(): ReadonlyMap<string, number> {
     return this.#heard;
   }
 
-  /** Throws if the scheduler would refuse a topic. It says so only by an event that looks like others. */
+  /**
+   * Throws if the scheduler would refuse another topic. Its own refusal would look like an ordinary event.
+   */
   checkRoom(topic: string): void {
     if (this.#byTopic.size < SUBSCRIPTIONS_MAX || this.#byTopic.has(topic)) return;
     throw new DistributedError(
@@ -51,7 +53,7 @@ export class TopicListeners {
     return this.#byTopic.delete(topic);
   }
 
-  /** Passes an event on. A warning is logged, too. */
+  /** Passes an event to the listeners of its topic. Events of the topic `warn` are also logged. */
   tell({ topic, event, refused }: TopicReport): void {
     const [, text] = event;
     if (topic === "warn" && !refused && typeof text === "string") logger.warning(text);

@@ -1,5 +1,5 @@
 /**
- * How a client finds its scheduler and registers for the first time; `comeback.ts` has the next times.
+ * Connects a client to its scheduler and registers it for the first time. `comeback.ts` handles reconnects.
  *
  * @module
  */
@@ -27,32 +27,32 @@ import { type FirstLink, firstTry, type Registration, type Ticket } from "./regi
 
 const logger = getLogger("distributed.client");
 
-/** Setting with the time between heartbeats. */
+/** The setting for the heartbeat interval. */
 const HEARTBEAT = "distributed.client.heartbeat";
 /** Milliseconds between heartbeats if the setting is null. */
 const HEARTBEAT_MS = 5000;
 
-/** Options of a session: those of its client, and what only a client within this package sets. */
+/** Options of a session: the public client options, and internal ones. */
 export interface SessionOptions extends ClientOptions {
-  /** Whether a thread gives signs of life while the program is busy. Default: true. */
+  /** Whether a background thread sends heartbeats while the event loop is blocked. Default: true. */
   hasPulse?: boolean;
-  /** Key of the task whose client this is. Default: it is that of a program. */
+  /** Key of the task that opened this client; absent for a client outside of tasks. */
   task?: Key | undefined;
 }
 
-/** What holds for a session on all of its links. */
+/** The settings of a session, which stay the same across reconnects. */
 export interface SessionTerms {
   /** How the client registered. */
   readonly registration: Registration;
-  /** Options of links. */
+  /** Connection options. */
   readonly links: LinkOptions;
-  /** Whether a thread gives signs of life while the program is busy. */
+  /** Whether a background thread sends heartbeats while the event loop is blocked. */
   readonly hasPulse: boolean;
   /** Milliseconds between heartbeats. */
   readonly heartbeatMs: number;
-  /** Bytes from which on the arguments of a task are warned about. */
+  /** Size in bytes above which the arguments of a task cause a warning. */
   readonly largeBytes: number;
-  /** Whether workers are asked for results, and given values, without the scheduler. */
+  /** Whether the client may transfer data to and from workers directly. */
   readonly isDirect: boolean;
   /** Configuration. */
   readonly config: Config;
@@ -78,7 +78,8 @@ export async function openLink(
   }
   const reconnect = options.reconnect ?? config.milliseconds("distributed.client.reconnect") ?? 0;
   const reconnectMs = timeoutMs(reconnect);
-  // TLS gets ready while certificates are read and the first packets travel. That of a task is its worker's.
+  // Warm up TLS while certificates are read and the first packets travel. A task's client uses its worker's
+  // TLS.
   const needsSeed = task === undefined && platform.isSimulated !== true && hasAuthority(security, config);
   const seeding = needsSeed ? seedTls() : undefined;
   await using _seeding = { [Symbol.asyncDispose]: async () => await seeding };
@@ -108,7 +109,7 @@ export async function openLink(
   return { first, terms };
 }
 
-/** What a scheduler gave its client to come back with; undefined if it does not wait for clients. */
+/** Returns the ticket for reconnecting; undefined if the scheduler does not keep disconnected clients. */
 function ticketOf({ id, session }: StreamStart): Ticket | undefined {
   return id === undefined || session === undefined ? undefined : { scheduler: id, session };
 }

@@ -1,7 +1,7 @@
 /**
- * The acting half of a client's session: it passes stimuli to the state machine, sends the messages that come
- * out, and tells those who wait. One timer serves the deadlines of the machine. Time limits and pauses of a
- * single call are with that call (`docs/architecture.md`, "Timers").
+ * The driver of a client's state machine: it feeds in stimuli, sends the resulting messages, and notifies
+ * waiting callers. One timer serves all deadlines of the machine. Each call handles its own timeouts and
+ * back-off (`docs/architecture.md`, "Timers").
  *
  * @module
  */
@@ -24,19 +24,19 @@ import type { ClientStimulus } from "../state/stimulus.ts";
 const FLUSH: ClientStimulus = { op: "flush" };
 const TICK: ClientStimulus = { op: "tick" };
 
-/** Parts of a {@linkcode Performer}. */
+/** Constructor arguments of a {@linkcode Performer}. */
 export interface PerformerParts {
   /** The state machine. */
   readonly state: ClientState;
   /** The clock of the machine. */
   readonly clock: Clock;
-  /** The first link to the scheduler. */
+  /** The initial connection to the scheduler. */
   readonly link: Outlet;
-  /** Whether time is virtual. Then the garbage collector releases no Future. */
+  /** Whether time is virtual. The garbage collector releases no Futures then. */
   readonly isSimulated?: boolean | undefined;
 }
 
-/** Takes messages for the scheduler. */
+/** The sending side of the connection to the scheduler. */
 interface Outlet {
   readonly isPython: boolean;
   send(messages: readonly ClientStreamMessage[]): void;
@@ -45,22 +45,22 @@ interface Outlet {
 
 /** Runs the state machine of one session. */
 export class Performer {
-  /** Callbacks that wait for the ends of tasks. */
+  /** Callbacks that wait for tasks to end. */
   readonly watchers: Watchers = new Watchers();
-  /** Callbacks that wait until a result is gone, or has other holders. */
+  /** Callbacks that wait until a result is lost, or its holders change. */
   readonly changes: Watchers = new Watchers();
-  /** Callbacks for events of topics. */
+  /** Callbacks for topic events. */
   readonly listeners: TopicListeners = new TopicListeners();
-  /** The present link to the scheduler. */
+  /** The current connection to the scheduler. */
   link: Outlet;
   readonly #state: ClientState;
   readonly #clock: Clock;
   readonly #forgotten: ForgottenResults | undefined;
-  /** Calls that wait until the scheduler has handled the message with this number, in order. */
+  /** Callers that wait until the scheduler has acknowledged the message with a given number, in order. */
   readonly #unheard = new Fifo<PromiseWithResolvers<void> & { readonly number: number }>();
   #confirmation: Promise<void> | undefined;
   readonly #flushes = new FlushTiming(() => this.#clock.now(), () => this.handle([FLUSH]));
-  /** Time at which this turn began, so that the clock is not read for each submit. */
+  /** Start time of this event-loop turn, cached so that the clock is not read for each submit. */
   #turn = 0;
   /** Time of the machine's next deadline, for which a timer is set. */
   #deadline = Infinity;
@@ -76,7 +76,7 @@ export class Performer {
     this.handle([]);
   }
 
-  /** Returns the state of a key that this client wants. */
+  /** Returns the state of a key that this client holds a Future of. */
   get(key: Key): KeyState | undefined {
     return this.#state.get(key);
   }
@@ -86,7 +86,7 @@ export class Performer {
     return this.#state.failures();
   }
 
-  /** Whether a key is still wanted by the Futures of `want`. */
+  /** Whether a key reference is still live: neither released nor cancelled. */
   has(want: WantRef): boolean {
     return this.#state.has(want);
   }
@@ -104,19 +104,19 @@ export class Performer {
     return effects;
   }
 
-  /** Passes a stimulus to the machine that makes a Future. */
+  /** Handles a stimulus that creates a Future, and returns the Future's state. */
   want(stimulus: ClientStimulus): KeyState { // hot: per task
     const { wanted } = this.handle([stimulus]);
     assert(wanted !== undefined, "Nothing is wanted after a call that makes a Future");
     return wanted;
   }
 
-  /** Passes stimuli to the machine, and sends all that waits at once. */
+  /** Passes stimuli to the machine, and flushes the outbox immediately. */
   handleNow(stimuli: readonly ClientStimulus[]): ClientEffects {
     return this.handle([...stimuli, FLUSH]);
   }
 
-  /** Writes at once what waits for other messages. */
+  /** Writes batched messages immediately. */
   hurry(): void {
     if (this.#flushes.isWaiting) this.handle([FLUSH]);
     this.link.hurry();
@@ -134,7 +134,7 @@ export class Performer {
     for (const { key, nbytes } of this.handle(reports).ended) this.#forgotten?.add(key, nbytes);
   };
 
-  /** Resolves when the scheduler has handled all messages of these effects, or is gone. */
+  /** Resolves when the scheduler has acknowledged all messages up to these effects, or is gone. */
   answered({ last, answered }: ClientEffects): Promise<void> {
     if (answered >= last) return Promise.resolve();
     const wait = { number: last, ...Promise.withResolvers<void>() };
@@ -142,7 +142,7 @@ export class Performer {
     return wait.promise;
   }
 
-  /** As {@linkcode Performer.answered}, for a cancellation. */
+  /** Like {@linkcode Performer.answered}, for a cancellation. The promise is kept as `confirmation`. */
   confirmed(effects: ClientEffects): Promise<void> {
     if (effects.answered >= effects.last) return Promise.resolve();
     return this.#confirmation = this.answered(effects);

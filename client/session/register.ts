@@ -27,54 +27,55 @@ import { sharesMemory } from "../submit/isolate.ts";
 
 const logger = getLogger("distributed.client");
 
-/** With what a client takes up its registration on another link. */
+/** The credentials with which a client resumes its registration after a reconnect. */
 export interface Ticket {
-  /** Id of the scheduler: one that was started again has another. */
+  /** Id of the scheduler. A restarted scheduler has a new one. */
   readonly scheduler: string;
-  /** Secret that proves who the client is. */
+  /** A secret that proves the client's identity. */
   readonly session: string;
 }
 
-/** How a client registers. */
+/** The parameters of a client's registration. */
 export interface Registration {
-  /** What its program calls it. */
+  /** The `name` option of the client. */
   readonly name: string | undefined;
-  /** Its name with the scheduler. */
+  /** The client's id on the scheduler. */
   readonly client: ClientId;
-  /** Key of the task that it belongs to, if any. */
+  /** Key of the task that opened the client, if any. */
   readonly task?: Key | undefined;
-  /** Milliseconds for which it looks for the scheduler if the link breaks. */
+  /** Milliseconds for which the client tries to reconnect if the connection breaks. */
   readonly reconnectMs: number;
-  /** What the scheduler gave it at its first registration, if that is to go on. */
+  /** The ticket from the first registration, if that registration can be resumed. */
   readonly ticket?: Ticket | undefined;
 }
 
-/** Returns a new name for a client; `name` is what its program calls it. */
+/** Returns a new client id, which includes `name` if given. */
 export function clientId(name: string | undefined, ids: Ids): ClientId {
   return `Client-${name === undefined ? "" : `${name}-`}${ids.uuid()}` as ClientId;
 }
 
-/** A link on which a client is registered: its stream. */
+/** The connection on which a client is registered, which carries its message stream. */
 export interface RegisteredLink {
-  /** The client's name there. */
+  /** The client's id on the scheduler. */
   readonly client: ClientId;
-  /** The link. */
+  /** The connection. */
   readonly comm: Comm;
-  /** The scheduler's first message on it. */
+  /** The scheduler's first message on the connection. */
   readonly start: StreamStart;
-  /** Messages that came with it. */
+  /** Further messages that arrived in the same batch as `start`. */
   readonly rest: readonly RawMessage[];
 }
 
-/** The link of a first registration. */
+/** The connection of a first registration. */
 export interface FirstLink extends RegisteredLink {
-  /** How far the scheduler is; undefined on this machine, where only load makes round trips long. */
+  /** The latency to the scheduler; undefined on the same machine, where only load slows round trips. */
   readonly distance: Distance | undefined;
 }
 
 /**
- * Returns one try to find a scheduler and register for the first time, and tells whether it found one. Each
- * try has a new name: the scheduler may not have seen yet that the link of the last one broke.
+ * Returns `start`, which makes one attempt to connect and register, and `hasReached`, which reports whether
+ * the last attempt reached a scheduler. Each attempt uses a new id, because the scheduler may not have
+ * noticed yet that the previous connection broke.
  */
 export function firstTry(
   search: Pick<SchedulerSearch, "reach" | "signal">,
@@ -103,7 +104,7 @@ export function firstTry(
 /**
  * Registers a client on `comm`.
  *
- * @throws {DistributedError} If it is refused, or if `comm` leads to another scheduler than the ticket is of.
+ * @throws {DistributedError} If the client is refused, or the ticket was issued by a different scheduler.
  */
 export async function register(
   comm: Comm,

@@ -1,5 +1,5 @@
 /**
- * Waits for workers.
+ * Waits for running workers, and warns if a cluster has no TypeScript workers.
  *
  * @module
  */
@@ -14,9 +14,9 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 
 const logger = getLogger("distributed.client");
 
-/** Pause before Dask's scheduler is asked again, in milliseconds (`Client._wait_for_workers`). */
+/** Milliseconds between two polls of Dask's scheduler (`Client._wait_for_workers`). */
 const PAUSE = 100;
-/** Milliseconds until a program is told that its tasks wait for workers of this package. */
+/** Milliseconds before the warning that tasks are waiting for a TypeScript worker. */
 const PATIENCE_MS = 3000;
 
 /** What the wait needs from its session. */
@@ -36,21 +36,21 @@ interface Wanted {
   readonly count: number;
   /** Addresses, names or hosts of the workers that count; null for all. */
   readonly names: readonly string[] | null;
-  /** End of the wait. */
+  /** The deadline of the wait. */
   readonly deadline: Deadline;
 }
 
 /**
- * Waits until enough workers run. Returns their addresses.
+ * Waits until enough workers are running. Returns their addresses.
  *
- * @param isPython Whether the scheduler is Dask's own, which has to be asked again and again.
+ * @param isPython Whether the scheduler is Dask's, which has to be polled.
  */
 export async function runningWorkers(
   host: Host,
   isPython: boolean,
   { count, names, deadline }: Wanted,
 ): Promise<readonly Address[]> {
-  // The deadline is kept here: the scheduler forgets the wait when the request is given up.
+  // The client enforces the deadline: the scheduler drops the wait when the request is aborted.
   const request = { n: count, workers: names, timeout: null };
   for (;;) {
     const found = isPython
@@ -61,7 +61,7 @@ export async function runningWorkers(
   }
 }
 
-/** Returns the addresses of workers that run functions of TypeScript, as Dask's own scheduler knows them. */
+/** Returns the addresses of the TypeScript workers that Dask's scheduler knows. */
 export async function workersOfTypescript(
   host: Pick<Host, "ask">,
   options: DeadlineOptions | undefined,
@@ -72,13 +72,13 @@ export async function workersOfTypescript(
     .map(([address]) => address as Address);
 }
 
-/** Says that a scheduler has no workers for functions of TypeScript, and what to do. */
+/** Returns the message that a scheduler has no TypeScript workers, with advice. */
 export function lackOfWorkers(scheduler: Address): string {
   return `the scheduler at "${scheduler}" has no worker for functions of TypeScript. Start one ` +
     "(jsr:@dask/distributed/worker), or call functions of Python by client.python";
 }
 
-/** What waits for a worker. */
+/** The kind of work that waits for a worker. */
 type Waiting = "Tasks" | "Actors";
 
 /** What a {@linkcode WorkerLookout} needs from its session. */
@@ -88,7 +88,7 @@ interface LookoutHost extends Host {
   own(resource: Disposable): () => void;
 }
 
-/** Warns if Dask's own scheduler has no workers for functions of TypeScript: it says nothing itself. */
+/** Warns if Dask's scheduler has no TypeScript workers, which that scheduler does not report itself. */
 export class WorkerLookout {
   readonly #host: LookoutHost;
   readonly #lookedFor = new Set<Waiting>();
@@ -97,13 +97,13 @@ export class WorkerLookout {
     this.#host = host;
   }
 
-  /** Looks soon: once for tasks, and again and again for actors, as a program stands still for each. */
+  /** Schedules a check: once for tasks, but repeatedly for actors, because user code blocks on each actor. */
   look(waiting: Waiting): void {
     if (this.#lookedFor.has(waiting)) return;
     this.#lookedFor.add(waiting);
     const cancel = this.#host.platform.clock.timer(PATIENCE_MS, () => {
       disown();
-      const { isAwaited } = this.#host.use; // if nobody waits now, the next task is a reason to look again
+      const { isAwaited } = this.#host.use; // if nothing is awaited now, the next task triggers another check
       if (!isAwaited || waiting === "Actors") this.#lookedFor.delete(waiting);
       if (!isAwaited) return;
       this.#warn(waiting).catch((error) => logger.debug(`Cannot look for workers: ${messageOf(error)}`));

@@ -1,5 +1,6 @@
 /**
- * A client's link to its scheduler: the stream of messages both ways, signs of life, and the goodbye.
+ * A client's connection to its scheduler: the message stream in both directions, heartbeats, and the graceful
+ * close.
  *
  * @module
  */
@@ -25,15 +26,15 @@ import type { TlsContext } from "../../security/live/context.ts";
 import { Pulse } from "../pulse/pulse.ts";
 import type { DaskMessages } from "../submit/dask_graph.ts";
 
-/** Callbacks of a link. */
+/** Callbacks of a scheduler connection. */
 export interface LinkEvents {
-  /** A message can't be sent. */
+  /** Called if a message can't be sent. */
   readonly onUnsendable: (message: ClientStreamMessage, error: Error) => void;
-  /** The scheduler is gone, although the link did not end. */
+  /** Called if the scheduler stops responding, although the connection is still open. */
   readonly onGone: (reason: Error) => void;
 }
 
-/** The link of a registered client. */
+/** The connection of a registered client to its scheduler. */
 export class SchedulerLink {
   /** The comm on which the client is registered. */
   readonly comm: Comm;
@@ -46,7 +47,7 @@ export class SchedulerLink {
   #reading: Promise<unknown> = Promise.resolve();
   #pulse: Pulse | undefined;
 
-  /** @param dask What Dask's own scheduler is told; the same for all links of a client. */
+  /** @param dask Translates messages for Dask's scheduler; shared by all connections of a client. */
   constructor(
     comm: Comm,
     pool: ConnectionPool,
@@ -74,21 +75,19 @@ export class SchedulerLink {
     });
   }
 
-  /** Address of the scheduler, as it was given. */
+  /** The scheduler's address, as it was passed in. */
   get address(): Address {
     return this.comm.peerAddress;
   }
 
-  /** How large a message to the scheduler may be. */
+  /** Size limits for messages to the scheduler. */
   get limits(): MessageLimits {
     return this.comm.peerLimits;
   }
 
-  /**
-   * Has a thread give signs of life while the program is busy. `secret`: proves that they are this client's.
-   */
+  /** Starts heartbeats from a background thread. `secret` proves that they are this client's. */
   startPulse(client: ClientId, secret: string, context: TlsContext | undefined): void {
-    if (sharesEventLoop(this.comm.peerInfo)) return; // both are busy at the same time
+    if (sharesEventLoop(this.comm.peerInfo)) return; // a busy client blocks such a scheduler too
     const intervalMs = this.#pool.liveness.beatMs(this.comm);
     if (intervalMs === Infinity) return;
     const task = { scheduler: this.address, ip: this.comm.peerIp, client, secret, intervalMs };
@@ -96,7 +95,8 @@ export class SchedulerLink {
   }
 
   /**
-   * Sends messages with this turn's batch. If the link has ended they are dropped: the reading half tells.
+   * Adds messages to this turn's batch. If the connection has closed they are dropped; `read` reports the
+   * close.
    */
   send(messages: readonly ClientStreamMessage[]): void { // hot: per batch
     try {
@@ -113,14 +113,16 @@ export class SchedulerLink {
     }
   }
 
-  /** Sends at once what waits for other messages. */
+  /** Sends the current batch immediately. */
   hurry(): void {
     this.#stream.hurry();
   }
 
   /**
-   * Reads until the link ends. Returns why it did; undefined if the scheduler said goodbye. `first`: what was
-   * read before.
+   * Reads messages until the connection closes. Returns the cause; undefined if the scheduler closed it
+   * gracefully.
+   *
+   * @param first Messages that were already read.
    */
   read(onMessages: OnMessages, first: readonly RawMessage[]): Promise<unknown> {
     let isOver = false;
@@ -139,25 +141,25 @@ export class SchedulerLink {
     );
   }
 
-  /** Signs off, and waits until the scheduler has read everything. */
+  /** Closes gracefully, and waits until the scheduler has read everything. */
   async leave(): Promise<void> {
     if (this.comm.closed) return;
     await sayGoodbye(this.address, this.#clock, async (signal) => {
       this.#stream.send({ op: "close-client" });
       this.#stream.send({ op: "close-stream" });
       this.#stream.hurry();
-      // Wait for the scheduler to close the link. If this side closed first, a late report could reset it,
-      // and the goodbye would be lost unread.
+      // Wait for the scheduler to close the connection. If this side closed first, a late report could cause
+      // a TCP reset, and the scheduler would never read `close-client`.
       await orAborted(this.#reading, signal);
     });
   }
 
-  /** Gives no more signs of life. Idempotent. */
+  /** Stops the background heartbeats. Idempotent. */
   stopPulse(): void {
     this.#pulse?.stop();
   }
 
-  /** Ends the link. Idempotent. */
+  /** Closes the connection immediately. Idempotent. */
   abort(): void {
     this.stopPulse();
     this.#stream.abort();

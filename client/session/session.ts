@@ -1,6 +1,7 @@
 /**
- * The implementation of a client: requests, waits and Futures of one registration. `scheduler_link.ts` has
- * the link to the scheduler, `performer.ts` runs the state machine, and `client/state/` decides.
+ * The implementation of a client: the requests, waits and Futures of one registration. `comeback.ts` keeps
+ * the connection to the scheduler alive, `performer.ts` drives the state machine, and `client/state/` is that
+ * machine.
  *
  * @module
  */
@@ -69,18 +70,18 @@ import type { Announce, FunctionBody, Say } from "../state/stimulus.ts";
 
 const logger = getLogger("distributed.client");
 
-/** Creates the machine; tests pass one that checks itself, or has a bug. */
+/** Creates the state machine. Tests pass one that validates itself, or has an injected bug. */
 export type MakeState = (options: ClientStateOptions) => ClientState;
 
-/** Parts of a session. */
+/** Constructor arguments of a session. */
 interface SessionParts extends SessionTerms {
-  /** Creates the machine. */
+  /** Creates the state machine. */
   readonly makeState: MakeState;
 }
 
 /** A registered client of one scheduler. */
 export class Session implements FutureOwner {
-  /** The name of this client with the scheduler; `comeback.ts` says when it changes. */
+  /** The client's id on the scheduler; `comeback.ts` explains when it changes. */
   id: ClientId;
   /** Clock, ids and network. */
   readonly platform: Platform;
@@ -88,25 +89,25 @@ export class Session implements FutureOwner {
   readonly pool: ConnectionPool;
   /** Certificates and keys, kept up to date. */
   readonly credentials: Credentials;
-  /** Whether payloads must be copied, because the cluster is in this program. */
+  /** Whether payloads must be copied, because the cluster runs in this process. */
   readonly sharesMemory: boolean;
-  /** Warns of arguments that are better scattered. */
+  /** Warns about arguments that should be scattered instead. */
   readonly largeArguments: LargeArguments;
-  /** Knows whether workers are asked directly, or through the scheduler. */
+  /** Decides whether requests go to workers directly or through the scheduler. */
   readonly routes: WorkerRoutes;
   /** Configuration. */
   readonly config: Config;
-  /** What tasks were submitted with, for warnings. */
+  /** The definitions of submitted tasks, for warnings about conflicting resubmissions. */
   readonly knownTasks: KnownTasks = new KnownTasks();
-  /** Makes the spans of submitted tasks; undefined if they are not wanted. */
+  /** Creates tracing spans for submitted tasks; undefined if tracing is off. */
   readonly spans: SubmitSpans | undefined = SubmitSpans.open();
   readonly #parts: SessionParts;
   #link: SchedulerLink;
   readonly #performer: Performer;
-  /** How much the program uses this client. */
+  /** Tracks whether user code is using or waiting for this client. */
   readonly use: ClientUse;
   readonly #values: TaskValues;
-  /** Disposed of when the scheduler is lost; undefined after that. */
+  /** Resources to dispose of when the session ends; undefined afterwards. */
   #owned: Set<Disposable> | undefined = new Set();
   readonly #dask: DaskMessages;
   readonly #lookout = new WorkerLookout(this);
@@ -116,11 +117,11 @@ export class Session implements FutureOwner {
   #reading: Promise<void>;
   /** While the link is broken: settles when there is another one, or none any more. Never rejects. */
   #return: Promise<void> | undefined;
-  /** Pending while requests wait for a message of `sayAhead`. */
+  /** Pending while requests are held back behind a message of `sendWithBarrier`. */
   #ahead: Promise<void> | undefined;
-  /** Why the scheduler is lost, or the session halted, if it is. */
+  /** Why the scheduler was lost or the session was halted; undefined until then. */
   #lost: Error | undefined;
-  /** Number of the last message about tasks that are to run on without this client. */
+  /** Number of the last fire-and-forget message. */
   #lastFired = 0;
 
   private constructor(first: FirstLink, parts: SessionParts) {
@@ -184,22 +185,22 @@ export class Session implements FutureOwner {
     this.#onEnd(link, cause);
   }
 
-  /** Address of the scheduler, as it was given. */
+  /** The scheduler's address, as it was passed in. */
   get schedulerAddress(): Address {
     return this.#link.address;
   }
 
-  /** How large a message to the scheduler may be. */
+  /** Size limits for messages to the scheduler. */
   get limits(): MessageLimits {
     return this.#link.limits;
   }
 
-  /** Open comms. */
+  /** All open comms of this client. */
   get openComms(): Comm[] {
     return [this.#link.comm, ...this.pool.openComms];
   }
 
-  /** Whether it works, looks for its scheduler, or has ended; in Dask's words. */
+  /** The client's status, with Dask's names; `"connecting"` during a reconnect. */
   get status(): "running" | "connecting" | "closed" {
     if (this.#closing !== undefined || this.#lost !== undefined) return "closed";
     return this.#return === undefined ? "running" : "connecting";
@@ -217,7 +218,11 @@ export class Session implements FutureOwner {
     return this.#link.isPython;
   }
 
-  /** @throws {DistributedError} If the scheduler is Dask's own, which lacks something: `reason` tells. */
+  /**
+   * Guards a feature that Dask's scheduler lacks. `reason` completes the error message.
+   *
+   * @throws {DistributedError} If the scheduler is Dask's Python scheduler.
+   */
   refusePython(reason: string): void {
     if (!this.#link.isPython) return;
     throw new DistributedError(
@@ -226,12 +231,12 @@ export class Session implements FutureOwner {
     );
   }
 
-  /** Returns the state of a key that this client wants. */
+  /** Returns the state of a key that this client holds a Future of. */
   get(key: Key): KeyState | undefined {
     return this.#performer.get(key);
   }
 
-  /** Registers a Future of a task; the message is sent at the end of the turn. */
+  /** Registers a Future of a task; the message is sent at the end of the event-loop turn. */
   submit( // hot: per task
     fn: FunctionBody,
     row: TaskRow,
@@ -248,25 +253,25 @@ export class Session implements FutureOwner {
     return this.#performer.want({ op: "submit", fn, row, annotations, inputs, canceller });
   }
 
-  /** Gives up one Future of each of `states`. */
+  /** Releases one Future of each of `states`. */
   release(states: readonly KeyState[]): void {
     this.#performer.handle([{ op: "release", wants: states }]);
   }
 
   /**
-   * Registers a Future of a key that may already be on the cluster; {@linkcode KeyState.ended} tells whether
-   * it has ended.
+   * Registers a Future of a key that may already be on the cluster; {@linkcode KeyState.ended} shows whether
+   * its task has ended.
    */
   desire(key: Key, canceller?: AbortSignal): KeyState {
     return this.#performer.want({ op: "desire", key, canceller });
   }
 
-  /** Registers a Future of a value that the scheduler is being given. */
+  /** Registers a Future of a value that is being uploaded to the scheduler. */
   expect(key: Key): KeyState {
     return this.#performer.want({ op: "desire", key, isComing: true });
   }
 
-  /** Registers a Future of a value that was stored on `workers`, and tells the scheduler. */
+  /** Registers a Future of a value that was stored on `workers`, and informs the scheduler. */
   announce(value: Omit<Announce, "op">): KeyState {
     return this.#performer.want({ op: "announce", ...value });
   }
@@ -287,7 +292,7 @@ export class Session implements FutureOwner {
     this.#performer.watchers.remove(state, watcher);
   }
 
-  /** Callbacks that wait until a result is gone, or has other holders. */
+  /** Callbacks that wait until a result is lost, or its holders change. */
   get changes(): Watchers {
     return this.#performer.changes;
   }
@@ -295,7 +300,7 @@ export class Session implements FutureOwner {
   /**
    * Sends a request to the scheduler.
    *
-   * @param options What limits the wait; or the wait that the request is a part of.
+   * @param options A timeout and signal, or the deadline of the enclosing wait.
    */
   async ask<Request, Reply>(
     operation: Operation<Request, Reply>,
@@ -310,18 +315,18 @@ export class Session implements FutureOwner {
     try {
       if (this.#return !== undefined) await this.whenBack(signal);
       if (this.#ahead !== undefined) await orAborted(this.#ahead, signal);
-      this.#performer.hurry(); // the answer may depend on what was said before
+      this.#performer.hurry(); // the reply may depend on earlier stream messages
       return await this.pool.call(this.schedulerAddress, operation, request, signal);
     } catch (error) {
       if (error instanceof CommClosed) this.checkOpen();
       throw error;
     } finally {
-      wait[Symbol.dispose](); // `using` takes longer
+      wait[Symbol.dispose](); // `using` is slower
     }
   }
 
   /**
-   * Waits until `count` workers run. Returns their addresses.
+   * Waits until `count` workers are running. Returns their addresses.
    *
    * @param names Addresses, names or hosts of the workers that count; null for all.
    */
@@ -334,26 +339,26 @@ export class Session implements FutureOwner {
     return await runningWorkers(this, this.isPython, { count, names, deadline });
   }
 
-  /** Has the scheduler run tasks to their end, even if no client wants their results. */
+  /** Has the scheduler run tasks to completion, even if no client wants their results. */
   runToEnd(states: readonly KeyState[]): void {
     this.say({ op: "client-desires-keys", keys: states.map(({ key }) => key), client: FIRE_AND_FORGET });
     this.#lastFired = this.#performer.handle([]).last;
   }
 
-  /** Waits while the link to the scheduler is broken. */
+  /** Waits until a reconnect in progress has finished. */
   async whenBack(signal: AbortSignal | undefined): Promise<void> {
     if (this.#return === undefined) return;
     await orAborted(this.#return, signal);
     this.checkOpen();
   }
 
-  /** Sends a message about something shared, after all that was said before. */
+  /** Sends a coordination message on the stream, after all earlier messages. */
   say(message: Say["message"]): void {
     this.checkOpen();
     this.#performer.handleNow([{ op: "say", message }]);
   }
 
-  /** Says a message that later requests wait for, until the scheduler has heard it or is gone. */
+  /** Sends a message, and holds back later requests until it is acknowledged or the scheduler is gone. */
   sayAhead(message: Say["message"]): void {
     this.say(message);
     const ahead = this.#ahead = this.#performer.answered(this.#performer.handleNow([{ op: "beat" }]));
@@ -374,14 +379,14 @@ export class Session implements FutureOwner {
   /** Calls `act` when what was sent is on its way, or the session ends. */
   readonly later = (act: () => void): void => callLater(this, act);
 
-  /** Disposes of something when the session ends, unless the returned function is called before. */
+  /** Disposes of `resource` when the session ends. The returned function cancels that. */
   own(resource: Disposable): () => void {
     if (this.#owned === undefined) resource[Symbol.dispose]();
     this.#owned?.add(resource);
     return () => void this.#owned?.delete(resource);
   }
 
-  /** Yields how far tasks are, and all that they need; see `progressOf`. */
+  /** Yields the progress of tasks and their dependencies; see `progressOf`. */
   async *follow(
     states: readonly KeyState[],
     intervalMs: number,
@@ -393,12 +398,12 @@ export class Session implements FutureOwner {
     yield* follow(this, states, { links, intervalMs, signal: deadline.signal });
   }
 
-  /** Drops a Future. */
+  /** Releases one Future's reference to its key. */
   drop(state: KeyState): void { // hot: per task
     this.release([state]);
   }
 
-  /** Cancels keys, see `Future.cancel`. Resolves when the scheduler has done it, or is gone. */
+  /** Cancels keys, see `Future.cancel`. Resolves when the scheduler has confirmed it, or is gone. */
   async cancel(states: readonly KeyState[], options: CancelOptions = {}): Promise<void> {
     const { force = false, reason = "cancelled by the program" } = options;
     const stimulus = { op: "cancel", wants: states, force, reason } as const;
@@ -406,19 +411,19 @@ export class Session implements FutureOwner {
     await this.#performer.confirmed(this.#performer.handleNow([stimulus]));
   }
 
-  /** Resolves when the scheduler has answered all that was said, or is gone. */
+  /** Resolves when the scheduler has acknowledged all messages sent so far, or is gone. */
   async answered(options: DeadlineOptions | undefined): Promise<void> {
     using deadline = this.deadline(options, "the scheduler");
     await orAborted(this.#performer.answered(this.#performer.handleNow([{ op: "beat" }])), deadline.signal);
   }
 
-  /** Resolves when all reports have come that the scheduler has made so far, or it is gone. */
+  /** Resolves when all reports that the scheduler has sent so far have arrived, or the scheduler is gone. */
   caughtUp(options: DeadlineOptions): Promise<void> {
-    this.say({ op: "client-desires-keys", keys: [] }); // asks for nothing, but gets a number
+    this.say({ op: "client-desires-keys", keys: [] }); // a no-op with a sequence number
     return this.answered(options);
   }
 
-  /** Cancels some Futures, and no others of their keys; each for its reason. */
+  /** Cancels the given Futures, each with its own reason, but not other Futures of the same keys. */
   abort(wants: ReadonlyMap<KeyState, string>): void {
     this.#performer.handleNow([{ op: "abort", wants }]);
   }
@@ -437,15 +442,15 @@ export class Session implements FutureOwner {
         );
       };
       await inParts(retrying.map((state) => state.key), ask);
-      await this.caughtUp(deadline); // with the news that their dependents run again, too
+      await this.caughtUp(deadline); // also receive the reports that their dependents run again
     } finally {
       this.#performer.handleNow([{ op: "retry-answer", wants: retrying, running: answers.flat() }]);
     }
   }
 
   /**
-   * Resolves when each task has ended once; the result of an early one may be lost by then. A cancellation
-   * before may still reach them, and is waited for.
+   * Resolves when each task has ended once; the result of an early one may be lost by then. First waits for
+   * any pending cancellation, which may still affect these tasks.
    */
   async waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void> {
     const { confirmation, watchers } = this.#performer;
@@ -480,24 +485,26 @@ export class Session implements FutureOwner {
     return this.#lost ?? new CancelledError(state.key, state.reason);
   }
 
-  /** Begins a wait that lasts until the result is disposed of; `what` names it in errors. */
+  /** Starts a wait that lasts until the result is disposed of; `what` names it in errors. */
   deadline(options: DeadlineOptions | undefined, what: string): Deadline {
     const gaveUp = (ms: number) => new TimeoutError(`Gave up waiting for ${what} after ${ms} ms`);
     return new Wait(options, gaveUp, this.platform.clock, this.use);
   }
 
-  /** Cancels all Futures for that reason, says goodbye and closes. Idempotent. */
+  /** Cancels all Futures with `reason`, and closes gracefully. Idempotent. */
   close(reason = "the client was closed"): Promise<void> {
     return this.#closing ??= this.#close(reason);
   }
 
-  /** A message can't be sent: what waits for it is cancelled. */
+  /** Cancels the Futures that depend on a message which can't be sent. */
   #onUnsendable(message: ClientStreamMessage, error: Error): void {
     logger.error(`Cannot send "${message.op}": ${error.message}`);
     this.#performer.handle([{ op: "unsendable", message, reason: error.message }]);
   }
 
-  /** Whether it still needs a link: the scheduler is not lost, and `close` has not begun to say goodbye. */
+  /**
+   * Whether the session still needs a connection: the scheduler is not lost, and the client is not closing.
+   */
   get #needsLink(): boolean {
     return !this.#closed.signal.aborted && this.#lost === undefined;
   }
@@ -548,7 +555,7 @@ export class Session implements FutureOwner {
     }
   }
 
-  /** The scheduler is lost for good, unless this client closes. `failure`: why it was not found again. */
+  /** Handles the final loss of the connection. `failure` is why reconnecting failed. */
   #end(cause: unknown, failure?: unknown): void {
     if (this.#needsLink) {
       const reason = cause === undefined ? "it said goodbye" : messageOf(cause);
@@ -572,8 +579,8 @@ export class Session implements FutureOwner {
   #giveUp(reason: string, options?: ErrorOptions): void {
     this.#lost = new SchedulerClosed(this.schedulerAddress, reason, options);
     this.#performer.handle([{ op: "disconnect", reason }]);
-    this.pool.remove(this.schedulerAddress); // requests that still look for it
-    this.pool.retire(); // results may be under way from workers
+    this.pool.remove(this.schedulerAddress); // fails requests that are still dialling the scheduler
+    this.pool.retire(); // lets fetches from workers finish
     void this.credentials.close();
   }
 
@@ -591,7 +598,7 @@ export class Session implements FutureOwner {
     await this.#return;
     tellLastUnseen(this, this.#performer.failures());
     if (this.#lost === undefined) this.#performer.handle([{ op: "flush" }, { op: "disconnect", reason }]);
-    this.#disposeOwned(); // before the goodbye, which gives its locks to others
+    this.#disposeOwned(); // before the graceful close, which hands this client's locks to others
     await this.#link.leave();
     this.#link.abort();
     await this.#reading;

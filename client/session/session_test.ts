@@ -24,7 +24,7 @@ function listenFor(...ops: readonly string[]): {
   return { address: listenAddress, comms: slots.map(({ promise }) => promise), close };
 }
 
-Deno.test("Session waits again for a result that came along and is lost while another is fetched", async () => {
+Deno.test("Session waits again for an inlined result that is lost while another is fetched", async () => {
   const scheduler = listenFor("register-client");
   const worker = listenFor("get_data");
   const opening = Session.open(scheduler.address, { config: new Config() });
@@ -56,7 +56,7 @@ Deno.test("Session waits again for a result that came along and is lost while an
   await worker.close();
 });
 
-Deno.test("Session logs what the scheduler warns of, and no other event", async () => {
+Deno.test("Session logs the scheduler's warnings, and no other events", async () => {
   const scheduler = listenFor("register-client");
   const opening = Session.open(scheduler.address, { config: new Config() });
   const stream = (await scheduler.comms[0])?.comm ?? connectInproc(scheduler.address);
@@ -77,7 +77,7 @@ Deno.test("Session logs what the scheduler warns of, and no other event", async 
   await scheduler.close();
 });
 
-Deno.test("Session disposes at once of what it gets after it lost its scheduler", async () => {
+Deno.test("Session immediately disposes of resources that are added after the scheduler was lost", async () => {
   const scheduler = listenFor("register-client");
   const opening = Session.open(scheduler.address, { config: new Config() });
   const registered = await scheduler.comms[0];
@@ -94,7 +94,7 @@ Deno.test("Session disposes at once of what it gets after it lost its scheduler"
   await scheduler.close();
 });
 
-Deno.test("Session sends big plain arguments beside the body of their message", async () => {
+Deno.test("Session sends large plain arguments in a separate frame", async () => {
   const scheduler = listenFor("register-client");
   const opening = Client.connect(scheduler.address, { config: new Config() });
   const stream = (await scheduler.comms[0])?.comm ?? connectInproc(scheduler.address);
@@ -109,7 +109,7 @@ Deno.test("Session sends big plain arguments beside the body of their message", 
   assertEquals(frames.map(({ length }) => Math.floor(length / 100_000)), [0, 0, 1, 0, 1]);
 });
 
-Deno.test("Session sends big plain arguments of run and of actors beside the body, too", async () => {
+Deno.test("Session also sends large plain arguments of run and of actors in a separate frame", async () => {
   const scheduler = listenFor("register-client", "broadcast");
   const worker = listenFor("actor_execute");
   const opening = Client.connect(scheduler.address, { config: new Config() });
@@ -132,7 +132,7 @@ Deno.test("Session sends big plain arguments of run and of actors beside the bod
   }
 });
 
-Deno.test("Session registers under another name if its link broke: the scheduler may not know yet", async () => {
+Deno.test("Session retries registration under a new id, as the scheduler may not have seen the disconnect", async () => {
   const names = new Set<unknown>();
   const last = Promise.withResolvers<Comm>();
   const scheduler = listenInproc("inproc://" as Address, async (comm) => {

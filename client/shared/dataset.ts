@@ -1,5 +1,5 @@
 /**
- * Datasets that programs publish for others (`distributed/publish.py`).
+ * Named datasets that clients publish for each other (`distributed/publish.py`).
  *
  * @module
  */
@@ -25,7 +25,7 @@ import { said, type SharedHost, sharedKey } from "./host.ts";
 
 /** Options of {@linkcode Dataset.publish}. */
 export interface PublishOptions extends WaitOptions {
-  /** Whether it replaces a dataset of the same name. Default: false. */
+  /** Whether to replace an existing dataset of the same name. Default: false. */
   override?: boolean;
 }
 
@@ -34,9 +34,9 @@ const PUBLISH_OPTIONS: Kinds<PublishOptions> = { ...WAIT_OPTIONS, override: BOOL
 const FUTURE = new PyGlobal("distributed.client", "Future");
 
 /**
- * Futures, and plain data around them, that other programs find by a name. Their results stay on the cluster
- * as long as the dataset is published, also without any client. Made by `Client.dataset`. Python's clients
- * can read it, and publish lists, tuples and dicts of Futures for programs in TypeScript. Source:
+ * A structure of Futures and plain data that other clients can look up by name. The results stay on the
+ * cluster as long as the dataset is published, even without any client. Created by `Client.dataset`. Python
+ * clients can read it, and can publish lists, tuples and dicts of Futures for TypeScript clients. Source:
  * https://distributed.dask.org/en/stable/api.html#distributed.Client.publish_dataset
  *
  * ```ts
@@ -51,7 +51,7 @@ const FUTURE = new PyGlobal("distributed.client", "Future");
  * ```
  */
 export class Dataset<T> {
-  /** Name, the same for all who use it. */
+  /** The dataset's cluster-wide name. */
   readonly name: string;
   readonly #host: SharedHost;
 
@@ -62,29 +62,30 @@ export class Dataset<T> {
   }
 
   /**
-   * Publishes a value. Futures can be in it at any depth. The rest is stored as Python's values, and comes
-   * back as those do: `undefined` as `null`, a small `bigint` as a number, and a `Map` that has only texts as
-   * keys as a plain object. Scatter what has to keep its types, and publish its Future.
+   * Publishes a value, which can contain Futures at any depth. The rest is stored as Python values, and is
+   * converted accordingly: `undefined` comes back as `null`, a small `bigint` as a number, and a `Map` with
+   * only string keys as a plain object. To preserve types, scatter the value and publish its Future.
    *
-   * @throws {RpcError} If there is a dataset of this name, and `override` is not set.
-   * @throws {SerializationError} If Python has no equivalent of a part; the message has its path.
-   * @throws {MessageTooLarge} If it does not fit into one request, which holds just under 250,000 different
-   * Futures. Nothing has changed then.
+   * @throws {RpcError} If a dataset of this name exists, and `override` is not set.
+   * @throws {SerializationError} If a part of the value has no Python equivalent; the message has its path.
+   * @throws {MessageTooLarge} If the value does not fit into one request, which holds just under 250,000
+   * distinct Futures. Nothing has changed then.
    */
   async publish(value: T, options: PublishOptions = {}): Promise<void> {
     checkOptions("Dataset.publish", options, PUBLISH_OPTIONS);
-    const futures = new TextMap<Key, Future<unknown>>(); // they must live until the scheduler holds them
+    // keeps the Futures alive until the scheduler holds them
+    const futures = new TextMap<Key, Future<unknown>>();
     const described = replaceFutures(value, (future) => {
       const key = sharedKey(this.#host, future);
       futures.set(key, future);
       return new PyObject(FUTURE, [pythonKey(key)]);
     }, WITHOUT_PATHS);
     const payload = pickleValue(described);
-    // The request waits for what this client has said. Tasks of others may be on their way, too.
+    // The request itself waits for this client's messages. Tasks of other clients may be in flight too.
     for (const owner of new Set(futures.values().map(ownerOf))) {
       if (owner !== this.#host as object) await owner.answered(options);
     }
-    // One request, so that others see the whole dataset or nothing of it.
+    // Use one request, so that publishing is atomic.
     const request = {
       names: [this.name as Key],
       keys: [[...futures.keys()]],
@@ -108,8 +109,8 @@ export class Dataset<T> {
   /**
    * Returns the value, with Futures of this client.
    *
-   * @throws {DistributedError} With code `NO_DATASET`, if it is not published.
-   * @throws {SerializationError} If it has objects of Python in it that have no equivalent here.
+   * @throws {DistributedError} With code `NO_DATASET`, if the dataset is not published.
+   * @throws {SerializationError} If it contains Python objects that have no JavaScript equivalent.
    */
   async get(options?: WaitOptions): Promise<T> {
     checkOptions("Dataset.get", options, WAIT_OPTIONS);
@@ -117,7 +118,8 @@ export class Dataset<T> {
     const late = (ms: number) => new TimeoutError(`Gave up waiting for ${what} after ${ms} ms`);
     using deadline = new Deadline(options, late, this.#host.platform.clock);
     let lost: string | undefined;
-    for (;;) { // the dataset may be replaced before the scheduler hears that this client wants its results
+    // retry: the dataset may be replaced before the scheduler learns that this client wants its keys
+    for (;;) {
       using held = new DisposableStack();
       const futures: Future<unknown>[] = [];
       const value = deserializeValue(await this.#read(deadline, what), (name, [key]) => {
@@ -128,7 +130,7 @@ export class Dataset<T> {
       if (futures.length > 0) await this.#host.answered(deadline);
       const before = lost;
       lost = futures.find(({ status }) => status === "cancelled")?.key;
-      if (lost !== undefined && lost !== before) continue; // the same again: its task is really cancelled
+      if (lost !== undefined && lost !== before) continue; // the same key twice means it really is cancelled
       held.move();
       return value as T;
     }
@@ -148,7 +150,7 @@ export class Dataset<T> {
     await this.#host.ask(SCHEDULER_OPERATIONS.publish_delete, request, options, "publish_delete");
   }
 
-  /** Returns a Future in place of a description of one of Python's. */
+  /** Returns a Future in place of a pickled Python Future. */
   #futureOf(name: string, described: unknown): Future<unknown> | undefined {
     const key = keyOf(name, described);
     return key === undefined ? undefined : this.#host.future(this.#host.desire(key));

@@ -1,5 +1,5 @@
 /**
- * Events that all programs of a cluster share (`distributed/event.py`).
+ * Events that all clients of a cluster share (`distributed/event.py`).
  *
  * @module
  */
@@ -11,8 +11,8 @@ import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_opti
 import { askWithin, gaveUp, type SharedHost, SHORT_SILENCE_MS } from "./host.ts";
 
 /**
- * Something that happens once, and that others wait for. Made by `Client.event`; Python's `Event` of the same
- * name is the same. Source: https://distributed.dask.org/en/stable/api.html#distributed.Event
+ * A cluster-wide flag that clients can wait for. Created by `Client.event`; a Python `Event` of the same name
+ * is the same event. Source: https://distributed.dask.org/en/stable/api.html#distributed.Event
  *
  * ```ts
  * import { Client, type SharedEvent } from "jsr:@dask/distributed";
@@ -26,7 +26,7 @@ import { askWithin, gaveUp, type SharedHost, SHORT_SILENCE_MS } from "./host.ts"
  * ```
  */
 export class SharedEvent {
-  /** Name, the same for all who share it. */
+  /** The event's cluster-wide name. */
   readonly name: string;
   readonly #host: SharedHost;
 
@@ -37,8 +37,8 @@ export class SharedEvent {
   }
 
   /**
-   * Waits until it is set. A client can have 512 such waits at a time; further ones begin when one of these
-   * has ended, and their `timeout` runs meanwhile.
+   * Waits until the event is set. A client can have 512 such waits at a time; further ones are queued, and
+   * their `timeout` runs meanwhile.
    *
    * @throws {TimeoutError} If `timeout` passes first.
    */
@@ -51,13 +51,13 @@ export class SharedEvent {
     if (!isSet) throw gaveUp(what, options);
   }
 
-  /** Sets it, and wakes all who wait. */
+  /** Sets the event, and wakes all waiters. */
   async set(options?: WaitOptions): Promise<void> {
     checkOptions("SharedEvent.set", options, WAIT_OPTIONS);
     await this.#host.ask(SCHEDULER_OPERATIONS.event_set, { name: this.name as Key }, options, "event_set");
   }
 
-  /** Resets it, so that programs wait for it again. */
+  /** Clears the event, so that `wait` blocks again. */
   async clear(options?: WaitOptions): Promise<void> {
     checkOptions("SharedEvent.clear", options, WAIT_OPTIONS);
     await this.#host.ask(
@@ -68,7 +68,7 @@ export class SharedEvent {
     );
   }
 
-  /** Whether it is set. */
+  /** Returns whether the event is set. */
   async isSet(options?: WaitOptions): Promise<boolean> {
     checkOptions("SharedEvent.isSet", options, WAIT_OPTIONS);
     return await this.#host.ask(

@@ -1,5 +1,5 @@
 /**
- * What locks, events, variables and queues need from their client.
+ * The session interface and the request helpers that locks, events, variables and queues share.
  *
  * @module
  */
@@ -17,22 +17,22 @@ import { SchedulerClosed } from "../futures/errors.ts";
 import { type Future, keyOfFuture, whyUnusable } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 
-/** Gets the events of a topic, or one that says why the client may not have them. */
+/** Receives the events of a topic, or one event with the reason why the subscription was refused. */
 export type TopicListener = (event: TopicEvent, isRefusal: boolean) => void;
 
-/** A client's session, as far as this folder uses it. */
+/** The parts of a session that this folder uses. */
 export interface SharedHost {
-  /** Name of the client. */
+  /** The client's id. */
   readonly id: ClientId;
   /** Whether the scheduler is Dask's own. */
   readonly isPython: boolean;
-  /** Where the scheduler is. */
+  /** The scheduler's address. */
   readonly schedulerAddress: Address;
   /** Configuration. */
   readonly config: Config;
-  /** Time and ids. */
+  /** Clock and id generator. */
   readonly platform: Pick<Platform, "clock" | "ids">;
-  /** Notes when the program waits. */
+  /** Records when user code is waiting. */
   readonly use: { wait(): Disposable };
   /** Sends a request to the scheduler. */
   ask<Request, Reply>(
@@ -41,14 +41,14 @@ export interface SharedHost {
     options: DeadlineOptions | undefined,
     what: string,
   ): Promise<Reply>;
-  /** Sends a message on the client's stream, after all that was said before. */
+  /** Sends a message on the client's stream, after all earlier messages. */
   say(message: CoordinationMessage): void;
   /**
-   * Says a message that later requests wait for. They go by other links, and would overtake it behind a large
-   * graph.
+   * Sends a message, and holds back later requests until it is acknowledged. Requests use other connections,
+   * and would overtake a message that is queued behind a large graph.
    */
   sayAhead(message: CoordinationMessage): void;
-  /** Resolves when the scheduler has answered all that was said, or is gone. */
+  /** Resolves when the scheduler has acknowledged all messages sent so far, or is gone. */
   answered(options: DeadlineOptions | undefined): Promise<void>;
   /** Registers a Future of a key that is on the cluster. */
   desire(key: Key): KeyState;
@@ -58,33 +58,35 @@ export interface SharedHost {
   listen(topic: string, listener: TopicListener): () => void;
   /** @throws {SchedulerClosed} If the session has ended. */
   checkOpen(): void;
-  /** Disposes of something when the session ends, unless the returned function is called before. */
+  /** Disposes of `resource` when the session ends. The returned function cancels that. */
   own(resource: Disposable): () => void;
 }
 
 /**
- * Milliseconds after the time-out when a client stops waiting for the scheduler to say that time is over. It
- * may be busy, and what it says is better: some of its answers tell what was done within the time.
+ * Milliseconds past a timeout for which the client still waits for the scheduler's own timeout reply. The
+ * scheduler may just be busy, and its reply is better: some replies say what was done in time.
  */
 const SILENCE_MS = 30_000;
-/** The same for a wait that loses nothing without the answer. */
+/** A shorter grace period in milliseconds, for waits that lose nothing without the scheduler's reply. */
 export const SHORT_SILENCE_MS = 2000;
 
-/** Returns the client's own limits for a wait that the scheduler is to end. */
+/**
+ * Returns the client-side limits for a wait that the scheduler times out: the timeout plus the grace period.
+ */
 export function withPatience(options: DeadlineOptions | undefined): DeadlineOptions {
   return { signal: options?.signal, timeout: timeoutMs(options?.timeout) + SILENCE_MS };
 }
 
-/** Whether the scheduler ended a wait because its time was over. */
+/** Whether `error` is a timeout reported by the scheduler. */
 export function isTimeOver(error: unknown): error is RpcError {
   return error instanceof RpcError && error.remote.name === "TimeoutError";
 }
 
 /**
- * Asks for what may take long. The scheduler is told how long the wait may be: Dask's own does not notice
- * that nobody waits any more, and would give the answer away.
+ * Sends a request that may block on the scheduler. The timeout is passed along, because Dask's scheduler does
+ * not notice that the caller has left, and would hand a lock or an item to nobody.
  *
- * @param patienceMs How long to wait for a silent scheduler after `timeout` has passed.
+ * @param patienceMs How long to wait for an unresponsive scheduler after `timeout` has passed.
  * @throws {TimeoutError} If `timeout` passes first.
  */
 export async function askWithin<Request extends { readonly timeout: number | null }, Reply>(
@@ -112,7 +114,7 @@ export function gaveUp(what: string, options: DeadlineOptions | undefined): Time
   return new TimeoutError(`Gave up waiting for ${what} after ${timeoutMs(options?.timeout)} ms`);
 }
 
-/** Begins the client's own limit for a wait that the scheduler is to end, in case that is silent. */
+/** Starts the client-side fallback deadline for a wait, in case the scheduler does not reply. */
 function lastCall(
   host: SharedHost,
   options: DeadlineOptions | undefined,
@@ -120,7 +122,7 @@ function lastCall(
   patienceMs: number,
 ): Deadline {
   const { clock } = host.platform;
-  // Two timers in a row: a single one would run out while the program computes, before the answer is read.
+  // Two timers in a row: a single one could expire while user code blocks, before the reply is read.
   const timer = (milliseconds: number, end: () => void) => {
     let cancel = clock.timer(milliseconds, () => cancel = clock.timer(patienceMs, end));
     return () => cancel();
@@ -129,9 +131,9 @@ function lastCall(
 }
 
 /**
- * Returns the answer to a request for something that others wait for, too. If the wait fails, the scheduler
- * may have given it just then, and nothing else would end that: so it is given back. That has no time
- * limit, as an outage may last until the session ends.
+ * Awaits a request that acquires a shared resource, and releases the resource if the wait fails: the
+ * scheduler may have granted it at that moment, and nothing else would free it. The release has no timeout,
+ * because an outage may last until the session ends.
  */
 export async function orGiveBack<Reply>(
   asking: Promise<Reply>,
@@ -145,31 +147,33 @@ export async function orGiveBack<Reply>(
   }
 }
 
-/** Times that a release is asked for if links break under it. */
+/** Maximum number of attempts to release if the connection breaks. */
 const RELEASE_TRIES = 3;
 
-/** Gives back what others wait for. A release names its lease, so a second one frees nothing else. */
+/**
+ * Releases a shared resource, with retries. A release names its lease, so repeating it frees nothing else.
+ */
 export async function giveBack(ask: () => Promise<unknown>): Promise<void> {
   for (let tries = 1;; tries++) {
     try {
       return void await ask();
     } catch (error) {
-      // Dask's own scheduler says so of a multi-lock that an earlier try has freed.
+      // Dask's scheduler raises `KeyError` for a multi-lock that an earlier attempt has freed.
       if (tries > 1 && error instanceof RpcError && error.remote.name === "KeyError") return;
       if (!isLinkFailure(error) || tries === RELEASE_TRIES) return unlessClosed(error);
     }
   }
 }
 
-/** Throws an error again, unless it says that the session has ended: then nothing is left to give back. */
+/** Rethrows an error, unless it means that the session has ended: nothing is left to release then. */
 export function unlessClosed(error: unknown): void {
   if (!(error instanceof SchedulerClosed)) throw error;
 }
 
 /**
- * Returns the key of a Future that is to be shared.
+ * Returns the key of a Future that is about to be shared.
  *
- * @throws {TypeError} If it was released, or belongs to another cluster.
+ * @throws {TypeError} If the Future was released, or belongs to another cluster.
  */
 export function sharedKey({ schedulerAddress }: SharedHost, future: Future<unknown>): Key {
   const reason = whyUnusable(future, schedulerAddress);
@@ -178,8 +182,8 @@ export function sharedKey({ schedulerAddress }: SharedHost, future: Future<unkno
 }
 
 /**
- * Requests go by another link than what a client says. Returns the fields by which a request waits until the
- * scheduler has heard all that was said so far.
+ * Returns the fields that make a request wait until the scheduler has handled all earlier stream messages.
+ * Requests use a different connection than the stream, and could overtake them.
  */
 export function said(host: SharedHost): { readonly client: ClientId; readonly uid: string } {
   const uid = host.platform.ids.uuid();

@@ -4,7 +4,7 @@ import type { Address } from "../../protocol/messages/types/common.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { giveBack } from "./host.ts";
 
-Deno.test("giveBack asks again if a link broke under the request, but not for ever", async () => {
+Deno.test("giveBack retries a limited number of times if the connection breaks", async () => {
   let tries = 0;
   const failing = (times: number) => () =>
     ++tries <= times ? Promise.reject(new CommClosed("tcp://a:1" as Address, "it broke")) : Promise.resolve();
@@ -13,7 +13,7 @@ Deno.test("giveBack asks again if a link broke under the request, but not for ev
   await assertRejects(() => giveBack(failing(Infinity)), CommClosed);
 });
 
-Deno.test("giveBack takes a lock that is unknown at the second try for freed by the first", async () => {
+Deno.test("giveBack treats a lock that is unknown at the second attempt as freed by the first", async () => {
   const address = "tcp://a:1" as Address;
   const unknown = new RpcError(address, "multi_lock_release", { name: "KeyError", message: "'id'" });
   const errors = [new CommClosed(address, "it broke"), unknown];

@@ -1,6 +1,5 @@
 /**
- * What the holder of a lock has, and how it learns that the lock may be lost
- * (`docs/decisions/0110-leases-last-while-connected.md`).
+ * Leases of locks and semaphores: their renewal, and how the holder learns that a lease may be lost.
  *
  * @module
  */
@@ -8,16 +7,16 @@
 import { DistributedError } from "../../internal/errors.ts";
 import { giveBack, type SharedHost } from "./host.ts";
 
-/** Renewals within the time after which the scheduler ends a lease. */
+/** Number of renewals per lease timeout. */
 const RENEWALS = 5;
 
 /**
- * The right to go on, until it is given back. It lasts while its client is connected, also if the program
- * computes for long, and is given back when the client is closed.
+ * A held lock or semaphore slot. It lasts until it is released, or its client closes or disconnects, even if
+ * user code blocks the event loop for a long time.
  *
- * Dask's own scheduler only knows of renewals. There a lease of a semaphore ends if the program computes
- * without a pause for longer than `distributed.scheduler.locks.lease-timeout`, 30 s. It lasts that long after
- * the client was closed, and a multi-lock stays taken.
+ * Dask's Python scheduler relies on renewals alone. There, a semaphore lease expires if user code blocks the
+ * event loop for longer than `distributed.scheduler.locks.lease-timeout`, 30 s. The lease also outlives a
+ * closed client by that long, and a multi-lock stays held.
  *
  * ```ts
  * import { Client, type Lease } from "jsr:@dask/distributed";
@@ -30,42 +29,42 @@ const RENEWALS = 5;
  */
 export interface Lease extends AsyncDisposable {
   /**
-   * Aborted when the lease is given back, or when another program may get it. In the latter case its reason
-   * is a `DistributedError` with the code `LEASE_LOST`; the lease must still be given back.
+   * Aborted when the lease is released, or when another client may acquire it. In the latter case the reason
+   * is a `DistributedError` with the code `LEASE_LOST`; the lease must still be released.
    *
-   * It is lost when the client ends, or the task that has the client is stopped. A lock or semaphore is also
-   * lost when the scheduler has confirmed no renewal for four fifths of
-   * `distributed.scheduler.locks.lease-timeout`, which is before the scheduler ends the lease. The signal can
-   * come too late for a program that computes or is halted at that time, and for a multi-lock, which has no
+   * The lease is lost when the client closes, or the task that opened the client is stopped. A lock or
+   * semaphore is also lost when the scheduler has confirmed no renewal for four fifths of
+   * `distributed.scheduler.locks.lease-timeout`, which is before the scheduler expires the lease. The signal
+   * can come too late if the process is blocked or suspended at that time, and for a multi-lock, which has no
    * renewals.
    */
   readonly signal: AbortSignal;
   /**
-   * Gives it back, and waits for that while the client looks for its scheduler. Idempotent; does nothing if
-   * the client is closed, or has lost its scheduler.
+   * Releases the lease; during a reconnect, it waits for the connection. Idempotent; does nothing if the
+   * client is closed or has lost its scheduler.
    */
   release(): Promise<void>;
 }
 
-/** How a lease is kept and given back. */
+/** How a lease is renewed and released. */
 export interface LeaseTerms {
-  /** What it is a lease of, for errors. */
+  /** The name of the leased resource, for error messages. */
   readonly what: string;
-  /** Asks the scheduler to end it. */
+  /** Asks the scheduler to release the lease. */
   release(): Promise<unknown>;
-  /** Undefined if it needs no renewals. */
+  /** Undefined if the lease needs no renewals. */
   readonly renewal?: Renewal | undefined;
 }
 
 /** How a lease is renewed. */
 export interface Renewal {
-  /** Seconds after which the scheduler ends a lease that is not renewed. */
+  /** Seconds after which the scheduler expires a lease that is not renewed. */
   readonly seconds: number;
-  /** Asks for another term. Resolves to whether the lease had ended. */
+  /** Renews the lease. Resolves to whether it had already expired. */
   ask(): Promise<boolean>;
 }
 
-/** Keeps a lease that the scheduler has just given. */
+/** Creates the `Lease` for a grant from the scheduler, and starts renewing it. */
 export function holdLease(host: SharedHost, terms: LeaseTerms): Lease {
   const end = new AbortController();
   const lose = (why: string): void => {
@@ -90,22 +89,22 @@ export function holdLease(host: SharedHost, terms: LeaseTerms): Lease {
 }
 
 /**
- * Renews a lease until the returned function is called. That goes on after `lose`: a program that does not
- * look at the signal still works under the lease.
+ * Renews a lease until the returned function is called. Renewals continue after `lose`, because user code
+ * that ignores the signal still relies on the lease.
  */
 function renewOften(host: SharedHost, { seconds, ask }: Renewal, lose: (why: string) => void): () => void {
   const { clock } = host.platform;
   const termMs = 1000 * seconds;
   let asked = 0;
-  /** Number of the latest renewal that the scheduler has answered, and when it was sent. */
+  /** Number and send time of the latest renewal that the scheduler has confirmed. */
   let confirmed = { number: 0, at: clock.now() };
   return clock.every(Math.max(termMs / RENEWALS, 10), () => {
     const renewal = { number: ++asked, at: clock.now() };
     ask().then((hadEnded) => {
       if (hadEnded) lose("the scheduler had ended the lease");
       else if (renewal.number > confirmed.number) confirmed = renewal;
-    }, () => {}); // it stays unconfirmed
-    // Renewals count, not time: this package's scheduler waits for a client that computes.
+    }, () => {}); // a failed renewal stays unconfirmed
+    // Count renewals, not time: this package's scheduler keeps the lease of a client that is only busy.
     const isLate = asked - confirmed.number >= RENEWALS - 1 ||
       (host.isPython && renewal.at - confirmed.at >= termMs);
     if (isLate) {

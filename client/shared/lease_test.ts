@@ -40,7 +40,7 @@ function held(isPython = false) {
   return { lease, answers, renew, close: () => owned?.[Symbol.dispose]() };
 }
 
-Deno.test("Lease is in doubt one renewal before the scheduler may end it, and is still renewed", async () => {
+Deno.test("Lease signals its loss one renewal before it can expire, and is still renewed", async () => {
   for (const answer of [undefined, new Error("cut off")]) {
     const { lease, answers, renew } = held();
     for (let i = 0; i < 10; i++) assertEquals(await renew(6, false), false);
@@ -57,7 +57,7 @@ Deno.test("Lease outlasts a long computation, but not on Dask's own scheduler", 
   assertEquals(await held(true).renew(29, false), false);
 });
 
-Deno.test("Lease is lost if the scheduler says that it had ended, and when the client ends", async () => {
+Deno.test("Lease is lost if the scheduler reports it expired, and when the client closes", async () => {
   assertEquals(await held().renew(6, true), true);
   const { lease, answers, renew, close } = held();
   close();
@@ -65,7 +65,7 @@ Deno.test("Lease is lost if the scheduler says that it had ended, and when the c
   assertEquals([codeOf(lease.signal.reason), answers.length], ["LEASE_LOST", 0]);
 });
 
-Deno.test("Lease that is given back is not lost, whatever a late renewal says", async () => {
+Deno.test("A released Lease is not reported lost by a late renewal", async () => {
   const { lease, answers, renew, close } = held();
   await renew(6);
   await lease.release();
@@ -74,7 +74,7 @@ Deno.test("Lease that is given back is not lost, whatever a late renewal says", 
   assertEquals([lease.signal.reason.name, answers.length], ["AbortError", 1]);
 });
 
-Deno.test("Lease is renewed by the time-out on the scheduler, if that is shorter", async () => {
+Deno.test("Lease renewals follow the scheduler's timeout, if that is shorter", async () => {
   const periods: number[] = [];
   const every = (ms: number) => (periods.push(ms), () => {});
   for (const [own, told] of [["10m", 30], ["inf", 30], ["10m", null]] as const) {

@@ -1,5 +1,5 @@
 /**
- * Notes that programs leave on the scheduler (`Client.set_metadata` in distributed/client.py).
+ * Metadata that clients store on the scheduler (`Client.set_metadata` in distributed/client.py).
  *
  * @module
  */
@@ -13,8 +13,8 @@ import type { SharedHost } from "./host.ts";
 import { type PlainValue, takePlain } from "./plain.ts";
 
 /**
- * Plain data under a path of names, for all programs of a cluster. Made by `Client.metadata`. What is stored
- * under the key of a task goes with the task. Source:
+ * Plain data that the scheduler stores under a path of names, for all clients. Created by `Client.metadata`.
+ * Data under the key of a task is deleted with that task. Source:
  * https://distributed.dask.org/en/stable/api.html#distributed.Client.set_metadata
  *
  * ```ts
@@ -28,7 +28,7 @@ import { type PlainValue, takePlain } from "./plain.ts";
  * ```
  */
 export class Metadata<T extends PlainValue> {
-  /** Names that lead to it. */
+  /** The path of names under which the value is stored. */
   readonly path: readonly string[];
   readonly #host: SharedHost;
 
@@ -41,7 +41,7 @@ export class Metadata<T extends PlainValue> {
   /**
    * Stores a value.
    *
-   * @throws {SerializationError} If it is not plain.
+   * @throws {SerializationError} If the value is not plain data.
    */
   async set(value: T, options?: WaitOptions): Promise<void> {
     checkOptions("Metadata.set", options, WAIT_OPTIONS);
@@ -52,7 +52,7 @@ export class Metadata<T extends PlainValue> {
   /** Returns the value; undefined if there is none. */
   async get(options?: WaitOptions): Promise<T | undefined> {
     checkOptions("Metadata.get", options, WAIT_OPTIONS);
-    const boxed = !this.#host.isPython; // a bare value can look like an error, or like a sign of life
+    const boxed = !this.#host.isPython; // a bare value could be mistaken for an error or a heartbeat
     const request = { keys: this.path as readonly Key[], ...boxed && { boxed } };
     try {
       const reply = await this.#host.ask(SCHEDULER_OPERATIONS.get_metadata, request, options, "get_metadata");

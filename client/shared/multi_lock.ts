@@ -1,5 +1,5 @@
 /**
- * Locks that are taken together (`distributed/multi_lock.py`).
+ * Sets of locks that are acquired together (`distributed/multi_lock.py`).
  *
  * @module
  */
@@ -16,9 +16,9 @@ import { holdLease, type Lease } from "./lease.ts";
 /** Options of {@linkcode MultiLock.acquire}. */
 export interface MultiLockOptions extends WaitOptions {
   /**
-   * How many of the locks are needed; those that are free first are taken. Default: all. As in Dask, a call
-   * that had to wait stays in line for the other locks, and also holds those that come free until its lease
-   * is given back.
+   * Number of locks to acquire; those that become free first are taken. Default: all. As in Dask, a call that
+   * had to wait stays queued for the other locks, and also holds those that become free until its lease is
+   * released.
    */
   count?: number;
 }
@@ -26,8 +26,8 @@ export interface MultiLockOptions extends WaitOptions {
 const MULTI_LOCK_OPTIONS: Kinds<MultiLockOptions> = { ...WAIT_OPTIONS, count: whole(1, 2 ** 32) };
 
 /**
- * Several locks that a program takes at the same time, so that programs which need some of the same locks
- * can't deadlock. Made by `Client.multiLock`; Python's `MultiLock` has the same locks. Source:
+ * Several locks that are acquired at once, so that clients with overlapping sets of locks can't deadlock.
+ * Created by `Client.multiLock`; Python's `MultiLock` uses the same locks. Source:
  * https://distributed.dask.org/en/stable/api.html#distributed.MultiLock
  *
  * ```ts
@@ -53,11 +53,11 @@ export class MultiLock {
   }
 
   /**
-   * Waits for the locks. A client can have 512 such waits at a time; further ones begin when one of these has
-   * ended, and their `timeout` runs meanwhile.
+   * Waits for the locks. A client can have 512 such waits at a time; further ones are queued, and their
+   * `timeout` runs meanwhile.
    *
    * @throws {TimeoutError} If `timeout` passes first.
-   * @throws {RangeError} If there are fewer locks than are needed.
+   * @throws {RangeError} If `count` exceeds the number of locks.
    */
   async acquire(options: MultiLockOptions = {}): Promise<Lease> {
     checkOptions("MultiLock.acquire", options, MULTI_LOCK_OPTIONS);
@@ -66,14 +66,15 @@ export class MultiLock {
       throw outOfRange(`MultiLock.acquire can't take ${count} locks: there are ${this.names.length}`);
     }
     const { multi_lock_acquire: acquire, multi_lock_release: free } = SCHEDULER_OPERATIONS;
-    const id = `${this.#host.id}/${this.#host.platform.ids.uuid()}`; // tells whose locks they are if it dies
+    // The prefix lets the scheduler free the locks if this client dies.
+    const id = `${this.#host.id}/${this.#host.platform.ids.uuid()}`;
     const request = { locks: this.names as readonly Key[], id, num_locks: count };
     const what = `${count} of ${this.names.length} locks`;
     const release = () => this.#host.ask(free, { id }, undefined, "multi_lock_release");
     const hasLocks = await orGiveBack(
       askWithin(this.#host, acquire, request, options, what, SHORT_SILENCE_MS),
       release,
-    ).finally(() => this.#host.checkOpen()); // a client that closes loses its locks, or is refused them
+    ).finally(() => this.#host.checkOpen()); // a closing client loses its locks, or is refused them
     if (!hasLocks) throw gaveUp(what, options);
     return holdLease(this.#host, { what: "the locks of a multi-lock", release });
   }

@@ -1,5 +1,5 @@
 /**
- * Plain data, which programs share by the scheduler.
+ * Validates and copies the plain data that clients share through the scheduler.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { isBareArray, isMarker } from "../../protocol/msgpack/plain_data.ts";
 import { SerializationError, shownPath } from "../../protocol/msgpack/serialized.ts";
 import { stepTo } from "../../protocol/values/structured_clone.ts";
 
-/** What every program can read, in Python, too. */
+/** Data that every client can read, including Python clients. */
 export type PlainValue =
   | null
   | boolean
@@ -20,17 +20,18 @@ export type PlainValue =
   | readonly PlainValue[]
   | { readonly [name: string]: PlainValue };
 
-/** Maximum nesting: a message can have 511, of which its own fields need some. */
+/** Maximum nesting depth. A message allows 511 levels, of which its own fields need some. */
 const DEPTH_MAX = 500;
 
-/** The way to a part: the name of the whole value, then names and indices. Only an error needs its text. */
+/** The path to a nested value: the root's name, then property names and indices. Only errors format it. */
 type Path = (string | number | symbol)[];
 
 /**
- * Checks a value, and returns a copy: a request may wait for a link, and the program goes on meanwhile.
+ * Validates a value and returns a copy: the request may wait for a connection, while user code mutates the
+ * original.
  *
  * @param name Name of the value in errors.
- * @throws {SerializationError} If others could not read it, or would read another one.
+ * @throws {SerializationError} If other clients could not read the value, or would read a different one.
  */
 export function takePlain(value: unknown, name: string): PlainValue {
   return take(value, [name]);
@@ -45,7 +46,7 @@ function take(value: unknown, path: Path): PlainValue { // hot: per value
     checkText(value, path);
     return value;
   }
-  if (value instanceof Uint8Array) return new Uint8Array(value); // only these bytes of its buffer
+  if (value instanceof Uint8Array) return new Uint8Array(value); // copies only the view, not its whole buffer
   const prototype = typeof value === "object" ? Object.getPrototypeOf(value) as unknown : undefined;
   if (prototype !== Object.prototype && prototype !== Array.prototype) {
     throw refused(path, "others can read plain values and Futures alone");
@@ -67,7 +68,7 @@ function takePart(part: unknown, path: Path, step: string | number): PlainValue 
 function checkText(text: string, path: Path): void {
   if (!text.isWellFormed()) throw refused(path, "the text has half of a surrogate pair");
   if (text.startsWith(MARK)) throw refused(path, "a text that begins with U+0001 would be taken for a key");
-  if (text.length <= TEXT_BYTES / 3) return; // no character has more bytes in UTF-8
+  if (text.length <= TEXT_BYTES / 3) return; // a UTF-16 code unit takes at most 3 bytes in UTF-8
   const bytes = new TextEncoder().encode(text).byteLength;
   if (bytes > TEXT_BYTES) {
     throw refused(path, `the text has ${bytes} bytes, and at most ${TEXT_BYTES} are taken`);
@@ -77,13 +78,13 @@ function checkText(text: string, path: Path): void {
 function checkNames(object: object, path: Path): void {
   const [symbol] = Object.getOwnPropertySymbols(object);
   if (symbol !== undefined) throw refused([...path, symbol], "names that are symbols get lost");
-  // To list the keys of a long array takes longer than all else.
+  // Fast path: listing the keys of a long array would take longer than everything else.
   if (Array.isArray(object) && isBareArray(object) && !object.includes(undefined)) return;
   const names = Object.keys(object);
   const marker = names.find(isMarker);
   if (marker !== undefined) throw refused([...path, marker], "by this name Dask marks what is no object");
   if (!Array.isArray(object)) return names.forEach((name) => checkText(name, path));
-  const last = names.at(-1); // properties stand behind the elements
+  const last = names.at(-1); // named properties are listed after the elements
   if (last !== undefined && stepTo(last) !== `[${last}]`) {
     throw refused([...path, last], "properties of an array that are no elements get lost");
   }

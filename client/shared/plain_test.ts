@@ -20,7 +20,7 @@ const CHANGED: readonly (readonly [what: string, value: unknown, path: string, r
   ["undefined", { a: undefined }, "value.a", /plain values/],
 ];
 
-Deno.test("takePlain refuses with its path what others would read as something else", () => {
+Deno.test("takePlain refuses values that would not round-trip, and gives their path", () => {
   for (const [what, value, path, reason] of CHANGED) {
     const error = assertThrows(() => takePlain(value, "value"), SerializationError, undefined, what);
     assertEquals(error.path, path, what);
@@ -36,7 +36,7 @@ Deno.test("takePlain refuses what is too deep for a message, or contains itself"
   }
 });
 
-Deno.test("takePlain takes what arrives as it is", () => {
+Deno.test("takePlain accepts values that round-trip unchanged", () => {
   const shared = [1];
   const value = {
     a: [null, true, -0, NaN, "\u{1f600}", new Uint8Array(2)],

@@ -1,5 +1,5 @@
 /**
- * Locks and semaphores that all programs of a cluster share (`distributed/semaphore.py`,
+ * Locks and semaphores that all clients of a cluster share (`distributed/semaphore.py`,
  * `distributed/lock.py`).
  *
  * @module
@@ -17,23 +17,24 @@ import { askWithin, orGiveBack, type SharedHost, withPatience } from "./host.ts"
 import { holdLease, type Lease } from "./lease.ts";
 
 /**
- * Those who wait for leases, by client and semaphore. At most `maxLeases` of them ask the scheduler at a
- * time, as each takes a link.
+ * The local queue of callers, by client and semaphore. At most `maxLeases` of them ask the scheduler at a
+ * time, because each request occupies a connection.
  */
 const GATES = new WeakMap<SharedHost, Map<string, Gate>>();
 
 /**
- * Seconds after which the scheduler ends a lease that is not renewed, because its program died; null: never.
+ * Returns the seconds after which the scheduler expires a lease whose client stopped renewing it; null for
+ * never.
  */
 function leaseSeconds(config: Config): number | null {
   const key = "distributed.scheduler.locks.lease-timeout";
   const seconds = config.get(key) === "inf" ? 0 : config.seconds(key) ?? 0;
-  return seconds > 0 ? seconds : null; // 0 is none, as in Dask
+  return seconds > 0 ? seconds : null; // 0 means no timeout, as in Dask
 }
 
 /**
- * Lets a limited number of programs go on at the same time, wherever they run. Made by `Client.semaphore` and
- * `Client.lock`; Python's `Semaphore` and `Lock` of the same name are the same. Source:
+ * A cluster-wide semaphore, which limits the number of concurrent holders. Created by `Client.semaphore` and
+ * `Client.lock`; a Python `Semaphore` or `Lock` of the same name is the same object. Source:
  * https://distributed.dask.org/en/stable/api.html#distributed.Semaphore
  *
  * ```ts
@@ -49,12 +50,12 @@ function leaseSeconds(config: Config): number | null {
  * ```
  */
 export class Semaphore {
-  /** Name, the same for all who share it. */
+  /** The semaphore's cluster-wide name. */
   readonly name: string;
-  /** Number of leases at a time. */
+  /** Maximum number of concurrent leases. */
   readonly maxLeases: number;
   readonly #host: SharedHost;
-  /** What the program asked for, which errors name. */
+  /** The name of this object in error messages. */
   readonly #kind: "Semaphore" | "Lock";
 
   /** Use `Client.semaphore` or `Client.lock`. */
@@ -66,16 +67,15 @@ export class Semaphore {
   }
 
   /**
-   * Waits for a lease. Callers of one client get leases in the order of their calls, and clients take turns.
-   * A client can wait for 512 locks and semaphores at a time; further waits begin when one of these has
-   * ended.
+   * Waits for a lease. Callers on one client get leases in the order of their calls, and clients take turns.
+   * A client can wait for 512 locks and semaphores at a time; further waits are queued.
    *
-   * Dask's own scheduler can't take a request back, so after an abort the client gives the lease back when it
-   * comes. If the client is closed by then, the lease stays taken for the lease time-out, 30 s by default. A
+   * Dask's Python scheduler can't cancel a request, so after an abort the client releases the lease when it
+   * arrives. If the client has closed by then, the lease stays held for the lease timeout, 30 s by default. A
    * wait that ends by `timeout` leaves no request behind.
    *
    * @throws {TimeoutError} If `timeout` passes first.
-   * @throws {RpcError} If the semaphore exists with another number of leases.
+   * @throws {RpcError} If the semaphore exists with a different `maxLeases`.
    */
   async acquire(options?: WaitOptions): Promise<Lease> {
     checkOptions(`${this.#kind}.acquire`, options, WAIT_OPTIONS);
@@ -92,8 +92,9 @@ export class Semaphore {
       using deadline = new Deadline(options, tooLate, clock);
       await gate.enter(deadline.signal);
     }
-    // Dask's own scheduler can't take a request back. So it goes on, and keeps its place in the gate.
-    // Short requests in a row would each go to the end of its line, and might never get a busy lock.
+    // Dask's scheduler can't cancel a request, so it continues after an abort, and keeps its slot in `gate`.
+    // Repeated short requests would each go to the back of the scheduler's queue, and might never get a
+    // contended lock.
     const asking = this.#ask(this.#host.isPython ? undefined : options?.signal, until).finally(() => {
       gate.leave();
       if (gate.inside === 0) gates.delete(id);
@@ -107,14 +108,15 @@ export class Semaphore {
     return `${this.#kind.toLowerCase()} "${this.name}"`;
   }
 
-  /** Asks the scheduler for a lease. Resolves to undefined if there was none `until` then. */
+  /** Asks the scheduler for a lease. Resolves to undefined if none was granted by the time `until`. */
   async #ask(signal: AbortSignal | undefined, until: number): Promise<Lease | undefined> {
     const { semaphore_acquire: acquire, semaphore_release: release, semaphore_register: register } =
       SCHEDULER_OPERATIONS;
     const name = this.name as Key;
-    const lease_id = `${this.#host.id}/${this.#host.platform.ids.uuid()}`; // tells whose lease it is
+    // The prefix lets the scheduler free the lease if this client dies.
+    const lease_id = `${this.#host.id}/${this.#host.platform.ids.uuid()}`;
     const limits = { name, max_leases: this.maxLeases, lease_timeout: leaseSeconds(this.#host.config) };
-    // The scheduler says when the time is over: with none at all, a free lease is still taken.
+    // The scheduler enforces the timeout, so that a free lease is granted even with a timeout of 0.
     const left = () => ({ signal, timeout: Math.max(until - this.#host.platform.clock.now(), 0) });
     const shorter = await this.#host.ask(register, limits, withPatience(left()), this.#what);
     const hasLease = await orGiveBack(
@@ -124,7 +126,7 @@ export class Semaphore {
     return hasLease ? this.#leaseOf(lease_id, shorter ?? limits.lease_timeout) : undefined;
   }
 
-  /** Returns the number of leases that are taken. */
+  /** Returns the number of leases that are currently held. */
   async count(options?: WaitOptions): Promise<number> {
     checkOptions(`${this.#kind}.count`, options, WAIT_OPTIONS);
     return await this.#host.ask(

@@ -26,14 +26,14 @@ async function leaseOf(settings: Readonly<Record<string, unknown>>): Promise<unk
   return seen;
 }
 
-Deno.test("Semaphore: the configuration says when a lease ends that is not renewed", async () => {
+Deno.test("Semaphore takes the lease timeout from the configuration", async () => {
   const key = "distributed.scheduler.locks.lease-timeout";
   assertEquals(await leaseOf({}), [30, 6000]);
   assertEquals(await leaseOf({ [key]: "1 minute" }), [60, 12_000]);
   for (const never of ["inf", null, 0, "0s"]) assertEquals(await leaseOf({ [key]: never }), [null]);
 });
 
-Deno.test("Semaphore gives a lease back that may have come when nobody waited for it any more", async () => {
+Deno.test("Semaphore releases a lease that may have been granted after the caller aborted", async () => {
   const end = new AbortController();
   const released: unknown[] = [];
   const ask = ({ op }: { readonly op: string }, { lease_id }: { readonly lease_id: string }) => {

@@ -1,6 +1,6 @@
 /**
- * Events by topic, for all programs of a cluster (`Client.log_event` and `Client.subscribe_topic` in
- * distributed/client.py).
+ * Publish and subscribe by topic, for all clients of a cluster (`Client.log_event` and
+ * `Client.subscribe_topic` in distributed/client.py).
  *
  * @module
  */
@@ -15,19 +15,19 @@ import { RpcError } from "../../comm/rpc/errors.ts";
 import type { SharedHost } from "./host.ts";
 import { type PlainValue, takePlain } from "./plain.ts";
 
-/** Events that wait to be read; a program that is further behind is told so. */
+/** Maximum number of unread events. A subscriber that falls further behind gets an error. */
 const WAITING_MAX = 100_000;
 
-/** An event. */
+/** An event on a topic. */
 export interface TopicEntry<T> {
-  /** When the scheduler got it. */
+  /** Time at which the scheduler received the event. */
   readonly time: Date;
-  /** What was logged. */
+  /** The logged message. */
   readonly message: T;
 }
 
 /**
- * What a task wrote to its console by one call.
+ * The output of one `console` call in a task.
  *
  * ```ts
  * import { Client } from "jsr:@dask/distributed";
@@ -44,23 +44,25 @@ export interface TopicEntry<T> {
 export type TaskLine = {
   /** Key of the task. */
   readonly key: string;
-  /** Number of its run, from 1. */
+  /** Number of the task's attempt, from 1. */
   readonly attempt: number;
-  /** Address of the worker that runs it. */
+  /** Address of the worker that runs the task. */
   readonly worker: string;
-  /** By the method of `console`: `debug`, `warn`, `error`; all others are for information. */
+  /**
+   * The level for the `console` method: `debug`, `warn` and `error` have their own; all others are `"info"`.
+   */
   readonly level: "debug" | "info" | "warning" | "error";
-  /** The text as `console` formats it. */
+  /** The output, as `console` formats it. */
   readonly text: string;
 };
 
-/** Events that come. It ends with the loop that reads it. */
+/** An iterator over the new events of a topic. Leaving the loop unsubscribes. */
 export interface Subscription<T> extends AsyncIterableIterator<TopicEntry<T>>, AsyncDisposable {}
 
 /**
- * A topic, under which programs log events and read those of others. Made by `Client.topic`. The scheduler
- * keeps the last thousand events of a topic, and logs some itself, such as workers that come and go under
- * `"all"`. Source: https://distributed.dask.org/en/stable/api.html#distributed.Client.log_event
+ * A topic, on which clients log events and read those of other clients. Created by `Client.topic`. The
+ * scheduler keeps the last 1,000 events of a topic, and logs some itself, such as workers joining and leaving
+ * under `"all"`. Source: https://distributed.dask.org/en/stable/api.html#distributed.Client.log_event
  *
  * ```ts
  * import { Client, type Topic } from "jsr:@dask/distributed";
@@ -78,7 +80,7 @@ export interface Subscription<T> extends AsyncIterableIterator<TopicEntry<T>>, A
  * ```
  */
 export class Topic<T extends PlainValue> {
-  /** Name, the same for all who use it. */
+  /** The topic's cluster-wide name. */
   readonly name: string;
   readonly #host: SharedHost;
 
@@ -91,7 +93,7 @@ export class Topic<T extends PlainValue> {
   /**
    * Logs an event.
    *
-   * @throws {SerializationError} If the message is not plain.
+   * @throws {SerializationError} If the message is not plain data.
    */
   async log(message: T, options?: WaitOptions): Promise<void> {
     checkOptions("Topic.log", options, WAIT_OPTIONS);
@@ -107,13 +109,13 @@ export class Topic<T extends PlainValue> {
   }
 
   /**
-   * Returns the events that are logged from now on, as an iterator. Leaving the loop ends it. `options` limit
-   * the wait for the subscription, not the loop.
+   * Returns an iterator over the events that are logged from now on. Leaving the loop unsubscribes. `options`
+   * apply to subscribing, not to the loop.
    *
-   * @throws {DistributedError} With code `TOO_MANY_TOPICS`, if the client listens to 100 other topics.
+   * @throws {DistributedError} With code `TOO_MANY_TOPICS`, if the client is subscribed to 100 other topics.
    * @throws {RpcError} If `authorization` does not let this client read the topic.
    * @throws {SchedulerClosed} In the loop, if the scheduler is gone or the client is closed.
-   * @throws {DistributedError} In the loop, with code `TOPIC_BEHIND`, if it reads too slowly.
+   * @throws {DistributedError} In the loop, with code `TOPIC_BEHIND`, if the loop reads too slowly.
    */
   async subscribe(options?: WaitOptions): Promise<Subscription<T>> {
     checkOptions("Topic.subscribe", options, WAIT_OPTIONS);
@@ -134,7 +136,7 @@ function entryOf<T>([time, message]: TopicEvent): TopicEntry<T> {
   return { time: new Date(time * 1000), message: message as T };
 }
 
-/** Events that were not read yet, and reads that wait for events. */
+/** A subscription: buffers unread events, and reads that wait for events. */
 class News<T> implements Subscription<T> {
   /** Why the scheduler refused the subscription, if it did. */
   refusal: RpcError | undefined;
@@ -143,7 +145,7 @@ class News<T> implements Subscription<T> {
   readonly #use: SharedHost["use"];
   readonly #stop: () => void;
   readonly #disown: () => void;
-  /** Why no more events come; null if the program does not want any. */
+  /** Why the subscription ended; null if user code unsubscribed. */
   #end: Error | null | undefined;
 
   constructor(host: SharedHost, topic: string) {

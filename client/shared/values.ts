@@ -1,5 +1,5 @@
 /**
- * Variables and queues that all programs of a cluster share (`distributed/variable.py`,
+ * Variables and queues that all clients of a cluster share (`distributed/variable.py`,
  * `distributed/queues.py`).
  *
  * @module
@@ -28,31 +28,31 @@ import { type PlainValue, takePlain } from "./plain.ts";
 
 const logger = getLogger("distributed.client");
 
-/** Milliseconds that the scheduler waits for a task that it does not know yet. */
+/** Milliseconds that the scheduler waits for the task of a shared Future to arrive. */
 const ARRIVAL_MS = 30_000;
-/** Milliseconds between two looks whether that task was cancelled meanwhile. */
+/** Milliseconds between two checks of whether that task was cancelled meanwhile. */
 const CANCEL_POLL_MS = 1000;
-/** Milliseconds that a request for an item waits at Dask's own scheduler, if another caller was faster. */
+/** Timeout in milliseconds of one `queue_get` on Dask's scheduler, in case another caller took the item. */
 const ROUND_MS = 500;
-/** First and longest pause between two looks at an empty queue there, in milliseconds. */
+/** Initial and maximum milliseconds between two polls of an empty queue on Dask's scheduler. */
 const LOOK_MS = { first: 5, most: 250 };
-/** Maximum milliseconds that an aborted `get` waits for its last request there. */
+/** Maximum milliseconds that an aborted `get` waits for its last request to Dask's scheduler. */
 const LAST_ROUND_MS = 2000;
 
-/** Returns the fields that stand for a value. */
+/** Returns the request fields that carry a value: a key for a Future, otherwise the data. */
 function fieldsOf(host: SharedHost, value: unknown): { key: Key | null; data: unknown } {
   if (isFuture(value)) return { key: sharedKey(host, value), data: null };
   return { key: null, data: takePlain(value, "value") };
 }
 
-/** Returns a name for a request, to say later how it ended. Dask's own scheduler takes none. */
+/** Returns a token for a request, by which its outcome is reported later. Dask's scheduler accepts none. */
 function newToken({ id, isPython, platform }: SharedHost): string | undefined {
   return isPython ? undefined : `${id}/${platform.ids.uuid()}`;
 }
 
 /**
- * Returns the limits of a wait until the scheduler knows the task of a Future. It can't tell a task that is
- * on its way from one that it has forgotten, as by a restart; this client can.
+ * Returns the limits for waiting until the scheduler knows the task of a Future. The scheduler can't
+ * distinguish a task in flight from one that it has forgotten, as after a restart, but this client can.
  */
 function arrivalOf(
   host: SharedHost,
@@ -75,8 +75,8 @@ function arrivalOf(
 }
 
 /**
- * A value that programs read and replace: plain data, or a Future. Made by `Client.variable`; Python's
- * `Variable` of the same name is the same. Source:
+ * A cluster-wide variable that holds plain data or a Future. Created by `Client.variable`; a Python
+ * `Variable` of the same name is the same variable. Source:
  * https://distributed.dask.org/en/stable/api.html#distributed.Variable
  *
  * ```ts
@@ -89,7 +89,7 @@ function arrivalOf(
  * ```
  */
 export class Variable<T extends PlainValue | Future<unknown>> {
-  /** Name, the same for all who share it. */
+  /** The variable's cluster-wide name. */
   readonly name: string;
   readonly #host: SharedHost;
 
@@ -100,13 +100,13 @@ export class Variable<T extends PlainValue | Future<unknown>> {
   }
 
   /**
-   * Replaces the value. The task of a Future is kept while it is the value.
+   * Replaces the value. If it is a Future, its task is kept for as long as the variable holds it.
    *
    * @throws {TimeoutError} If `timeout` passes before the scheduler knows the task of a Future.
-   * @throws {CancelledError} If the scheduler has forgotten that task, which was cancelled.
-   * @throws {SerializationError} If the value is neither plain nor a Future.
-   * @throws {MessageTooLarge} If it does not fit into one request, which holds just under 250,000 values,
-   * names and elements included. Scatter it, and share its Future.
+   * @throws {CancelledError} If that task was cancelled, and the scheduler has forgotten it.
+   * @throws {SerializationError} If the value is neither plain data nor a Future.
+   * @throws {MessageTooLarge} If the value does not fit into one request, which holds just under 250,000
+   * values, counting property names and elements. Scatter it, and share its Future.
    */
   async set(value: T, options?: WaitOptions): Promise<void> {
     checkOptions("Variable.set", options, WAIT_OPTIONS);
@@ -132,7 +132,9 @@ export class Variable<T extends PlainValue | Future<unknown>> {
     return future;
   }
 
-  /** The scheduler is told if its answer did not arrive: it would keep a task for this reader. */
+  /**
+   * Reads the variable. If the reply is lost, informs the scheduler, which would keep a task for this reader.
+   */
   async #read(name: Key, options: WaitOptions | undefined): Promise<SharedRecord> {
     const { variable_get: operation } = SCHEDULER_OPERATIONS;
     const token = newToken(this.#host);
@@ -154,15 +156,17 @@ export class Variable<T extends PlainValue | Future<unknown>> {
     }
   }
 
-  /** Removes the variable. Later calls of this client come after that. A Future that was read stays valid. */
+  /**
+   * Deletes the variable. Later calls of this client see the deletion. A Future that was read stays valid.
+   */
   delete(): void {
     this.#host.sayAhead({ op: "variable_delete", name: this.name as Key });
   }
 }
 
 /**
- * A queue of plain data or Futures. Made by `Client.queue`; Python's `Queue` of the same name is the same.
- * Source: https://distributed.dask.org/en/stable/api.html#distributed.Queue
+ * A cluster-wide queue of plain data or Futures. Created by `Client.queue`; a Python `Queue` of the same name
+ * is the same queue. Source: https://distributed.dask.org/en/stable/api.html#distributed.Queue
  *
  * ```ts
  * import { Client, type Queue } from "jsr:@dask/distributed";
@@ -175,11 +179,11 @@ export class Variable<T extends PlainValue | Future<unknown>> {
  * ```
  */
 export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDisposable {
-  /** Name, the same for all who share it. */
+  /** The queue's cluster-wide name. */
   readonly name: string;
   readonly #host: SharedHost;
   readonly #closed = new AbortController();
-  /** Calls of `get` that may have to put an item back at Dask's own scheduler. */
+  /** Pending `get` calls on Dask's scheduler, which may have to put an item back. */
   readonly #gets = new Set<Promise<T>>();
   #closing: Promise<void> | undefined;
 
@@ -190,18 +194,19 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   }
 
   /**
-   * Adds an item. Waits while the queue is full. Calls that overlap may arrive in any order.
+   * Adds an item. Waits while the queue is full. Concurrent calls may arrive in any order.
    *
-   * @throws {TimeoutError} If `timeout` passes first. Without one: if the scheduler does not know the task of
-   * a Future within 30 s, as after it was cancelled. Dask's own scheduler goes on waiting for it.
-   * @throws {SerializationError} If the item is neither plain nor a Future.
-   * @throws {MessageTooLarge} If it does not fit into one request, which holds just under 250,000 values,
-   * names and elements included. Scatter it, and share its Future.
+   * @throws {TimeoutError} If `timeout` passes first. Without a timeout: if the scheduler does not know the
+   * task of a Future within 30 s, for example because it was cancelled. Dask's Python scheduler keeps waiting
+   * instead.
+   * @throws {SerializationError} If the item is neither plain data nor a Future.
+   * @throws {MessageTooLarge} If the item does not fit into one request, which holds just under 250,000
+   * values, counting property names and elements. Scatter it, and share its Future.
    */
   async put(item: T, options?: WaitOptions): Promise<void> {
     checkOptions("Queue.put", options, WAIT_OPTIONS);
-    this.#closed.signal.throwIfAborted(); // a later close does not end it: the item may be in the queue
-    // Dask's own scheduler has one limit for both waits: for the task of a Future, and for room.
+    this.#closed.signal.throwIfAborted(); // a later close does not abort the put: the item may be queued
+    // Dask's scheduler has one timeout for both waits: for the task of a Future, and for room in the queue.
     const needsLimit = isFuture(item) && timeoutMs(options?.timeout) === Infinity && !this.#host.isPython;
     const limit = needsLimit && { arrival: ARRIVAL_MS / 1000 };
     const request = { name: this.name as Key, ...fieldsOf(this.#host, item), ...limit };
@@ -210,12 +215,12 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   }
 
   /**
-   * Takes out the oldest item. Waits while there is none. If this client is lost before the scheduler hears
-   * that it got the item, that is the first of the queue again: so another client may get it, too.
+   * Removes and returns the oldest item. Waits while the queue is empty. If this client is lost before it has
+   * acknowledged the item, the item returns to the front of the queue, so another client may receive it too.
    *
-   * With Dask's own scheduler, a `get` with a `signal` notices an item up to 0.25 s late. An item that is on
-   * its way at the abort is put back, at the end of the queue; the call waits up to 2 s for that. Await the
-   * call, or {@linkcode Queue.close}, before you close the client: else that item is lost.
+   * With Dask's Python scheduler, a `get` with a `signal` notices an item up to 0.25 s late. An item that is
+   * in flight at the abort is put back at the end of the queue; the call waits up to 2 s for that. Await the
+   * call, or {@linkcode Queue.close}, before you close the client: otherwise that item is lost.
    *
    * @throws {TimeoutError} If `timeout` passes first.
    */
@@ -231,7 +236,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     return this.#itemOf(await this.#take(this.name as Key, limits));
   }
 
-  /** Dask's own scheduler can't take a request back: an item that comes too late is put back. */
+  /** Dask's scheduler can't cancel a request, so an item that arrives after an abort is put back. */
   async #getFromDask(timeout: number, aborted: AbortSignal): Promise<T> {
     const { clock } = this.#host.platform;
     const tooLate = () => gaveUp(`queue "${this.name}"`, { timeout });
@@ -249,8 +254,8 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   }
 
   /**
-   * Takes out an item by short requests, and sends none after an abort. It asks only if there is an item:
-   * Dask logs each request that times out as an error.
+   * Takes an item with short requests, and sends none after an abort. It polls the size first, because Dask
+   * logs each request that times out as an error.
    */
   async #takeInRounds(milliseconds: number, signal: AbortSignal): Promise<SharedRecord> {
     const { queue_get: get, queue_qsize: size } = SCHEDULER_OPERATIONS;
@@ -264,7 +269,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
       try {
         if (await this.#host.ask(size, { name }, { signal }, what) > 0) {
           const request = { name, batch: false, timeout: ROUND_MS / 1000 };
-          // The client never gives up on this answer, which has the only copy of the item.
+          // Never abort this request: its reply has the only copy of the item.
           return await this.#host.ask(get, request, undefined, what) as SharedRecord;
         }
       } catch (error) {
@@ -279,7 +284,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     try {
       const item = this.#itemOf(record);
       using future = isFuture(item) ? item : undefined;
-      // Data is not checked: Python may have put what `put` refuses, such as a set.
+      // Don't validate the data: Python may have queued a value that `put` refuses, such as a set.
       const fields = future === undefined ? { key: null, data: item } : fieldsOf(this.#host, future);
       const request = { name: this.name as Key, ...fields };
       await askWithin(this.#host, SCHEDULER_OPERATIONS.queue_put, request, undefined, `queue "${this.name}"`);
@@ -296,7 +301,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     return future;
   }
 
-  /** Takes out an item. The scheduler is told if it did not arrive, so that others get it. */
+  /** Takes an item. If the reply is lost, informs the scheduler, so that another client gets the item. */
   async #take(name: Key, options: WaitOptions | undefined): Promise<SharedRecord> {
     const { queue_get: operation } = SCHEDULER_OPERATIONS;
     const token = newToken(this.#host);
@@ -307,8 +312,9 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
       got = true;
       return record as SharedRecord;
     } finally {
-      // Throws if the client closes, as it must: the scheduler then puts the item back, also one that came.
-      // A wait that was aborted must end there before the next one begins, or it takes the first item.
+      // This must throw if the client is closing: the scheduler then puts the item back, even one that
+      // arrived. An aborted wait must end on the scheduler before the next one starts, or it would take the
+      // first item.
       const say = !got && options?.signal?.aborted === true ? "sayAhead" : "say";
       if (token !== undefined) this.#host[say]({ op: "queue-get-ended", name, token, got });
     }
@@ -325,22 +331,23 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     );
   }
 
-  /** Returns limits by which a wait ends when this is closed. Throws if it is closed already. */
+  /** Returns `options` with a signal that also aborts when the queue is closed. Throws if it already is. */
   #whileOpen(options: WaitOptions | undefined): WaitOptions | undefined {
     const { signal: closed } = this.#closed;
     closed.throwIfAborted();
-    if (this.#host.isPython) return options; // it would give an item to a wait that has ended
+    if (this.#host.isPython) return options; // Dask would hand an item to an aborted wait
     const signal = options?.signal === undefined ? closed : AbortSignal.any([options.signal, closed]);
     return { ...options, signal };
   }
 
   /**
-   * Leaves the queue. It ends, with its items, when all who opened it have called this. As in Dask, a client
-   * that is closed or lost before that leaves the queue and its items on the scheduler. Idempotent.
+   * Closes this handle. The queue and its items are deleted when all clients that opened it have called this.
+   * As in Dask, if a client closes or is lost before calling it, the queue and its items stay on the
+   * scheduler. Idempotent.
    *
-   * Further calls of this object fail with code `QUEUE_CLOSED`. So does a `get` that waits; with Dask's
-   * own scheduler, only one that has a `signal`, and `close` waits up to 2 s for it to put its item back. A
-   * `put` that is under way goes on.
+   * Further calls on this object fail with code `QUEUE_CLOSED`, and so does a pending `get`. With Dask's
+   * Python scheduler, only a pending `get` with a `signal` fails, and `close` waits up to 2 s for it to put
+   * its item back. A pending `put` continues.
    */
   close(): Promise<void> {
     return this.#closing ??= this.#close();

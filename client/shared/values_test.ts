@@ -8,7 +8,7 @@ import { ManualClock } from "../../tests/support/manual_clock.ts";
 import type { SharedHost } from "./host.ts";
 import { Queue, Variable } from "./values.ts";
 
-Deno.test("Queue and Variable reject with a TimeoutError if the scheduler notices first that time is over", async () => {
+Deno.test("Queue and Variable reject with a TimeoutError if the scheduler times out first", async () => {
   const ask = () =>
     Promise.reject(new RpcError("tcp://a:1" as Address, "ask", { name: "TimeoutError", message: "" }));
   const host = { ask, isPython: true, platform: systemPlatform } as unknown as SharedHost;
@@ -53,7 +53,7 @@ Deno.test("Queue.close puts an item back at Dask's scheduler before it leaves th
   await failure;
 });
 
-Deno.test("Queue.get puts an item back that Dask's scheduler sends after a long silence", async () => {
+Deno.test("Queue.get puts back an item that Dask's scheduler sends very late", async () => {
   const { clock, heard, failure, arrive, returned } = await itemOnItsWay();
   clock.expire();
   arrive(7);
@@ -61,7 +61,7 @@ Deno.test("Queue.get puts an item back that Dask's scheduler sends after a long 
   assertEquals(await returned, 7);
 });
 
-Deno.test("Queue.get puts an item of Python back that Queue.put would refuse", async () => {
+Deno.test("Queue.get puts back a Python item that Queue.put would refuse", async () => {
   const { queue, heard, failure, arrive, returned } = await itemOnItsWay();
   const closing = queue.close();
   arrive(new Set([1]));
@@ -70,7 +70,7 @@ Deno.test("Queue.get puts an item of Python back that Queue.put would refuse", a
   assertEquals(await returned, new Set([1]));
 });
 
-Deno.test("Queue.get has later requests wait for the end of a wait that was aborted, and of no other", async () => {
+Deno.test("Queue.get holds back later requests only after an aborted wait", async () => {
   const said: string[] = [];
   for (const isAborted of [false, true]) {
     const abort = new AbortController();

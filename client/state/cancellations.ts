@@ -1,6 +1,6 @@
 /**
- * Cancellations by this client that the scheduler has not confirmed. Until then it is not known which other
- * tasks they reach.
+ * Tracks this client's cancellations that the scheduler has not confirmed yet. Until it does, the client does
+ * not know which dependents they affect.
  *
  * @module
  */
@@ -13,7 +13,9 @@ import type { Want } from "./key_state.ts";
 
 const NONE: readonly never[] = [];
 
-/** A task that was submitted meanwhile, with one of its inputs. */
+/**
+ * A task that was submitted during a pending cancellation, with one input that may turn out to be cancelled.
+ */
 interface Doubt {
   readonly want: Want;
   readonly input: Want;
@@ -21,29 +23,29 @@ interface Doubt {
 
 /** A cancellation that is not confirmed. */
 interface Cancellation {
-  /** Number of its message. */
+  /** Sequence number of the `cancel-keys` message. */
   readonly number: number;
   readonly wants: readonly Want[];
-  /** Those that arose between it and the next one. */
+  /** The tasks that were submitted between this cancellation and the next one. */
   readonly doubts: Doubt[];
 }
 
-/** Cancellations on their way, the oldest first. */
+/** The pending cancellations, oldest first. */
 export class Cancellations {
-  /** Number of the last one, 0 if there was none. */
+  /** Sequence number of the last cancellation; 0 if there was none. */
   last = 0;
   readonly #open = new Fifo<Cancellation>();
-  /** By the key of the input: the scheduler may tell of each key that is cancelled alone. */
+  /** Indexed by the input's key, because the scheduler may report each cancelled key in its own message. */
   readonly #doubts = new TextMap<Key, Set<Doubt>>();
 
-  /** Adds a cancellation. Waits for `wants` are told when it is confirmed. */
+  /** Adds a cancellation. Waiters of `keyRefs` are notified when it is confirmed. */
   add(number: number, wants: readonly Want[]): void {
     assert(number > this.last, "Cancellations are numbered in another order than they are sent");
     this.last = number;
     this.#open.push({ number, wants, doubts: [] });
   }
 
-  /** Notes that a task takes inputs that may turn out to be cancelled. */
+  /** Records that a task has inputs that may turn out to be cancelled. */
   doubt(want: Want, inputs: readonly Want[]): void {
     assert(this.last > 0, "A task may take something cancelled, and nothing was");
     const last = this.#open.at(-1);
@@ -57,10 +59,11 @@ export class Cancellations {
   }
 
   /**
-   * Returns the tasks that take something cancelled.
+   * Returns the tasks that depend on a cancelled key.
    *
    * @param keys Cancelled keys.
-   * @param heard Number of the last message that had been handled by then: later wants are not meant.
+   * @param heard Sequence number of the last message that the scheduler had handled. Later references to the
+   * keys are not affected.
    */
   reached(keys: readonly Key[], heard: number): readonly Want[] {
     if (this.#doubts.size === 0) return NONE;
@@ -68,13 +71,13 @@ export class Cancellations {
     for (const key of keys) {
       for (const { want, input } of this.#doubts.get(key) ?? NONE) if (input.since <= heard) found.add(want);
     }
-    for (const taken of found) { // also walks what is added
+    for (const taken of found) { // also visits the entries that the loop adds
       for (const { want, input } of this.#doubts.get(taken.key) ?? NONE) if (input === taken) found.add(want);
     }
     return [...found];
   }
 
-  /** The scheduler has handled messages up to `heard`. Returns the wants that are confirmed to have ended. */
+  /** Confirms the cancellations up to sequence number `heard`. Returns the key references that they ended. */
   confirm(heard: number): readonly Want[] {
     if (this.#open.size === 0) return NONE;
     const over: Cancellation[] = [];
@@ -96,7 +99,9 @@ export class Cancellations {
 
 const BY_INPUT = ", which was cancelled";
 
-/** Returns why a task is cancelled whose input was. Along a chain, only the first cause is kept. */
+/**
+ * Returns the cancellation reason for a task whose input was cancelled. A chain keeps only the root cause.
+ */
 export function reasonByInput(input: Key, reason: string | undefined): string {
   const at = reason?.startsWith('it takes "') === true ? reason.indexOf(BY_INPUT) : -1;
   const cause = reason === undefined ? "" : at < 0 ? `: ${reason}` : reason.slice(at + BY_INPUT.length);

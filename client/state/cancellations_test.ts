@@ -3,7 +3,7 @@ import type { Key } from "../../protocol/messages/types/common.ts";
 import { Cancellations, reasonByInput } from "./cancellations.ts";
 import type { Want } from "./key_state.ts";
 
-Deno.test("Cancellations looks only at tasks that take something cancelled, as many keys come one by one", () => {
+Deno.test("Cancellations visits only the dependents of cancelled keys, when many keys arrive one by one", () => {
   let looks = 0;
   const wantOf = (name: string) => ({
     key: name as Key,
@@ -31,7 +31,7 @@ Deno.test("Cancellations looks only at tasks that take something cancelled, as m
   assertEquals(cancellations.reached([inputs[0]?.key as Key], 1), []);
 });
 
-Deno.test("Cancellations ends a doubt with the cancellation before it, and no other", () => {
+Deno.test("Cancellations stops tracking a task when the cancellation before it is confirmed", () => {
   const wantOf = (key: string) => ({ key, since: 0 } as unknown as Want);
   const [input, first, second, early, late] = ["input", "a", "b", "c", "d"].map(wantOf) as [Want, ...Want[]];
   const cancellations = new Cancellations();

@@ -1,5 +1,6 @@
 /**
- * The state machine of a client: the keys that it wants. Stimuli in, effects out; no I/O, no clock.
+ * The client's state machine, which tracks the keys that the client holds Futures of. Stimuli in, effects
+ * out; no I/O, no clock.
  *
  * Mirrors `FutureState` and the `_handle_*` methods of distributed/client.py.
  *
@@ -42,11 +43,12 @@ const RESTARTED = "the cluster was restarted";
 const MISSED = "it was cancelled while the link to the scheduler was broken";
 
 /**
- * Keys and function bodies of one client.
+ * The keys and serialized functions of one client.
  *
- * The scheduler speaks of keys, and a key can be given up and wanted again while reports are on their way. So
- * each want remembers the number of the message that asked for it, and the scheduler says which messages it
- * has handled: a report is about the wants whose messages had been handled when it was made.
+ * The scheduler's reports name only keys, and a key can be released and requested again while reports are in
+ * flight. So each key reference stores the sequence number of the message that requested it, and the
+ * scheduler acknowledges the messages that it has handled. A report applies only to references whose messages
+ * were acknowledged before it.
  */
 export class ClientState {
   readonly #client: ClientId;
@@ -58,21 +60,24 @@ export class ClientState {
   readonly #keys = new KeyTable<Key, KeyRecord>();
   readonly #functions = new FunctionUses();
   readonly #outbox: Outbox;
-  /** Number of the last message that the scheduler has handled. */
+  /** Sequence number of the last message that the scheduler has acknowledged. */
   #heard: number;
   readonly #cancellations = new Cancellations();
-  /** The last message at a flush, a cancellation or a new canceller. Wants of later ones can be shared. */
+  /**
+   * Only key references from messages after this number can be shared. A flush, a cancellation or a new
+   * signal advances it.
+   */
   #fence = 0;
   /** The `canceller` of the last task. */
   #canceller: object | undefined = undefined;
   readonly #mayResume: boolean;
-  /** What is sent again if the link breaks. */
+  /** Unacknowledged messages, which are sent again after a reconnect. */
   readonly #sent = new SentLog();
-  /** Whether the link broke, and there is no other one yet. */
+  /** Whether the connection broke, and the client has not reconnected yet. */
   #isCutOff = false;
-  /** After a break: what the scheduler knows of, and has not named yet. */
+  /** After a reconnect: the keys that the scheduler had received, but has not yet listed as still wanted. */
   #unnamed: Set<KeyRecord> | undefined = undefined;
-  /** Why the link to the scheduler ended, if it did. */
+  /** Why the connection to the scheduler closed for good, if it did. */
   #disconnected: string | undefined = undefined;
   #leaving: readonly ClientStreamMessage[] = NONE;
   #wanted: Want | undefined = undefined;
@@ -80,7 +85,7 @@ export class ClientState {
   #changed: Want[] | undefined = undefined;
   #retrying: readonly Want[] = NONE;
 
-  /** Creates a client without wanted keys. */
+  /** Creates a state without any keys. */
   constructor(options: ClientStateOptions) {
     assert(options.heartbeat > 0, "A client's heartbeats need time between them");
     const { tellsNumbers = true, mayResume = false } = options;
@@ -95,17 +100,17 @@ export class ClientState {
     this.#nextHeartbeat = options.now + options.heartbeat;
   }
 
-  /** Returns the latest want of a key; undefined if the key is not wanted. */
+  /** Returns the newest reference to a key; undefined if the client holds none. */
   get(key: Key): KeyState | undefined {
     return this.#keys.get(key)?.newest;
   }
 
-  /** Whether a key is still wanted by the Futures of `want`. */
+  /** Whether a key reference is still live: neither released nor cancelled. */
   has(want: WantRef): boolean {
     return this.#current(want) !== undefined;
   }
 
-  /** Returns the latest want of each task that failed. */
+  /** Returns the newest key reference of each failed task. */
   failures(): KeyState[] {
     return Array.from(this.#keys.keys(), (key) => this.get(key)).filter((state) =>
       state?.status === "error"
@@ -211,28 +216,28 @@ export class ClientState {
         return this.#resumed();
       case "disconnect":
         return this.#disconnect(stimulus.reason);
-      case "adjust-heartbeat-interval": // as in Dask, a client keeps its own
+      case "adjust-heartbeat-interval": // as in Dask, a client keeps its own interval
         this.#outbox.beatAnswered();
         return this.#sent.answered();
-      case "restart": // our scheduler has named the cancelled keys before; Dask's own names none
+      case "restart": // our scheduler has already listed the cancelled keys; Dask's lists none
         if (this.#heard !== Infinity) return;
         return this.#cancelledKeys({ op: "cancelled-keys", keys: [...this.#keys.keys()], reason: RESTARTED });
       case "event":
       case "stream-closed":
       case "close-stream":
-        return; // handled by the shell
+        return; // handled outside the state machine
       default:
         return unreachable(stimulus);
     }
   }
 
-  /** Whether news of a cancellation by this client is on its way. */
+  /** Whether a cancellation by this client is still unconfirmed. */
   get #isCancelling(): boolean {
     return this.#cancellations.last > this.#heard;
   }
 
   #hear(number: number): void {
-    if (number < this.#heard) return; // a message that was refused is confirmed before those in front of it
+    if (number < this.#heard) return; // a refused message is acknowledged before earlier ones
     this.#heard = number;
     this.#sent.heard(number);
     this.#tell(this.#cancellations.confirm(number));
@@ -252,9 +257,11 @@ export class ClientState {
     for (const input of inputs) {
       if (!this.has(input)) return this.#refuse(key, reasonByInput(input.key, input.reason));
     }
-    // Futures of one task can have inputs with other signals: then each needs a want of its own.
+    // Futures of the same task can inherit different signals from their inputs, so each needs its own
+    // reference.
     if (this.#isShared(key, canceller, canceller !== undefined && inputs.length > 0)) return;
-    // Two wants of one key can end differently, by a refusal or a signal. Numbers tell them apart.
+    // Two references to one key can end differently, by a refusal or a signal, so they need separate
+    // messages.
     const mayGetSecondWant = this.#isCancelling || this.#fence === this.#outbox.last;
     if (mayGetSecondWant && this.#keys.get(key)?.last === this.#outbox.last) this.#outbox.endGraph();
     this.#outbox.addTask(fn, row, annotations, this.#functions.has(fn.hash));
@@ -270,10 +277,10 @@ export class ClientState {
   #desire({ key, canceller, isComing = false }: Desire): void {
     if (this.#disconnected !== undefined) return this.#refuse(key, this.#disconnected);
     if (this.#isShared(key, canceller)) return;
-    // Naming a key that has not arrived would cancel it. The empty message marks which reports are newer.
+    // Naming a key that has not arrived would cancel it. The empty message's number marks later reports.
     this.#outbox.desire(isComing ? [] : [key]);
     this.#want(key, undefined);
-    if (isComing) this.#fence = this.#outbox.last; // who wants it next has to ask for it
+    if (isComing) this.#fence = this.#outbox.last; // the next reference to the key must request it
   }
 
   #announce({ key, workers, nbytes, frees }: Announce): void {
@@ -289,7 +296,7 @@ export class ClientState {
     this.#want(key, undefined);
   }
 
-  /** Adds a Future to a want that was made in this turn. Returns false if the key has to be asked for. */
+  /** Adds a Future to a key reference from this turn. Returns false if the key must be requested instead. */
   #isShared(key: Key, canceller: object | undefined, needsOwn = false): boolean { // hot: per task
     if (canceller !== this.#canceller) {
       this.#canceller = canceller;
@@ -310,22 +317,23 @@ export class ClientState {
   }
 
   /**
-   * Adds a want of a key that the last message asks for. If the key is wanted already, what is known of its
-   * task holds for the new want, too, until there is other news.
+   * Adds a reference to a key that the last message requests. If the key already has references, the new one
+   * shares their task state until the next report.
    */
   #want(key: Key, functionHash: FunctionHash | undefined): Want { // hot: per task
     const since = this.#outbox.last;
     assert(since > 0, "A key is wanted, and no message asked for it");
     let record = this.#keys.get(key);
     if (record === undefined) this.#keys.set(key, record = new KeyRecord(key, since));
-    else if (this.#isCancelling && record.ended) this.#changing(record)?.restart(); // perhaps cancelled
+    // The task may have been cancelled meanwhile.
+    else if (this.#isCancelling && record.ended) this.#changing(record)?.restart();
     record.last = since;
     const want = new Want(record, this.#wants++, since, functionHash);
     record.add(want);
     return this.#wanted = want;
   }
 
-  /** Makes a Future that is cancelled from the start. */
+  /** Creates a Future that is cancelled from the start. */
   #refuse(key: Key, reason: string): void {
     const record = new KeyRecord(key, this.#outbox.last);
     record.cancel(reason);
@@ -341,7 +349,7 @@ export class ClientState {
     if (!want.ended) this.#cancelAlone(want, undefined);
   }
 
-  /** Forgets a want. The last one releases the key. */
+  /** Removes a key reference. Removing the last one releases the key. */
   #giveUp(want: Want): void { // hot: per task
     const { record } = want;
     assert(record.count > 0, "A want is given up that its key does not have");
@@ -353,7 +361,7 @@ export class ClientState {
     }
   }
 
-  /** Cancels a want, and not the others of its key. */
+  /** Cancels one key reference, but not the other references to its key. */
   #cancelAlone(want: Want, reason: string | undefined): void {
     assert(this.#keys.get(want.key) !== want.record, "A want is cancelled alone, and was not given up");
     const hadEnded = want.ended;
@@ -362,7 +370,9 @@ export class ClientState {
     if (!hadEnded) this.#tell([want]);
   }
 
-  /** The status changes at once. Waits end, with those for dependents, when the scheduler confirms it. */
+  /**
+   * Cancels keys. The status changes immediately; waiters, also those of dependents, wake on confirmation.
+   */
   #cancelKeys({ wants, force, reason }: Cancel): void {
     if (this.#disconnected !== undefined) return;
     const keys = [...new Set(wants.map(({ key }) => key))];
@@ -371,7 +381,7 @@ export class ClientState {
     this.#outbox.cancel({ op: "cancel-keys", keys, force, reason, msg: null }, records.map(({ key }) => key));
     this.#fence = this.#outbox.last;
     this.#cancellations.add(this.#outbox.last, ended);
-    this.#tell(this.#cancellations.confirm(this.#heard)); // if the scheduler tells no numbers
+    this.#tell(this.#cancellations.confirm(this.#heard)); // immediate if the scheduler sends no acks
   }
 
   #abort({ wants }: Abort): void {
@@ -394,7 +404,7 @@ export class ClientState {
     this.#retrying = [...this.#retrying, ...retrying];
   }
 
-  /** Asks the scheduler for the state of tasks that do not run again. */
+  /** Asks the scheduler for the state of the tasks that it did not restart. */
   #retryAnswer({ wants, running }: RetryAnswer): void {
     const known = new Set(running);
     for (const ref of wants) {
@@ -403,7 +413,7 @@ export class ClientState {
     }
   }
 
-  /** Asks the scheduler for the state of a key. */
+  /** Marks a result that could not be fetched as lost, and asks the scheduler for the key's state. */
   #lack(ref: WantRef): void {
     const want = this.#current(ref);
     if (want?.status !== "finished") return; // a newer report has arrived, or will
@@ -420,7 +430,7 @@ export class ClientState {
         this.#cancelAlone(want, reason);
       }
     }
-    // Somebody may wait until its number is heard.
+    // A caller may be waiting for this number to be acknowledged, so send a later one.
     if (number !== undefined) this.#outbox.pushNumbered({ op: "client-desires-keys", keys: [] });
   }
 
@@ -442,7 +452,8 @@ export class ClientState {
   }
 
   /**
-   * Says again what was not handled. Reports may be lost as well, so the scheduler names all that it knows.
+   * Resends unacknowledged messages after a reconnect. Reports may have been lost too, so the scheduler lists
+   * all keys that it has for this client.
    */
   #resume(heard: number): void {
     assert(this.#isCutOff, "A link is there again that did not break");
@@ -455,11 +466,11 @@ export class ClientState {
     this.#leaving = [...this.#leaving, ...this.#sent.after(heard)];
   }
 
-  /** What has ended while the link was broken, or just before, is asked for. */
+  /** Requests a report for each task that ended during the disconnect, or just before it. */
   #stillWanted({ status, keys }: StillWanted): void {
     for (const key of keys) {
       const record = this.#reported(key);
-      if (record === undefined) continue; // released, which the scheduler has not heard yet
+      if (record === undefined) continue; // released, but the scheduler does not know that yet
       this.#unnamed?.delete(record);
       if (record.status === status) continue;
       if (record.ended) this.#changing(record)?.restart();
@@ -467,7 +478,7 @@ export class ClientState {
     }
   }
 
-  /** What the scheduler has not named was cancelled. */
+  /** Cancels the keys that the scheduler did not list after a reconnect. */
   #resumed(): void {
     const keys: Key[] = [];
     for (const record of this.#unnamed ?? NONE) {
@@ -486,7 +497,7 @@ export class ClientState {
     this.#dropAll(reason);
   }
 
-  /** Cancels all keys, and forgets what was to be said. */
+  /** Cancels all keys, and drops all unsent messages. */
   #dropAll(reason: string): void {
     for (const record of this.#keys.values()) this.#tell(this.#drop(record, reason));
     assert(this.#keys.size === 0, "A client without a scheduler has keys");
@@ -498,7 +509,7 @@ export class ClientState {
   #keyInMemory({ key, workers, result, nbytes }: KeyInMemory): void { // hot: per task
     const record = this.#reported(key);
     if (record === undefined) return;
-    // Each new want of a key brings this report again, which is no news for the others.
+    // Each new reference to a key triggers this report again, which is not a change for the existing ones.
     if (workers !== undefined && !record.isHeldBy(workers)) {
       this.#changing(record);
       record.workers = workers;
@@ -509,9 +520,9 @@ export class ClientState {
   }
 
   /**
-   * Cancels the wants that the scheduler knew of. Newer ones begin anew, with the message that made them. If
-   * it was asked for a key since, it has made the task again, and is told that nobody wants it. Dask's own
-   * scheduler does not say what it has handled, and is always told.
+   * Cancels the key references that the scheduler knew of. Newer references start over with a new record. If
+   * a later message requested the key and no reference is left, the scheduler has recreated the task, so the
+   * key is released. Dask's scheduler sends no acknowledgements, so it always gets the release.
    */
   #cancelledKeys({ keys, reason, msg }: CancelledKeys): void {
     const why = [reason, msg].filter(Boolean).join(": ") || undefined;
@@ -519,7 +530,7 @@ export class ClientState {
     for (const key of keys) {
       const record = this.#reported(key);
       if (record === undefined) continue;
-      // Scattered values come by requests of their own, which can overtake a heartbeat.
+      // Scattered values arrive by separate requests, which can overtake a heartbeat.
       const bound = record.newest?.functionHash === undefined ? Infinity : this.#outbox.handledAtMost;
       const newer = record.wants.filter(({ since }) => since > Math.min(this.#heard, bound));
       if (newer.length > 0) record.wants = record.wants.slice(0, -newer.length);
@@ -534,7 +545,7 @@ export class ClientState {
     }
   }
 
-  /** Gives wants, the oldest first, a record of their own. `last`: see {@linkcode KeyRecord.last}. */
+  /** Moves key references (oldest first) to a new record. For `last`, see {@linkcode KeyRecord.last}. */
   #beginAnew(wants: readonly Want[], last: number): void {
     const [first] = wants;
     assert(first !== undefined, "A key begins anew, and nobody wants it");
@@ -547,21 +558,22 @@ export class ClientState {
     this.#keys.set(record.key, record);
   }
 
-  /** Returns the want that a stimulus refers to, if it still has Futures and was not cancelled. */
+  /** Returns the key reference that a stimulus names, if it still has Futures and was not cancelled. */
   #current({ key, want }: WantRef): Want | undefined { // hot: per task
     assert(want < this.#wants, "A want is named that was never made");
     return this.#keys.get(key)?.find(want);
   }
 
   /**
-   * Returns the record that a report is about; undefined if the report is about an earlier task of the key.
+   * Returns the record that a report applies to; undefined if the report is about an earlier task with that
+   * key.
    */
   #reported(key: Key): KeyRecord | undefined { // hot: per task
     const record = this.#keys.get(key);
     return record !== undefined && record.since <= this.#heard ? record : undefined;
   }
 
-  /** Cancels all wants of a record, and forgets it. Returns the wants that had not ended. */
+  /** Cancels all references of a record, and deletes it. Returns the references that had not ended. */
   #drop(record: KeyRecord, reason: string | undefined): readonly Want[] {
     assertTask(this.#keys.get(record.key) === record, record, "is not wanted");
     this.#keys.delete(record.key);
@@ -580,13 +592,16 @@ export class ClientState {
     if (!hadEnded) this.#tell(record.wants);
   }
 
-  /** Returns a record that is about to change. If it has a result, notes its wants as changed. */
+  /**
+   * Returns a record that is about to change. If it has a result, adds its references to the `changed`
+   * effect.
+   */
   #changing(record: KeyRecord | undefined): KeyRecord | undefined { // hot: per task
     if (record?.status === "finished") { for (const want of record.wants) (this.#changed ??= []).push(want); }
     return record;
   }
 
-  /** Notes that waits for these wants are over. */
+  /** Adds key references to the `ended` effect, which wakes their waiters. */
   #tell(wants: readonly Want[]): void { // hot: per task
     if (wants.length === 0) return;
     this.#ended ??= [];

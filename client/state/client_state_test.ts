@@ -118,7 +118,7 @@ Deno.test("ClientState sends tasks with other annotations as another group, with
   assertEquals(groupsSent(), 3);
 });
 
-Deno.test("ClientState sends nothing before the turn is over, and says that it waits", () => {
+Deno.test("ClientState sends nothing before the end of the turn, and requests a flush", () => {
   const client = new Client();
   const effects = client.do({ op: "submit", fn: INC, row: row("a"), annotations: NO_ANNOTATIONS });
   assertEquals([effects.messages, effects.isFlushDue], [[], true]);
@@ -127,7 +127,7 @@ Deno.test("ClientState sends nothing before the turn is over, and says that it w
   assertEquals(client.flush(), []);
 });
 
-Deno.test("ClientState does not grow a graph behind another message", () => {
+Deno.test("ClientState does not add tasks to a graph that another message follows", () => {
   const client = new Client();
   const a = client.submit(INC, "a");
   client.release(a);
@@ -157,7 +157,7 @@ Deno.test("ClientState shares the state of a key and releases it with its last F
   assertEquals(client.state.snapshot().keys, []);
 });
 
-Deno.test("ClientState releases bodies that no wanted key needs at a heartbeat, and sends them again later", () => {
+Deno.test("ClientState releases unused functions at a heartbeat, and sends them again later", () => {
   const client = new Client();
   const a = client.submit(INC, "a");
   client.submit(ADD, "b");
@@ -172,7 +172,7 @@ Deno.test("ClientState releases bodies that no wanted key needs at a heartbeat, 
   assertEquals(bodiesIn(client.flush()), [[INC.hash, INC.body]]);
 });
 
-Deno.test("ClientState says when its next heartbeat is due, and gives none before", () => {
+Deno.test("ClientState reports when its next heartbeat is due, and sends none before", () => {
   const client = new Client();
   assertEquals(client.do().nextDeadline, HEARTBEAT);
   client.now = HEARTBEAT - 1;
@@ -205,7 +205,7 @@ Deno.test("ClientState follows a task to its result, its loss and its end", () =
   assertEquals([a.status, a.exception], ["pending", undefined]);
 });
 
-Deno.test("ClientState asks again for a result that nobody gave", () => {
+Deno.test("ClientState requests a new report for a result that could not be fetched", () => {
   const client = new Client();
   const a = client.submit(INC, "a");
   client.told({ op: "key-in-memory", key: a.key, workers: [WORKER] });
@@ -215,7 +215,7 @@ Deno.test("ClientState asks again for a result that nobody gave", () => {
   assertEquals(client.flush(), [{ op: "report-key", key: a.key }]);
 });
 
-Deno.test("ClientState does not ask for a result that nobody gave if it is not wanted any more", () => {
+Deno.test("ClientState requests no report for an unfetchable result that was released", () => {
   const client = new Client();
   const a = client.submit(INC, "a");
   client.told({ op: "key-in-memory", key: a.key, workers: [WORKER] });
@@ -225,7 +225,7 @@ Deno.test("ClientState does not ask for a result that nobody gave if it is not w
   assertEquals(client.flush(), []);
 });
 
-Deno.test("ClientState does not change what ended and was given up, though its key is wanted by others", () => {
+Deno.test("ClientState freezes an ended, released reference, even if its key has others", () => {
   const client = new Client();
   const a = client.submit(INC, "a");
   client.flush();
@@ -237,7 +237,7 @@ Deno.test("ClientState does not change what ended and was given up, though its k
   assertEquals([a.status, again.status], ["finished", "lost"]); // nobody would tell `a` of another end
 });
 
-Deno.test("ClientState does not ask for a result that nobody gave if it knows better by now", () => {
+Deno.test("ClientState requests no report for an unfetchable result if a newer report has arrived", () => {
   const client = new Client();
   const a = client.submit(INC, "a");
   client.told({ op: "key-in-memory", key: a.key, workers: [WORKER] });
@@ -314,7 +314,7 @@ Deno.test("ClientState cancels at once what is wanted after the scheduler is gon
   assertEquals([client.flush(), client.state.snapshot().keys], [[], []]);
 });
 
-Deno.test("ClientState cancels at once, tells the scheduler, and submits anew afterwards", () => {
+Deno.test("ClientState cancels immediately, informs the scheduler, and can resubmit afterwards", () => {
   const client = new Client();
   const a = client.submit(INC, "a");
   client.flush();
@@ -336,7 +336,7 @@ Deno.test("ClientState cancels at once, tells the scheduler, and submits anew af
   assertEquals([client.flush(), client.state.snapshot().keys.length], [[], 1]);
 });
 
-Deno.test("ClientState tells reports about a released task from those about the same task submitted again", () => {
+Deno.test("ClientState distinguishes reports about a released task from those about its resubmission", () => {
   const client = new Client();
   const a = client.submit(INC, "a");
   client.release(a);
@@ -371,7 +371,7 @@ Deno.test("ClientState sends a known task again in each turn, and keeps what it 
   assertEquals(client.flushed(), ["client-releases-keys"]);
 });
 
-Deno.test("ClientState cancels only those wants of a task that the scheduler had heard of", () => {
+Deno.test("ClientState cancels only the key references that the scheduler had acknowledged", () => {
   const client = new Client();
   const b = client.submit(INC, "b");
   client.flush();
@@ -387,7 +387,7 @@ Deno.test("ClientState cancels only those wants of a task that the scheduler had
   assertEquals(client.flush(), [{ op: "client-releases-keys", keys: [b.key] }]);
 });
 
-Deno.test("ClientState releases a key that it asked for again before it heard that it was cancelled", () => {
+Deno.test("ClientState releases a key that it requested again before the cancellation report arrived", () => {
   const client = new Client();
   const a = client.submit(INC, "a");
   client.flush();
@@ -399,7 +399,7 @@ Deno.test("ClientState releases a key that it asked for again before it heard th
   assertEquals(client.flush(), [{ op: "client-releases-keys", keys: [a.key] }]);
 });
 
-Deno.test("ClientState does not trust what it knows of a task while a cancellation is on its way", () => {
+Deno.test("ClientState distrusts a task's known state while a cancellation is in flight", () => {
   const client = new Client();
   const [a, b] = [client.submit(INC, "a"), client.submit(INC, "b")];
   client.flush();
@@ -408,7 +408,7 @@ Deno.test("ClientState does not trust what it knows of a task while a cancellati
   assertEquals(client.submit(INC, "b").status, "pending"); // it may depend on "a", and begin anew
 });
 
-Deno.test("ClientState cancels the present task of a key, whichever of its wants is named", () => {
+Deno.test("ClientState cancels the current task of a key, whichever of its references is named", () => {
   const client = new Client();
   const a = client.submit(INC, "a");
   client.cancel(a);
@@ -418,7 +418,7 @@ Deno.test("ClientState cancels the present task of a key, whichever of its wants
   assertEquals([again.status, client.flushed()], ["cancelled", ["cancel-keys"]]);
 });
 
-Deno.test("ClientState cancels a task at once that takes something cancelled, and does not send it", () => {
+Deno.test("ClientState immediately cancels a task with a cancelled input, and does not send it", () => {
   const client = new Client();
   const a = client.submit(INC, "a");
   client.cancel(a);
@@ -431,7 +431,7 @@ Deno.test("ClientState cancels a task at once that takes something cancelled, an
   ]);
 });
 
-Deno.test("ClientState cancels what was submitted with something of which the cancellation is not known yet", () => {
+Deno.test("ClientState cancels a task whose input later turns out to be cancelled", () => {
   const client = new Client();
   const [a, b] = [client.submit(INC, "a"), client.submit(INC, "b")]; // "b" takes "a"
   client.flush();
@@ -466,7 +466,7 @@ Deno.test("ClientState ends the waits for a cancelled task when the scheduler co
   assertEquals(client.do({ op: "heard", number: second.last }).ended, [b]);
 });
 
-Deno.test("ClientState of a scheduler that does not count takes every report for the present task", () => {
+Deno.test("ClientState without acknowledgements applies every report to the current task", () => {
   const state = new ClientState({
     client: CLIENT,
     heartbeat: HEARTBEAT,
@@ -501,7 +501,7 @@ Deno.test("ClientState submits a key anew that the scheduler cancelled", () => {
   assertEquals(client.state.snapshot().functions.size, 0);
 });
 
-Deno.test("ClientState takes failed tasks for pending while they are run again", () => {
+Deno.test("ClientState marks failed tasks as pending during a retry", () => {
   const client = new Client();
   const [a, b, c] = [client.submit(INC, "a"), client.submit(INC, "b"), client.submit(INC, "c")];
   client.flush();
@@ -513,7 +513,7 @@ Deno.test("ClientState takes failed tasks for pending while they are run again",
   assertEquals(client.flush(), [{ op: "report-key", key: b.key }]);
 });
 
-Deno.test("ClientState wants keys of others, and values that it gave to workers", () => {
+Deno.test("ClientState references keys of other clients, and values that it scattered", () => {
   const client = new Client();
   const [theirs, mine] = ["theirs", "mine"] as Key[] as [Key, Key];
   const desired = wantedBy(client.do({ op: "desire", key: theirs }));
@@ -527,7 +527,7 @@ Deno.test("ClientState wants keys of others, and values that it gave to workers"
   assertEquals(client.flush(), [{ op: "client-releases-keys", keys: [theirs] }]);
 });
 
-Deno.test("ClientState takes stimuli that went through JSON, as it names wants by number", () => {
+Deno.test("ClientState accepts stimuli that went through JSON, as references are identified by number", () => {
   const client = new Client();
   const a = client.submit(INC, "a");
   client.flush();
@@ -537,7 +537,7 @@ Deno.test("ClientState takes stimuli that went through JSON, as it names wants b
   assertEquals(client.state.snapshot().keys, []);
 });
 
-Deno.test("ClientState fails at once if its time goes back, or it is told of a want that it never had", () => {
+Deno.test("ClientState throws if time goes backwards, or a stimulus names an unknown reference", () => {
   const client = new Client();
   client.now = 1;
   client.do();
@@ -547,7 +547,7 @@ Deno.test("ClientState fails at once if its time goes back, or it is told of a w
   assertThrows(() => new Client().release(a), AssertionError, "never made");
 });
 
-Deno.test("A key that is submitted twice while a cancellation is under way has two messages", () => {
+Deno.test("A key that is submitted twice during a pending cancellation gets two messages", () => {
   const client = new Client();
   const first = client.submit(INC, "x");
   client.do({ op: "flush" });
@@ -561,7 +561,7 @@ Deno.test("A key that is submitted twice while a cancellation is under way has t
   assertEquals<unknown>(keys, [["y"], ["y", "z"]]);
 });
 
-Deno.test("ClientState tells when a result is gone or has other holders, and not when it comes", () => {
+Deno.test("ClientState reports a change when a result is lost or moves, but not when it arrives", () => {
   const key = "a" as Key;
   const inMemory: ClientReport = { op: "key-in-memory", key, workers: [WORKER] };
   const changes: ((client: Client, a: KeyState) => ClientEffects)[] = [

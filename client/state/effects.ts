@@ -1,5 +1,5 @@
 /**
- * Effects of a client's machine.
+ * The effects of the client's state machine.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { KeyState } from "./key_state.ts";
 
 /** The result of a call of `handle`. */
 export interface ClientEffects {
-  /** The want of the last stimulus that made a Future; undefined if none did. */
+  /** The key reference of the last stimulus that created a Future; undefined if none did. */
   readonly wanted: KeyState | undefined;
   /** Messages to the scheduler, in order. Empty unless there was a `flush`. */
   readonly messages: readonly ClientStreamMessage[];
@@ -17,15 +17,19 @@ export interface ClientEffects {
   readonly isFlushDue: boolean;
   /** Keys whose task ended, in order; a key can occur twice. */
   readonly ended: readonly KeyState[];
-  /** Keys that had a result, which is gone now or may have other holders; a key can occur twice. */
+  /** Keys whose result was lost or may have different holders now; a key can occur twice. */
   readonly changed: readonly KeyState[];
-  /** Failed tasks that the shell asks the scheduler to run again; the answer is a `retry-answer`. */
+  /**
+   * Failed tasks that the session must ask the scheduler to retry; the reply comes back as `retry-answer`.
+   */
   readonly retrying: readonly KeyState[];
-  /** Number of the last message that was made. */
+  /** Sequence number of the last message that was created. */
   readonly last: number;
-  /** Number of the last message that the scheduler has handled; `Infinity` if it tells no numbers. */
+  /**
+   * Sequence number of the last acknowledged message; `Infinity` if the scheduler sends no acknowledgements.
+   */
   readonly heard: number;
-  /** As `heard`, but with Dask's own scheduler, the last message before a heartbeat that it has answered. */
+  /** Like `heard`, but with Dask's scheduler it is the last message before an answered heartbeat. */
   readonly answered: number;
   /** Time at which a `tick` is due, on the clock of `now`; `Infinity` if never. */
   readonly nextDeadline: number;

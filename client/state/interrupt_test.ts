@@ -44,7 +44,7 @@ class LastingClient {
   }
 }
 
-Deno.test("ClientState says nothing while its link is broken, then what was not handled, in order", () => {
+Deno.test("ClientState sends nothing while disconnected, then resends unacknowledged messages in order", () => {
   const client = new LastingClient();
   const [first] = ["a", "b"].map((key) => {
     const state = client.submit(INC, key);
@@ -61,7 +61,7 @@ Deno.test("ClientState says nothing while its link is broken, then what was not 
   assertEquals(client.do().nextDeadline, HEARTBEAT);
 });
 
-Deno.test("ClientState learns from a scheduler that it found again how far its tasks are", () => {
+Deno.test("ClientState learns the status of its tasks from the scheduler after a reconnect", () => {
   const client = new LastingClient();
   const names = ["finished", "running", "lost", "failed", "cancelled", "released", "unheard"] as const;
   const [finished, running, lost, failed, cancelled, released, unheard] = names.map((key) => {
@@ -94,7 +94,7 @@ Deno.test("ClientState learns from a scheduler that it found again how far its t
   assertEquals(client.flush(), [{ op: "report-key", key: "failed" as Key }]);
 });
 
-Deno.test("ClientState cancels its keys when the link to Dask's scheduler breaks, and begins anew there", () => {
+Deno.test("ClientState cancels its keys when the connection to Dask's scheduler breaks, and starts over", () => {
   const client = new LastingClient(false);
   const state = client.submit(INC, "a");
   client.flush();
@@ -106,7 +106,7 @@ Deno.test("ClientState cancels its keys when the link to Dask's scheduler breaks
   assertEquals(again.status, "pending");
 });
 
-Deno.test("ClientState that lost its scheduler while the link was broken cancels everything", () => {
+Deno.test("ClientState cancels everything if reconnecting fails", () => {
   const client = new LastingClient();
   const state = client.submit(INC, "a");
   client.flush();
@@ -116,7 +116,7 @@ Deno.test("ClientState that lost its scheduler while the link was broken cancels
   assertEquals(client.flush(), []);
 });
 
-Deno.test("ClientState takes a task for cancelled that the last handled message had, if it is not named", () => {
+Deno.test("ClientState cancels a task of the last acknowledged message that the scheduler does not list", () => {
   const client = new LastingClient();
   const state = client.submit(INC, "a");
   client.flush();
@@ -125,7 +125,7 @@ Deno.test("ClientState takes a task for cancelled that the last handled message 
   assertEquals(client.do({ op: "resumed" }).ended, [state]);
 });
 
-Deno.test("ClientState believes a scheduler that does not count, also after its link broke", () => {
+Deno.test("ClientState trusts the reports of a scheduler without acknowledgements, also after a reconnect", () => {
   const state = new ClientState({
     client: "c" as ClientId,
     heartbeat: HEARTBEAT,

@@ -1,5 +1,6 @@
 /**
- * The state of one wanted key: a record for the machine, and a read-only view for all other code.
+ * The client's state of one key: mutable records for the state machine, and a read-only view for all other
+ * code.
  *
  * @module
  */
@@ -8,48 +9,48 @@ import { assert, assertTask } from "../../internal/assert.ts";
 import type { Blame } from "../../protocol/messages/streams/scheduler_client.ts";
 import type { Address, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
 
-/** Status of a task as its client knows it, in Dask's words. */
+/** Status of a task as its client knows it, with Dask's names. */
 export type FutureStatus = "pending" | "finished" | "error" | "cancelled" | "lost";
 
-/** Identifies one want of a key: a key that was given up can be wanted again. */
+/** Identifies one reference to a key. A released key can be requested again, under a new reference. */
 export interface WantRef {
-  /** Name of the task. */
+  /** Key of the task. */
   readonly key: Key;
-  /** Number of the want, unique in its client. */
+  /** Number of the reference, unique within its client. */
   readonly want: number;
 }
 
 /**
- * A key that a client wants or wanted, shared by all Futures that were made in one turn. It changes when
- * reports arrive.
+ * A read-only view of a key reference, shared by all Futures of the key from one event-loop turn. It changes
+ * as reports arrive.
  */
 export interface KeyState extends WantRef {
   /** Last state that the scheduler reported. */
   readonly status: FutureStatus;
   /** Whether the task has ended, in success or failure. */
   readonly ended: boolean;
-  /** How often waits for it were over. A task ends again if it is retried, or its result was lost. */
+  /** Number of times that the task has ended. It ends again if it is retried, or its result was lost. */
   readonly ends: number;
   /** Workers that were reported to hold the result. */
   readonly workers: readonly Address[];
   /** The result as an inline value, if the report contained it. */
   readonly result: Uint8Array | undefined;
-  /** Bytes of a result that has to be fetched; Infinity if the scheduler did not tell. */
+  /** Size in bytes of a result that has to be fetched; Infinity if the scheduler did not report it. */
   readonly nbytes: number;
   /** Error payload of a failed task. */
   readonly exception: unknown;
-  /** Where the error comes from, if the scheduler told. */
+  /** The task and worker that raised the error, if the scheduler reported them. */
   readonly blame: Blame | undefined;
-  /** Why it was cancelled. */
+  /** Why the task was cancelled. */
   readonly reason: string | undefined;
 }
 
-/** One want of a key; only `client/state/` changes it. Wants of a key that were made later can outlive it. */
+/** One reference to a key; only `client/state/` mutates it. Later references to the key can outlive it. */
 export class Want implements KeyState {
   readonly want: number;
-  /** Number of the message that asked for the key, see {@linkcode Outbox}. */
+  /** Sequence number of the message that requested the key, see {@linkcode Outbox}. */
   readonly since: number;
-  /** Function that this client submitted it with. */
+  /** Hash of the function that this client submitted the task with. */
   readonly functionHash: FunctionHash | undefined;
   /** The task's record. */
   record: KeyRecord;
@@ -105,19 +106,20 @@ export class Want implements KeyState {
 const NO_WANTS: readonly Want[] = [];
 const NO_WORKERS: readonly Address[] = [];
 
-/** A client's record of a task, shared by all wants of its key that end in the same way. */
+/** A client's record of a task, shared by all references to its key that have the same outcome. */
 export class KeyRecord {
   readonly key: Key;
   /**
-   * Number of the message since which the scheduler knows without a break that this client wants the key.
-   * Earlier reports are about a task of the same name that was given up.
+   * Sequence number of the message since which this client has continuously held the key. Earlier reports are
+   * about a released task with the same key.
    */
   readonly since: number;
-  /** Number of the last message that asked for the key; the want that it was for may be gone. */
+  /** Sequence number of the last message that requested the key; its reference may be gone. */
   last: number;
   /**
-   * Wants, the oldest first. Nearly always one, so the array has no room for more. Those that left stay for
-   * a while, as there may be 100,000 to move up; they have another record, and are never the last.
+   * The references, oldest first. There is nearly always one, so the array has no spare capacity. Removed
+   * references are swept lazily, as there may be 100,000 to shift; they point to another record, and are
+   * never last.
    */
   #wants: readonly Want[] = NO_WANTS;
   #count = 0;
@@ -139,7 +141,7 @@ export class KeyRecord {
     return this.status !== "pending" && this.status !== "lost";
   }
 
-  /** Wants with live Futures, the oldest first. */
+  /** The references with live Futures, oldest first. */
   get wants(): readonly Want[] { // hot: per task
     if (this.#count < this.#wants.length) this.#sweep();
     return this.#wants;
@@ -150,12 +152,12 @@ export class KeyRecord {
     this.#count = wants.length;
   }
 
-  /** Number of wants. */
+  /** Number of live references. */
   get count(): number {
     return this.#count;
   }
 
-  /** The newest want. */
+  /** The newest reference. */
   get newest(): Want | undefined {
     return this.#wants.at(-1);
   }
@@ -165,13 +167,15 @@ export class KeyRecord {
     return workers.length === this.workers.length && workers.every((one, i) => one === this.workers[i]);
   }
 
-  /** Adds the newest want. */
+  /** Appends a reference. */
   add(want: Want): void { // hot: per task
     if (this.#count++ === 0) this.#wants = [want];
     else (this.#wants as Want[]).push(want);
   }
 
-  /** Removes one of several wants. It keeps what is known now, as it would not be told of another end. */
+  /**
+   * Removes one of several references. It gets a snapshot of this record, since it receives no more updates.
+   */
   remove(want: Want): void {
     assert(this.#count > 1, "The only want of a key is removed from its record");
     want.record = Object.assign(new KeyRecord(this.key, this.since), this);
@@ -184,13 +188,15 @@ export class KeyRecord {
     this.#wants = this.#wants.filter(({ record }) => record === this);
   }
 
-  /** Returns the want with that number, if it is here. */
+  /** Returns the reference with that number, if this record has it. */
   find(number: number): Want | undefined { // hot: per task
     const want = this.#wants[this.#indexOf(number)];
     return want?.want === number && want.record === this ? want : undefined;
   }
 
-  /** Bisects: a loop that submits one task again and again, and keeps its Futures, has thousands. */
+  /**
+   * Binary search: a loop that keeps submitting one task and keeps its Futures has thousands of references.
+   */
   #indexOf(number: number): number { // hot: per task
     let low = 0;
     let high = this.#wants.length - 1;
@@ -202,17 +208,17 @@ export class KeyRecord {
     return low;
   }
 
-  /** The result was lost. */
+  /** Marks the result as lost. */
   lose(): void {
     this.#forget("lost");
   }
 
-  /** It runs again. */
+  /** Marks the task as pending again. */
   restart(): void {
     this.#forget("pending");
   }
 
-  /** It will never have a result here. */
+  /** Marks the task as cancelled, which is final for this record. */
   cancel(reason: string | undefined): void {
     this.#forget("cancelled");
     this.reason = reason;
@@ -228,7 +234,7 @@ export class KeyRecord {
   }
 }
 
-/** Names one task, or tells how many there are. */
+/** Describes tasks for an error message: the key of a single task, or the number of tasks. */
 export function describeTasks(states: readonly KeyState[]): string {
   return states.length === 1 ? `task "${states[0]?.key}"` : `${states.length} tasks`;
 }

@@ -10,7 +10,7 @@ function withTwoMessages() {
   return { state, messages: state.handle([desire("a"), desire("b"), { op: "flush" }], 0).messages };
 }
 
-Deno.test("ClientState takes no step back if numbers are confirmed out of order", () => {
+Deno.test("ClientState ignores acknowledgements that arrive out of order", () => {
   const { state } = withTwoMessages();
   assertEquals(state.handle([{ op: "heard", number: 2 }, { op: "heard", number: 1 }], 0).answered, 2);
 });
@@ -22,7 +22,7 @@ Deno.test("ClientState sends a later number in place of a message that can't be 
   assertEquals(messages.at(-1), { op: "client-desires-keys", keys: [], number: 3 });
 });
 
-Deno.test("ClientState cancels all keys at a restart only if the scheduler tells no numbers, as Dask's own", () => {
+Deno.test("ClientState cancels all keys at a restart only if the scheduler sends no acknowledgements", () => {
   const statuses = [true, false].map((tellsNumbers) => {
     const state = new ClientState({ client: "Client-a" as ClientId, heartbeat: 5, now: 0, tellsNumbers });
     const { wanted } = state.handle([{ op: "desire", key: "a" as Key }, { op: "flush" }], 0);

@@ -6,25 +6,23 @@
 
 import type { ClientId } from "../../protocol/messages/types/common.ts";
 
-/** Options of a machine. */
+/** Options of the client's state machine. */
 export interface ClientStateOptions {
-  /** The name under which the client is registered with the scheduler. */
+  /** The id under which the client is registered with the scheduler. */
   readonly client: ClientId;
-  /**
-   * Time between two heartbeats, in the unit of `now`. With a heartbeat, unused function bodies are released.
-   */
+  /** Time between two heartbeats, in the unit of `now`. Each heartbeat also releases unused functions. */
   readonly heartbeat: number;
-  /** Start of the first interval. */
+  /** Start time of the first heartbeat interval. */
   readonly now: number;
   /**
-   * Whether the scheduler says which messages it has handled (`docs/wire.md`). Python's does not: then news
-   * of a task that was given up can be taken for news of the same task that was submitted again, unless it
-   * is that of a cancellation. Default: true.
+   * Whether the scheduler acknowledges messages by sequence number (`docs/wire.md`). Dask's does not: a
+   * report about a released task, other than a cancellation, can then be mistaken for one about its
+   * resubmission. Default: true.
    */
   readonly tellsNumbers?: boolean;
   /**
-   * Whether the scheduler keeps what this client wants if the link breaks: then messages are remembered until
-   * they were handled. Default: false.
+   * Whether the scheduler keeps this client's keys if the connection breaks. Messages are then retained until
+   * they are acknowledged. Default: false.
    */
   readonly mayResume?: boolean;
   /** Whether invariants are checked after each call of `ClientState.handle`. Default: false. */

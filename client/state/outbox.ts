@@ -1,8 +1,9 @@
 /**
- * Messages that wait for the end of the turn. Messages of the same kind are merged.
+ * Buffers messages to the scheduler until the end of the event-loop turn, and merges messages of the same
+ * kind.
  *
- * Messages that ask for keys, or must not be handled twice, are numbered. The scheduler says which of them it
- * has handled before it reports anything that came of them (`docs/wire.md`).
+ * Messages that request keys, or must not be handled twice, get a sequence number. The scheduler acknowledges
+ * a number before it sends any report that results from that message (`docs/wire.md`).
  *
  * @module
  */
@@ -30,9 +31,15 @@ import { isSameData } from "./same_data.ts";
 /** Seconds within which graphs share a generation, as in Dask. */
 const FIFO_TIMEOUT = 0.1;
 
-/** Maximum number of keys in the graphs that a release passes. Larger ones are worth their own messages. */
+/**
+ * Maximum number of keys in the graphs that a release may overtake. Larger graphs are worth separate
+ * messages.
+ */
 const PASSED_MAX = 1000;
-/** Options that name more workers have a graph to themselves. If it is too large, no other task fails. */
+/**
+ * Tasks restricted to more workers than this get their own graph, so that an oversized message fails no other
+ * task.
+ */
 const SHARED_NAMES_MAX = 100;
 
 /** {@linkcode UpdateGraph} while rows are added to it. */
@@ -47,30 +54,30 @@ interface GrowingRelease extends ClientReleasesKeys {
   readonly keys: Key[];
 }
 
-/** A message that gets a number. */
+/** A message that gets a sequence number. */
 type Numbered = ClientDesiresKeys | UpdateData | CancelKeys | CoordinationMessage;
 
 /** Messages that are not sent yet. */
 export class Outbox {
-  /** Number of the last numbered message. */
+  /** The last sequence number that was assigned. */
   last = 0;
-  /** Without numbers on the wire: {@linkcode Outbox.last} at each heartbeat that has no answer yet. */
+  /** For Dask's scheduler: the value of {@linkcode Outbox.last} at each unanswered heartbeat. */
   #beats: number[] = [];
   #answered = 0;
-  /** Whether a heartbeat has to follow, so that a report is not taken for one about later messages. */
+  /** Whether a heartbeat must follow, so that a report is not attributed to later messages. */
   #isBeatDue = false;
-  /** Number of the last graph. */
+  /** Sequence number of the last graph. */
   #lastGraph = -1;
   readonly #tellsNumbers: boolean;
   #messages: ClientStreamMessage[] = [];
   /** The last message, if it is a graph. */
   #graph: GrowingGraph | undefined = undefined;
-  /** The last message that is no graph, if it releases keys and may get more. */
+  /** The last message other than a graph, if it is a release that more keys may be added to. */
   #release: GrowingRelease | undefined = undefined;
-  /** Keys of the tasks behind that message, and of their inputs. */
+  /** Keys of the tasks that are queued after `#release`, and of their inputs. */
   #behind: KeyTable<Key, 1> | undefined = undefined;
 
-  /** @param tellsNumbers Whether the scheduler understands numbers; Python's does not. */
+  /** @param tellsNumbers Whether the scheduler acknowledges sequence numbers; Dask's does not. */
   constructor(tellsNumbers: boolean) {
     this.#tellsNumbers = tellsNumbers;
   }
@@ -86,8 +93,8 @@ export class Outbox {
   }
 
   /**
-   * Adds a task, and the body of its function unless the scheduler has it. The number of its message is
-   * {@linkcode Outbox.last}.
+   * Adds a task, and the body of its function unless the scheduler has it. The sequence number of its message
+   * is {@linkcode Outbox.last}.
    */
   // hot: per task
   addTask(fn: FunctionBody, row: TaskRow, annotations: GraphAnnotations, hasBody: boolean): void {
@@ -114,7 +121,7 @@ export class Outbox {
     this.#behind = undefined;
   }
 
-  /** Has the next task begin a message of its own. */
+  /** Makes the next task start a new message. */
   endGraph(): void {
     this.#graph = undefined;
   }
@@ -122,8 +129,8 @@ export class Outbox {
   /**
    * Adds the release of a key.
    *
-   * @param isFinished Whether its task has a result. Then the release may pass tasks that don't name the key,
-   * so that a loop which submits and releases in turn makes two messages.
+   * @param isFinished Whether the key's task has a result. The release may then overtake tasks that don't use
+   * the key, so that a loop which alternates submits and releases produces only two messages.
    */
   releaseKey(key: Key, isFinished = false): void { // hot: per task
     const mayPass = this.#behind === undefined ||
@@ -136,11 +143,11 @@ export class Outbox {
     this.#release.keys.push(key);
   }
 
-  /** Asks for keys that may be on the cluster. */
+  /** Requests keys that may already be on the cluster. */
   desire(keys: readonly Key[]): void {
     this.pushNumbered({ op: "client-desires-keys", keys });
     if (this.#tellsNumbers) return;
-    // Dask's scheduler says that it does not know a key only if it is asked for a report.
+    // Dask's scheduler reports an unknown key only in reply to `report-key`.
     for (const key of keys) this.push({ op: "report-key", key });
     this.#isBeatDue = true;
   }
@@ -152,49 +159,54 @@ export class Outbox {
     this.push({ op: "heartbeat-client" });
   }
 
-  /** Adds a heartbeat, so that {@linkcode Outbox.last} is answered when all messages are handled. */
+  /** Adds a heartbeat, so that {@linkcode Outbox.last} is acknowledged once all messages are handled. */
   askForAnswer(): void {
-    // A graph may be cut, and its number is heard with the first part. So another one follows.
+    // A split graph is acknowledged with its first part, so add a numbered message after it.
     if (this.#tellsNumbers && this.last === this.#lastGraph) this.desire([]);
     this.beat();
   }
 
-  /** Notes the answer to the oldest heartbeat. */
+  /** Records the reply to the oldest unanswered heartbeat. */
   beatAnswered(): void {
     this.#answered = this.#beats.shift() ?? this.#answered;
   }
 
-  /** Number of the last message before an answered heartbeat; undefined if the scheduler tells numbers. */
+  /**
+   * Sequence number of the last message before an answered heartbeat; undefined if the scheduler sends acks.
+   */
   get answered(): number | undefined {
     return this.#tellsNumbers ? undefined : this.#answered;
   }
 
-  /** Without numbers on the wire: a report that comes now was made before later messages were handled. */
+  /**
+   * For Dask's scheduler: an upper bound on the messages it had handled when it sent a report that arrives
+   * now.
+   */
   get handledAtMost(): number {
     return this.#beats[0] ?? Infinity;
   }
 
   /**
-   * Adds a cancellation. Without numbers on the wire, the answer to a heartbeat confirms it.
+   * Adds a cancellation. With Dask's scheduler, the reply to a heartbeat confirms it.
    *
-   * @param wanted Those of its keys that this client wanted until now.
+   * @param wanted The keys of `message` that this client held until now.
    */
   cancel(message: CancelKeys, wanted: readonly Key[]): void {
     if (this.#tellsNumbers) return this.pushNumbered(message);
-    // Dask's scheduler ends the link for a key that nobody wants, and does not release one that others want.
+    // Dask's scheduler drops the connection for a key that nobody wants, and keeps a key that others want.
     this.pushNumbered(message.force ? message : { ...message, keys: wanted });
     for (const key of wanted) this.releaseKey(key);
     this.beat();
   }
 
-  /** Drops all messages, and expects no answer to those that were sent. */
+  /** Drops all unsent messages, and stops expecting replies to the sent ones. */
   clear(): void {
     this.take();
     this.#beats = [];
     this.#answered = this.last;
   }
 
-  /** Adds a message with the next number. */
+  /** Adds a message with the next sequence number. */
   pushNumbered(message: Numbered): void {
     assert(!("number" in message), "A message gets a second number");
     const number = ++this.last;
@@ -222,13 +234,16 @@ export class Outbox {
     return messages;
   }
 
-  /** Makes the last message a graph with these options. Returns their variant, if they are one. */
+  /**
+   * Ensures that the last message is a graph that fits these annotations. Returns their variant index, if
+   * any.
+   */
   #makeRoomFor(annotations: GraphAnnotations): number | undefined { // hot: per task
     const graph = this.#graph;
     if (graph === undefined) return this.#beginGraph(annotations);
     if (graph.annotations === annotations) return undefined;
     const { variants = [] } = graph;
-    let index = variants.indexOf(annotations); // usually it is the same object, and comparing can take long
+    let index = variants.indexOf(annotations); // usually the same object; deep comparison is slow
     if (index < 0) index = variants.findIndex((variant) => isSameData(variant, annotations));
     if (index >= 0) return index;
     if (isSameData(graph.annotations, annotations)) return undefined;

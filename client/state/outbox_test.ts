@@ -61,7 +61,7 @@ Deno.test("Outbox makes two messages of submits and releases that alternate", ()
   assertEquals(messagesOf("-a +x -b +y<m -c +z"), "-a,b,c +x,y,z");
 });
 
-Deno.test("Outbox lets no release pass what may need its key", () => {
+Deno.test("Outbox lets no release overtake a task that may need its key", () => {
   assertEquals(messagesOf("-a +b -b +b"), "-a +b -b +b");
   assertEquals(messagesOf("-a +x<b -b +y -x"), "-a +x -b,x +y");
   assertEquals(messagesOf("-a +x ~b"), "-a +x -b", "x may be running for b");

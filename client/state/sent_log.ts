@@ -1,9 +1,8 @@
 /**
- * Messages that were sent, and that the scheduler may not have handled. If the link breaks, they are sent
- * again on the next one.
+ * Retains sent messages until the scheduler has acknowledged them, to send them again after a reconnect.
  *
- * Some have numbers, of which the scheduler says how far it is (`docs/wire.md`). The others do no harm if
- * they come twice: they release something, or ask for a report.
+ * Messages with sequence numbers are acknowledged by number (`docs/wire.md`). The others are idempotent: they
+ * release something, or request a report.
  *
  * @module
  */
@@ -26,7 +25,9 @@ export class SentLog {
     for (const message of messages) this.#messages.push(message);
   }
 
-  /** The scheduler heard at least a part of message `number`, and so all that was sent before it. */
+  /**
+   * Drops the messages before `number`. That message itself stays: the scheduler may have only a part of it.
+   */
   heard(number: number): void { // hot: per batch
     let count = 0;
     for (let i = 0; i < this.#messages.size; i++) {
@@ -38,14 +39,14 @@ export class SentLog {
     this.#messages.drop(count);
   }
 
-  /** The scheduler answered the oldest heartbeat, and so heard all that was sent before it. */
+  /** Drops the messages up to the oldest heartbeat, which the scheduler has answered. */
   answered(): void {
     for (let i = 0; i < this.#messages.size; i++) {
       if (isHeartbeat(this.#messages.at(i) as ClientStreamMessage)) return this.#messages.drop(i + 1);
     }
   }
 
-  /** Returns what is to be sent again, if the last message that was handled as a whole is `handled`. */
+  /** Returns the messages to send again, given the last message that the scheduler handled completely. */
   after(handled: number): readonly ClientStreamMessage[] {
     this.heard(handled + 1);
     const again = [...this.#messages].filter((message) => !isHeartbeat(message));
@@ -56,7 +57,7 @@ export class SentLog {
     return again;
   }
 
-  /** Forgets all. */
+  /** Drops all messages. */
   clear(): void {
     this.#messages = new Fifo();
   }

@@ -13,7 +13,7 @@ function logOf(...messages: ClientStreamMessage[]): SentLog {
   return log;
 }
 
-Deno.test("SentLog gives back what came behind the last message that was handled, without heartbeats", () => {
+Deno.test("SentLog returns the messages after the last acknowledged one, without heartbeats", () => {
   const log = logOf(desire(1), release("a"), HEARTBEAT, desire(2), release("b"));
   assertEquals(log.after(1), [release("a"), desire(2), release("b")]);
   assertEquals(log.after(1), [release("a"), desire(2), release("b")], "the next link may break, too");
@@ -21,7 +21,7 @@ Deno.test("SentLog gives back what came behind the last message that was handled
   assertEquals(logOf(desire(1), release("a")).after(0), [desire(1), release("a")]);
 });
 
-Deno.test("SentLog keeps a message of which only a part may have been heard", () => {
+Deno.test("SentLog keeps a message that may have been received only in part", () => {
   const log = logOf(release("a"), desire(1), desire(2), desire(3));
   log.heard(2);
   assertEquals(log.after(1), [desire(2), desire(3)]);

@@ -7,12 +7,12 @@
 import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
 import type { FutureStatus } from "./key_state.ts";
 
-/** A copy of a machine's state. */
+/** A copy of the client's state, for inspection. */
 export interface ClientSnapshot {
-  /** Wanted keys, in the order of their requests. */
+  /** The keys that the client holds, in the order of their requests. */
   readonly keys: readonly { readonly key: Key; readonly status: FutureStatus; readonly futures: number }[];
   /**
-   * Function bodies that the scheduler keeps for this client, with the number of wanted keys that need each.
+   * The functions that the scheduler stores for this client, with the number of key references that use each.
    */
   readonly functions: ReadonlyMap<FunctionHash, number>;
   /** Number of messages that wait for a `flush`. */

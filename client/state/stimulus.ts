@@ -1,6 +1,6 @@
 /**
- * Stimuli of a client's machine: reports of the scheduler, and actions of the program and of the shell. All
- * are plain data.
+ * The stimuli of the client's state machine: reports from the scheduler, and actions of user code and of the
+ * session. All are plain data.
  *
  * @module
  */
@@ -16,20 +16,20 @@ import type { Address, FunctionHash, Key } from "../../protocol/messages/types/c
 import type { CoordinationMessage } from "../../protocol/messages/requests/coordination.ts";
 import type { WantRef } from "./key_state.ts";
 
-/** A function as it is sent. */
+/** A serialized function. */
 export interface FunctionBody {
   /** SHA-256 of `body`, hexadecimal. */
   readonly hash: FunctionHash;
-  /** The body, see `docs/wire.md`. */
+  /** The serialized bytes, see `docs/wire.md`. */
   readonly body: Uint8Array;
 }
 
 /**
  * Creates a Future of the task `row` of `fn`. Tasks of one turn with the same annotations share a message. A
- * task that is already wanted is sent again, once per turn: it may have been cancelled since, by anybody.
+ * task that the client already holds is sent again, once per turn, because any client may have cancelled it
+ * since.
  */
 export interface Submit {
-  /** Kind. */
   readonly op: "submit";
   /** The function. */
   readonly fn: FunctionBody;
@@ -37,174 +37,159 @@ export interface Submit {
   readonly row: TaskRow;
   /** Options of the task. */
   readonly annotations: GraphAnnotations;
-  /** Wants whose results it takes. If one is cancelled, so is the new Future, for the same reason. */
+  /** References to the task's inputs. If one is cancelled, so is the new Future, for the same reason. */
   readonly inputs?: readonly (WantRef & { readonly reason?: string | undefined })[];
   /**
-   * The signal that may {@linkcode Abort} the Future. Futures with different ones share no want, nor do those
-   * with a signal and inputs.
+   * The signal that may {@linkcode Abort} the Future. Futures share no key reference if their signals differ,
+   * or if they have both a signal and inputs.
    */
   readonly canceller?: object | undefined;
 }
 
 /**
- * Creates a Future of a key that other clients may have submitted. If the scheduler does not know the key, it
- * is cancelled.
+ * Creates a Future of a key that other clients may have submitted. If the scheduler does not know the key,
+ * the Future is cancelled.
  */
 export interface Desire {
-  /** Kind. */
   readonly op: "desire";
-  /** Key. */
+  /** The requested key. */
   readonly key: Key;
   /** See {@linkcode Submit.canceller}. */
   readonly canceller?: object | undefined;
   /**
-   * Whether it is a value that is on its way to the scheduler by another link. The Future then gets the
-   * report of its arrival, unless the value overtakes what the client said before. Default: false.
+   * Whether the key is of a value that is being uploaded over another connection. The Future then gets the
+   * report of its arrival, unless the upload overtakes the client's earlier messages. Default: false.
    */
   readonly isComing?: boolean;
 }
 
 /** Creates a Future of a value that this client stored on workers. */
 export interface Announce {
-  /** Kind. */
   readonly op: "announce";
-  /** Key. */
+  /** Key of the value. */
   readonly key: Key;
-  /** Workers that took it. */
+  /** The workers that stored the value. */
   readonly workers: readonly Address[];
-  /** Its size. */
+  /** Size of the value in bytes. */
   readonly nbytes: number;
-  /** How many keys each worker had been told to free when it took the value, as far as it said so. */
+  /**
+   * For each worker that reported it: the number of keys it had been told to free when it stored the value.
+   */
   readonly frees?: Readonly<Record<Address, number>>;
 }
 
 /** One Future of each key was released. A key is released with its last Future. */
 export interface Release {
-  /** Kind. */
   readonly op: "release";
-  /** Wants. */
+  /** The key references to release. */
   readonly wants: readonly WantRef[];
 }
 
 /**
- * The program cancels keys, whichever of their Futures is named. Their status changes at once, as in Dask
- * (`Client._cancel`). What depends on them ends when the scheduler says so.
+ * User code cancels keys, with all their Futures. Their status changes immediately, as in Dask
+ * (`Client._cancel`). Their dependents are cancelled when the scheduler reports them.
  */
 export interface Cancel {
-  /** Kind. */
   readonly op: "cancel";
-  /** Wants. */
+  /** References to the keys to cancel. */
   readonly wants: readonly WantRef[];
-  /** Whether they are cancelled for other clients, too. */
+  /** Whether the keys are cancelled for other clients too. */
   readonly force: boolean;
-  /** Reason in the errors of waits. */
+  /** The reason shown in the Futures' errors. */
   readonly reason: string;
 }
 
 /**
- * A signal cancels wants, with all their Futures. Unlike {@linkcode Cancel} it leaves other wants of their
- * keys alone, and a task goes on if something else needs it.
+ * A signal cancels key references, with all their Futures. Unlike {@linkcode Cancel} it spares other
+ * references to the same keys, and a task continues if something else needs it.
  */
 export interface Abort {
-  /** Kind. */
   readonly op: "abort";
-  /** Wants, each with the reason in the errors of waits. */
+  /** The key references, each with the reason shown in its Futures' errors. */
   readonly wants: ReadonlyMap<WantRef, string>;
 }
 
-/** Sends a heartbeat now. Before its answer, the scheduler says which messages it has handled. */
+/** Sends a heartbeat now. Before replying, the scheduler acknowledges the messages that it has handled. */
 export interface Beat {
-  /** Kind. */
   readonly op: "beat";
 }
 
-/** The program runs failed tasks again. They become pending, and are in the effects. */
+/** User code retries failed tasks. They become pending, and are listed in the `retrying` effect. */
 export interface Retry {
-  /** Kind. */
   readonly op: "retry";
-  /** Wants. */
+  /** References to the failed tasks. */
   readonly wants: readonly WantRef[];
 }
 
-/** The scheduler's answer to the request to run `wants` again. */
+/** The scheduler's reply to a retry request. */
 export interface RetryAnswer {
-  /** Kind. */
   readonly op: "retry-answer";
-  /** Wants that were in the effects of {@linkcode Retry}. */
+  /** The key references from the `retrying` effect of {@linkcode Retry}. */
   readonly wants: readonly WantRef[];
   /** Keys that run again; empty if the request failed. */
   readonly running: readonly Key[];
 }
 
-/** Neither workers nor the scheduler gave the results of finished tasks. */
+/** The results of finished tasks could be fetched neither from workers nor through the scheduler. */
 export interface Lacking {
-  /** Kind. */
   readonly op: "lacking";
-  /** Wants. */
+  /** References to the missing results. */
   readonly wants: readonly WantRef[];
 }
 
-/** The program says something that no Future comes of, after all that it said before. */
+/** Sends a message that creates no Future, after all earlier messages. */
 export interface Say {
-  /** Kind. */
   readonly op: "say";
-  /** The message: about what programs share, or in the name of somebody else. */
+  /** A coordination message, or a request for keys on behalf of another client (fire-and-forget). */
   readonly message: CoordinationMessage | ClientDesiresKeys;
 }
 
-/** The turn has ended: sends the waiting messages. */
+/** The event-loop turn has ended: sends the buffered messages. */
 export interface Flush {
-  /** Kind. */
   readonly op: "flush";
 }
 
-/**
- * The scheduler does not take a message, not even a part of it: the wants that it asked for are cancelled.
- */
+/** A message can't be sent, not even in parts. The key references that it requested are cancelled. */
 export interface Unsendable {
-  /** Kind. */
   readonly op: "unsendable";
   /** The message. */
   readonly message: ClientStreamMessage;
-  /** Reason in the errors of waits. */
+  /** The reason shown in the Futures' errors. */
   readonly reason: string;
 }
 
 /** The next deadline has passed. */
 export interface Tick {
-  /** Kind. */
   readonly op: "tick";
 }
 
-/** The link to the scheduler broke, and another one is looked for. Messages wait until it is there. */
+/** The connection to the scheduler broke, and a reconnect has started. Messages are buffered meanwhile. */
 export interface Interrupt {
-  /** Kind. */
   readonly op: "interrupt";
-  /** Whether the scheduler keeps what this client wants. If not, as Dask's, all keys are cancelled. */
+  /** Whether the scheduler keeps this client's keys. If not, as with Dask's, all keys are cancelled. */
   readonly keeps: boolean;
-  /** Reason in the errors of waits. */
+  /** The reason shown in the Futures' errors. */
   readonly reason: string;
 }
 
-/** There is a link to the scheduler again. */
+/** The client has reconnected to the scheduler. */
 export interface Resume {
-  /** Kind. */
   readonly op: "resume";
   /**
-   * Number of the last message that the scheduler handled as a whole; 0 if it knows nothing of this client.
+   * Sequence number of the last message that the scheduler handled completely; 0 if it does not know this
+   * client.
    */
   readonly heard: number;
 }
 
-/** The link to the scheduler ended for good: all keys are cancelled, and nothing is sent any more. */
+/** The connection to the scheduler closed for good: all keys are cancelled, and nothing more is sent. */
 export interface Disconnect {
-  /** Kind. */
   readonly op: "disconnect";
-  /** Reason in the errors of waits. */
+  /** The reason shown in the Futures' errors. */
   readonly reason: string;
 }
 
-/** A stimulus of a client's machine. */
+/** A stimulus of the client's state machine. */
 export type ClientStimulus =
   | ClientReport
   | Submit

@@ -1,5 +1,5 @@
 /**
- * Invariants of a client's machine.
+ * Checks the invariants of the client's state machine.
  *
  * @module
  */

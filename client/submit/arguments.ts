@@ -1,5 +1,5 @@
 /**
- * Extracts Futures from the arguments of a task, and notes their places.
+ * Extracts the Futures from a task's arguments, and records their paths.
  *
  * @module
  */
@@ -14,30 +14,30 @@ import { type PathStep, pathText, replaceFutures, type ReplaceOptions } from "./
 /** Returns why a Future can't be an argument; undefined if it can. */
 export type Refusal = (future: Future<unknown>) => string | undefined;
 
-/** Arguments without Futures, and the places of the tasks' results. */
+/** Arguments with their Futures taken out, and the paths where the results belong. */
 export interface ExtractedArguments {
   /**
    * The given arguments if they contain no Future; else a copy with a placeholder for each Future. Parts
    * without Futures are not copied.
    */
   readonly args: readonly unknown[];
-  /** Places in `args`. */
+  /** The key and path of each Future in `args`. */
   readonly references: readonly Reference[];
-  /** The Futures, one for each place. */
+  /** The Futures, one for each reference. */
   readonly futures: readonly Future<unknown>[];
 }
 
 const NONE: readonly never[] = [];
 
-/** Where results can stand in arguments. */
+/** Traversal options for task arguments: Futures in Sets are refused. */
 export const IN_ARGUMENTS: ReplaceOptions = { sets: false, root: "args" };
 
 /**
  * Extracts the Futures from `args`.
  *
- * @param placeholder Returns what takes the place of a Future. Default: see {@linkcode handleNumbers}.
- * @throws {TypeError} If a Future is refused, or is in a place that can't be filled; the message has key and
- * path.
+ * @param placeholder Returns the replacement for a Future. Default: see {@linkcode handleNumbers}.
+ * @throws {TypeError} If a Future is refused, or is in a position where it can't be replaced; the message has
+ * its key and path.
  */
 export function extractFutures(
   args: readonly unknown[],
@@ -57,8 +57,8 @@ export function extractFutures(
 }
 
 /**
- * Returns a function that numbers the distinct Futures or delayed tasks of one call, from 0. The numbers are
- * their placeholders: they tell the worker whether two places with one key are one value or two.
+ * Returns a function that numbers the distinct Futures or delayed tasks of one call, from 0. The numbers
+ * serve as placeholders, and show the worker whether two references to one key are one value or two.
  */
 export function handleNumbers(): (handle: object) => number {
   const numbers = new Map<object, number>();
@@ -68,7 +68,7 @@ export function handleNumbers(): (handle: object) => number {
   };
 }
 
-/** Whether there is no object among arguments, and so nothing that stands for a result. */
+/** Whether all arguments are primitives, and so contain no Future or delayed task. */
 export function isFlat(args: readonly unknown[]): boolean { // hot: per task
   return !args.some((arg) => typeof arg === "object" && arg !== null);
 }
@@ -101,12 +101,14 @@ export function referenceAt(key: Key, path: readonly PathStep[]): Reference { //
       "a name in its path has half of a surrogate pair, or begins with U+0001",
     );
   }
-  // A spread makes room for 17 steps, and nearly all paths have one or two.
+  // Avoid a spread, which allocates room for 17 steps: nearly all paths have one or two.
   if (path.length === 1) return [key, path[0] as PathStep];
   return path.length === 2 ? [key, path[0] as PathStep, path[1] as PathStep] : [key, ...path];
 }
 
-/** Unlike names in data, those on the way to a Future are part of a message, which is UTF-8. */
+/**
+ * Whether a path step can be sent. Unlike property names in data, paths are encoded in the message as UTF-8.
+ */
 function isSendable(step: PathStep): boolean {
   return typeof step === "number" || (step.isWellFormed() && !step.startsWith(MARK));
 }

@@ -37,7 +37,7 @@ Deno.test("extractFutures leaves plain arguments alone", () => {
   assertStrictEquals(extractFutures(nested).args, nested);
 });
 
-Deno.test("extractFutures finds Futures in arrays, objects and Maps, and notes their places", () => {
+Deno.test("extractFutures finds Futures in arrays, objects and Maps, and records their paths", () => {
   const [a, b, c] = [future("a"), future("b"), future("c")];
   const untouched = { deep: [1] };
   const given = [1, a, { rows: [0, { cell: b }], untouched }, new Map<unknown, unknown>([["x", 1], [2, c]])];
@@ -57,7 +57,7 @@ Deno.test("extractFutures finds Futures in arrays, objects and Maps, and notes t
   assertNotStrictEquals(args[2], given[2]);
 });
 
-Deno.test("extractFutures refuses Futures whose place nothing can take, and names key and path", () => {
+Deno.test("extractFutures refuses Futures that can't be replaced, and names key and path", () => {
   class Box {
     inside = future("a");
   }
@@ -88,13 +88,13 @@ Deno.test("extractFutures walks a cycle once", () => {
   assertEquals(extractFutures([loop]).references, [["a", 0, "a"]] as unknown as never);
 });
 
-Deno.test("replaceFutures replaces in order, also a Future that stands twice", () => {
+Deno.test("replaceFutures replaces in order, including a Future that occurs twice", () => {
   const a = future("a");
   let count = 0;
   assertEquals(replaceFutures({ x: a, y: [a, a] }, () => count++), { x: 0, y: [1, 2] });
 });
 
-Deno.test("replaceFutures makes another Set where a Future is in it, in order", () => {
+Deno.test("replaceFutures copies a Set that contains a Future, in order", () => {
   const plain = new Set([1]);
   assertStrictEquals(replaceFutures(plain, () => 0), plain);
   const replaced = replaceFutures(new Set([3, future("a"), 1]), () => 2);

@@ -1,7 +1,7 @@
 /**
- * What the option `signal` cancels: the Futures that were submitted with it and have not ended, and those
- * that take their results. The client finds these itself. The scheduler would cancel by key, and so also for
- * other callers of this client that have asked for the same task.
+ * Implements the task option `signal`. An abort cancels the pending Futures that were submitted with the
+ * signal, and their dependents. The client finds these itself: the scheduler would cancel by key, and so also
+ * affect other callers on this client that submitted the same task.
  *
  * @module
  */
@@ -11,22 +11,22 @@ import { messageOf } from "../../internal/errors.ts";
 import { reasonByInput } from "../state/cancellations.ts";
 import type { KeyState } from "../state/key_state.ts";
 
-/** Longer reasons of an abort are cut. */
+/** Maximum length of an abort reason; longer ones are truncated. */
 const REASON_MAX = 1000;
 
 /** What a {@linkcode Cancellation} needs from its client. */
 export interface CancellationHost {
   /** Calls `watcher` once, when the task ends. The task must not have ended yet. */
   watch(state: KeyState, watcher: () => void): void;
-  /** Cancels some Futures, and no others of their keys; each for its reason. */
+  /** Cancels the given Futures, each with its own reason, but not other Futures of the same keys. */
   abort(wants: ReadonlyMap<KeyState, string>): void;
 }
 
 /** A task that a signal may cancel. */
 interface Exposed {
-  /** One such signal. */
+  /** One of the signals that may cancel the task. */
   readonly signal: AbortSignal;
-  /** Tasks that take its result. */
+  /** The tasks that take this task's result. */
   readonly dependents: KeyState[];
 }
 
@@ -41,7 +41,10 @@ export function inheritedSignal(inputs: readonly KeyState[]): AbortSignal | unde
   return undefined;
 }
 
-/** Has a task be cancelled with its inputs. `signal` is their {@linkcode inheritedSignal}. */
+/**
+ * Links a task to its inputs, so that it is cancelled with them. `signal` is their
+ * {@linkcode inheritedSignal}.
+ */
 export function noteInputs(state: KeyState, inputs: readonly KeyState[], signal: AbortSignal): void {
   for (const input of inputs) if (!input.ended) exposed.get(input)?.dependents.push(state);
   expose(state, signal);
@@ -51,9 +54,9 @@ function expose(state: KeyState, signal: AbortSignal): void {
   if (!exposed.has(state)) exposed.set(state, { signal, dependents: [] });
 }
 
-/** Cancels tasks that have not ended when a signal is aborted. It listens only while there are such tasks. */
+/** Cancels pending tasks when a signal is aborted. It listens to the signal only while tasks are pending. */
 export class Cancellation {
-  /** The signal. */
+  /** The signal that cancels the tasks. */
   readonly signal: AbortSignal;
   readonly #host: CancellationHost;
   readonly #pending = new Set<KeyState>();
@@ -72,7 +75,8 @@ export class Cancellation {
     expose(state, this.signal);
     this.#host.watch(state, () => {
       this.#pending.delete(state);
-      if (state.status !== "cancelled") exposed.delete(state); // a released one may still run for others
+      // A released task may still run for other callers.
+      if (state.status !== "cancelled") exposed.delete(state);
       if (this.#pending.size === 0) this.#stopListening?.();
     });
   }
@@ -80,12 +84,12 @@ export class Cancellation {
   readonly #onAbort = (): void => {
     const why = messageOf(this.signal.reason).slice(0, REASON_MAX).toWellFormed();
     const reasons = new Map(Array.from(this.#pending, (state) => [state, `its signal was aborted: ${why}`]));
-    for (const [state, reason] of reasons) { // also over those that are added meanwhile
+    for (const [state, reason] of reasons) { // also visits the entries that the loop adds
       for (const dependent of exposed.get(state)?.dependents ?? []) {
         const hasRun = dependent.ended && dependent.status !== "cancelled";
         if (!hasRun && !reasons.has(dependent)) reasons.set(dependent, reasonByInput(state.key, reason));
       }
-      exposed.delete(state); // other signals that lead here find nothing left to cancel
+      exposed.delete(state); // so that other signals upstream don't visit this task again
     }
     this.#host.abort(reasons);
   };

@@ -3,7 +3,7 @@ import type { Key } from "../../protocol/messages/types/common.ts";
 import { KeyRecord, type KeyState, Want } from "../state/key_state.ts";
 import { Cancellation, type CancellationHost, inheritedSignal, noteInputs } from "./cancellation.ts";
 
-Deno.test("Tasks that many signals lead to are cancelled by the first, and not looked at again", () => {
+Deno.test("Tasks downstream of many signals are cancelled by the first, and not visited again", () => {
   const aborted: string[][] = [];
   const host: CancellationHost = {
     watch: () => {},

@@ -1,5 +1,5 @@
 /**
- * The client that is meant where none is named, as in Dask (`Client.current`).
+ * Tracks the default client, as in Dask (`Client.current`).
  *
  * @module
  */
@@ -8,7 +8,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { DistributedError } from "../../internal/errors.ts";
 import { findPlace } from "../../internal/task_place.ts";
 
-/** What a client does where the program did not name one. */
+/** The part of a client that `Delayed.compute` uses. */
 export interface CurrentClient {
   /** Submits delayed tasks. */
   compute(value: unknown, options?: { fuse?: boolean }): unknown;
@@ -16,12 +16,12 @@ export interface CurrentClient {
 
 /** Open clients, the latest last. */
 const open = new Set<CurrentClient>();
-/** The client of the function that runs. */
+/** The client that `Client.asCurrent` set for the current async context. */
 const chosen = new AsyncLocalStorage<CurrentClient>();
-/** Clients of tasks, of which several can be in one thread. */
+/** The client of each task; several tasks with clients can run in one thread. */
 const ofTasks = new WeakMap<object, CurrentClient>();
 
-/** Notes an open client, until the returned function is called. */
+/** Registers an open client, until the returned function is called. */
 export function noteCurrent(client: CurrentClient): () => void {
   open.add(client);
   const task = findPlace()?.task();
@@ -29,13 +29,13 @@ export function noteCurrent(client: CurrentClient): () => void {
   return () => void open.delete(client);
 }
 
-/** Calls `fn`, to which `client` is the current one, also after it has waited for something. */
+/** Calls `fn` with `client` as the current client, also across its `await`s. */
 export function runAsCurrent<T>(client: CurrentClient, fn: () => T): T {
   return chosen.run(client, fn);
 }
 
 /**
- * Returns the current client: that of the function around, else the one that was opened last.
+ * Returns the current client: that of the async context or task, otherwise the most recently opened one.
  *
  * @throws {DistributedError} With code `"NO_CLIENT"`, if none is open.
  */

@@ -1,5 +1,5 @@
 /**
- * Messages for Dask's own scheduler, which takes pickled expressions in place of graphs
+ * Translates client messages for Dask's Python scheduler, which takes pickled expressions instead of graphs
  * (`distributed/client.py`, `_graph_to_futures`).
  *
  * @module
@@ -30,40 +30,43 @@ import { SentTasks } from "./sent_tasks.ts";
 
 const LOADS = new PyGlobal("pickle", "loads");
 const EXPRESSION = new PyGlobal("dask._expr", "LLGExpr");
-/** Makes an expression with a given token. Without one, the scheduler hashes all tasks and arguments. */
+/** Builds an expression with a given token. Without one, the scheduler hashes all tasks and arguments. */
 const RECONSTRUCT = new PyGlobal("dask._expr", "Expr._reconstruct");
 /**
- * The resource that only workers of this package have. Dask's scheduler learns from them what the annotation
- * means, so before the first one joins, this keeps the tasks waiting.
+ * A resource that only this package's workers have. Dask's scheduler learns the runtime annotation from those
+ * workers, so this resource keeps tasks waiting until the first one joins.
  */
 const NEEDED = { deno: 1 };
-/** With `compression`, the frame is sent as it is: Dask's scheduler neither joins nor decompresses graphs. */
+/**
+ * A header whose `compression` field keeps the frame as it is: Dask's scheduler neither joins nor
+ * decompresses graphs.
+ */
 const WHOLE_PICKLE = { "serializer": "pickle", "writeable": [], "compression": [null], "num-sub-frames": 1 };
 
 function pickled(value: unknown): Pickled {
   return new Pickled({ "pickled-obj": encodePickle(value), "compression": [] }, []);
 }
 
-/** Translates the messages of a client. */
+/** Translates one client's messages for Dask's scheduler. */
 export class DaskMessages {
-  /** Functions of the client's tasks; each task takes its own along. */
+  /** The client's serialized functions. Dask's scheduler stores none, so each task carries its own copy. */
   readonly #bodies = new Map<FunctionHash, Uint8Array>();
   #sent = new SentTasks();
   readonly #ids: Ids;
   readonly #task: Key | undefined;
 
-  /** @param task Key of the task whose client it is, if any. */
+  /** @param task Key of the task that opened the client, if any. */
   constructor(ids: Ids, task?: Key) {
     this.#ids = ids;
     this.#task = task;
   }
 
-  /** Notes that there is a new link, for which the scheduler keeps no tasks. */
+  /** Resets the state for a new connection, on which the scheduler has no tasks of this client. */
   begin(): void {
     this.#sent = new SentTasks();
   }
 
-  /** Returns what Dask's scheduler takes in place of a message: other messages, or none. */
+  /** Returns the messages, possibly none, to send to Dask's scheduler in place of `message`. */
   translate(message: ClientStreamMessage): readonly RawMessage[] {
     switch (message.op) {
       case "client-releases-functions":
@@ -72,7 +75,7 @@ export class DaskMessages {
       case "update-graph":
         return this.#graphs(message);
       case "update-data": {
-        const { client: _, ...data } = message; // the client may have come back under another name
+        const { client: _, ...data } = message; // the client's id may have changed in a reconnect
         return [data as unknown as RawMessage];
       }
       case "client-desires-keys":
@@ -82,7 +85,7 @@ export class DaskMessages {
         for (const key of message.keys) this.#sent.release(key);
         return [message as unknown as RawMessage];
       case "cancel-keys": {
-        // Dask's scheduler ends the link if it meets a dependent that nobody wants.
+        // Dask's scheduler drops the connection if it meets a dependent that nobody wants.
         const keys = this.#sent.releasedDependents(message.keys);
         const cancel = message as unknown as RawMessage;
         if (keys.length === 0) return [cancel];
@@ -93,7 +96,7 @@ export class DaskMessages {
     }
   }
 
-  /** A graph for each runtime, because annotations are for all tasks of a graph. */
+  /** Splits a graph into TypeScript and Python graphs, because annotations apply to all tasks of a graph. */
   #graphs({ groups, functions, annotations, fifo_timeout }: UpdateGraph): RawMessage[] {
     for (const [hash, body] of functions) this.#bodies.set(hash, body);
     const graphs: RawMessage[] = [];
@@ -136,14 +139,14 @@ export class DaskMessages {
   }
 }
 
-/** Dask finds a span by its names and ids, which have to be tuples for that. */
+/** Converts a span's names and ids to tuples, which Dask needs to look the span up. */
 function withTuples(own: GraphAnnotations["own"]): GraphAnnotations["own"] {
   const span = own?.["span"];
   if (!isRecord(span) || !Array.isArray(span["name"]) || !Array.isArray(span["ids"])) return own;
   return { ...own, span: { name: new PyTuple(span["name"]), ids: new PyTuple(span["ids"]) } };
 }
 
-/** Returns the annotations that keep a task on workers of this package. */
+/** Returns the annotations that restrict a task to this package's workers. */
 function nativeOptions({ allow_other_workers: isLoose, ...options }: GraphAnnotations): object {
   return {
     ...options,

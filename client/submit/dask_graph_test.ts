@@ -39,7 +39,7 @@ function read({ expr_ser, annotations }: RawMessage): [Map<string, PyObject>, un
   return [expression.args[1] as Map<string, PyObject>, decodePickle(header["pickled-obj"] as Uint8Array)];
 }
 
-Deno.test("DaskMessages sends the function along with each task of TypeScript, also when it was sent before", () => {
+Deno.test("DaskMessages sends the function with each TypeScript task, even if it was sent before", () => {
   const messages = new DaskMessages(systemIds);
   messages.translate(graph([["a" as Key, ARGS, []]], [[HASH, BODY]]));
   const reference = ["a" as Key, 0] as const;

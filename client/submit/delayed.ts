@@ -1,6 +1,6 @@
 /**
- * Tasks that are not submitted yet (`dask.delayed`). They refer to each other, so that programs can build a
- * graph first, and give it to the cluster as a whole.
+ * Lazy tasks (`dask.delayed`). They refer to each other, so that user code can build a graph first, and then
+ * submit it as a whole.
  *
  * @module
  */
@@ -21,7 +21,7 @@ const ALREADY_DELAYED = {
   whatToDo: "use the function itself, as in client.submit(fn) or delayed(readOnly(fn))",
 } as const;
 
-/** `T`, or a task or Future that gives it, or `T` with such things instead of nested values. */
+/** `T`, a delayed task or Future of `T`, or `T` with delayed tasks or Futures in place of nested values. */
 export type Later<T> =
   | T
   | Delayed<T>
@@ -62,32 +62,34 @@ export type Computed<T> = T extends Delayed<infer R> ? Future<R>
  */
 export interface GraphOptions {
   /**
-   * Whether each linear chain runs as one task. Its steps then hand their results on in the memory of one
-   * thread, and get a copy only where they could tell the difference. A task joins the one before it if it
-   * takes no other result, if nobody else takes that one, and if both have the same options, without `key` or
-   * `timeout`. Further rules are in `docs/guides/graphs.md`.
+   * Whether each linear chain runs as one task. Its steps then pass their results within one thread's memory,
+   * and get a copy only where sharing would be observable. A task is fused with its input if it has no other
+   * input, no other task takes that input, and both have the same options, without `key` or `timeout`.
+   * Further rules are in `docs/guides/graphs.md`.
    *
-   * The steps have no keys of their own: a chain fails, is retried and is shown as a whole, and another graph
-   * can't use what is in between. Default: the setting `optimization.fuse.delayed`, which is false. Source:
-   * https://docs.dask.org/en/stable/optimize.html
+   * The steps have no keys of their own: a chain fails, is retried and is shown as a whole, and other graphs
+   * can't reuse its intermediate results. Default: the setting `optimization.fuse.delayed`, which is false.
+   * Source: https://docs.dask.org/en/stable/optimize.html
    */
   fuse?: boolean;
 }
 
-/** What {@linkcode GraphOptions} must be. */
+/** Validators for {@linkcode GraphOptions}. */
 export const GRAPH_OPTIONS: Kinds<GraphOptions> = { fuse: BOOLEAN };
 
 const COMPUTE_OPTIONS: Kinds<WaitOptions & GraphOptions> = { ...WAIT_OPTIONS, ...GRAPH_OPTIONS };
 
-/** What a delayed task will do. */
+/** The call that a delayed task stands for. */
 export interface DelayedCall {
-  /** Function. */
+  /** The task's function. */
   readonly fn: (...args: never[]) => unknown;
-  /** Its arguments, which may contain Futures and other delayed tasks. */
+  /** The arguments, which may contain Futures and other delayed tasks. */
   readonly args: readonly unknown[];
   /** Options of the task. */
   readonly options: TaskOptions;
-  /** End of its key if it is not pure, once it was submitted: under one name it has one key everywhere. */
+  /**
+   * The random key suffix of an impure task. It is set at the first submit, so later graphs reuse the key.
+   */
   token: string | undefined;
 }
 
@@ -96,7 +98,7 @@ let newDelayed: <T>(name: string, plan: DelayedCall) => Delayed<T>;
 /** Creates a delayed task whose result a Future holds; see {@linkcode Client.persist}. */
 export let persisted: <T>(task: Delayed<T>, future: Future<T>) => Delayed<T>;
 
-/** What a delayed task will do, or the Future that holds its result. */
+/** Returns the call of a delayed task, or the Future that holds its result if it was persisted. */
 export let planOf: (task: Delayed<unknown>) => DelayedCall | Future<unknown>;
 
 /** Whether `value` is a delayed task of this copy of the package. */
@@ -137,8 +139,8 @@ export class Delayed<out T> implements Disposable {
   }
 
   /**
-   * Runs the task, with all tasks that it needs, and returns its result. {@linkcode Client.current} does it;
-   * `client.compute(task)` lets you choose the client, and gives a Future.
+   * Runs the task and its dependencies on {@linkcode Client.current}, and returns the result. To choose the
+   * client or get a Future, use `client.compute(task)`.
    *
    * @throws {TaskError} If a task failed.
    * @throws {DistributedError} With code `"NO_CLIENT"`, if no client is open.
@@ -152,8 +154,8 @@ export class Delayed<out T> implements Disposable {
   }
 
   /**
-   * Gives up the result of a task from {@linkcode Client.persist}, as {@linkcode Future.release} does. Tasks
-   * that were submitted with it still get it. Other delayed tasks hold nothing, and stay as they are.
+   * Releases the result of a task from {@linkcode Client.persist}, like {@linkcode Future.release}. Tasks
+   * that were already submitted with it still receive it. Does nothing for other delayed tasks.
    */
   release(): void {
     if (isFuture(this.#plan)) this.#plan.release();
@@ -169,10 +171,10 @@ showAs(Delayed.prototype, ({ name }) => ({ name }));
 adviseAgainstSending(Delayed.prototype, "a delayed task is no value; client.compute(task) gives its Future");
 
 /**
- * Returns a function whose calls are tasks of a graph. Nothing runs, and nothing is sent, until the graph is
- * given to {@linkcode Client.compute}, {@linkcode Client.graph} or {@linkcode Client.persist}. Arguments can
- * contain other delayed tasks and Futures at any depth; the function gets their results. Other
- * arguments are read when the graph is submitted, so don't change them before.
+ * Wraps `fn`, so that calling it returns a task of a graph. Nothing runs, and nothing is sent, until the
+ * graph is passed to {@linkcode Client.compute}, {@linkcode Client.graph} or {@linkcode Client.persist}.
+ * Arguments can contain other delayed tasks and Futures at any depth; the function receives their results.
+ * Other arguments are serialized when the graph is submitted, so don't mutate them before that.
  *
  * ```ts
  * import { Client, delayed } from "jsr:@dask/distributed";
@@ -186,8 +188,8 @@ adviseAgainstSending(Delayed.prototype, "a delayed task is no value; client.comp
  * ```
  *
  * @param fn A function that can be sent to workers, as for {@linkcode Client.submit}.
- * @param options Options of its tasks. They count more than those of the client that submits them.
- * @throws {TypeError} If `fn` uses a name from the scope around it, or can't be sent.
+ * @param options Options for the tasks. They override those of the client that submits them.
+ * @throws {TypeError} If `fn` uses a variable from the enclosing scope, or can't be sent.
  */
 export function delayed<P extends readonly unknown[], R>(
   fn: (...args: P) => R,

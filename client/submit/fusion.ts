@@ -1,5 +1,5 @@
 /**
- * Makes one task of each linear chain in a graph (`fuse_linear_task_spec` in `dask/_task_spec.py`).
+ * Fuses each linear chain in a graph into one task (`fuse_linear_task_spec` in `dask/_task_spec.py`).
  *
  * @module
  */
@@ -23,21 +23,21 @@ import type { TaskOptions } from "./task_options.ts";
 
 const logger = getLogger("distributed.client");
 
-/** Most steps in a chain: one that is lost runs again from its start. */
+/** Maximum number of steps in a chain, because a lost chain is recomputed from its start. */
 const STEPS_MAX = 100;
 
 /** Tasks that each take the result of the one before. */
 interface Chain {
   readonly first: GraphNode;
   readonly later: GraphNode[];
-  /** Bytes of the arguments of the later ones. */
+  /** Total bytes of the arguments of the `later` steps. */
   nbytes: number;
 }
 
 /**
- * Returns the calls that stand for whole chains, by the last task of each.
+ * Returns the fused call for each chain, indexed by the chain's last task.
  *
- * @param options Options of all tasks that don't say something else.
+ * @param options Default options for all tasks.
  * @throws {TypeError} If a task can't be sent.
  */
 export function fuseChains(
@@ -87,7 +87,7 @@ function haveSameOptions(one: TaskOptions, other: TaskOptions): boolean {
   return one === other || (one.signal === other.signal && isDeepStrictEqual(rest(one), rest(other)));
 }
 
-/** Whether the tasks of a chain could share their inputs, but no longer with `next` as a further step. */
+/** Whether a chain can share its inputs without copying, but could not with `next` as a further step. */
 function endsSharing(chain: readonly GraphNode[], next: GraphNode): boolean {
   const uses = chain.map(({ body }) => useOf(body));
   return sharesValues(useOfChain(uses)) && !sharesValues(useOfChain([...uses, useOf(next.body)]));
@@ -103,7 +103,7 @@ function useOf(fn: NamedFunctionBody): InputUse {
   return use;
 }
 
-/** Makes the calls of one graph. Those that are alike share functions and options, and so a message. */
+/** Builds the fused calls of one graph. Similar calls share function and option objects, and so a message. */
 class FusedCalls {
   readonly #functions = new Map<string, DelayedCall["fn"]>();
   readonly #options = new Map<TaskOptions, TaskOptions>();
@@ -133,7 +133,9 @@ class FusedCalls {
     return fn;
   }
 
-  /** The key is made from the arguments, which have the tokens of impure steps. */
+  /**
+   * Marks a fused task as pure: its key is a hash of its arguments, which include the tokens of impure steps.
+   */
   #asPure(own: TaskOptions): TaskOptions {
     let options = this.#options.get(own);
     if (options === undefined) this.#options.set(own, options = { ...own, pure: true });

@@ -28,7 +28,7 @@ function lengthsOf(wanted: Delayed<unknown>[], options: TaskOptions = {}): numbe
   return Array.from(calls, ({ args }) => 1 + decodeSteps(args[1]).length);
 }
 
-Deno.test("fuseChains joins a task with its only input, if it is the only one that takes it", () => {
+Deno.test("fuseChains fuses a task with its only input, if it is that input's only dependent", () => {
   const [left, right] = [step(step(1)), step(step(step(2)))];
   const joined = step(left, right);
   assertEquals(lengthsOf([step([joined, { again: joined }])]), [2, 3, 2]);
@@ -45,7 +45,7 @@ Deno.test("fuseChains counts equal pure tasks as one, as their key does", () => 
   assertEquals(lengthsOf([step(step(7)), step(7)]), []);
 });
 
-Deno.test("fuseChains keeps tasks apart that have other options, a key or a time-out", () => {
+Deno.test("fuseChains does not fuse tasks with different options, a key or a timeout", () => {
   const { signal } = new AbortController();
   const isFused = (one: TaskOptions, other: TaskOptions, common: TaskOptions = {}) =>
     lengthsOf([delayed(pass, other)(delayed(pass, one)())], common).length === 1;
@@ -72,7 +72,7 @@ Deno.test("fuseChains ends a chain at 100 steps, and before large arguments", ()
   assertEquals(lengthsOf([step(step(step(), new Float64Array(100_000)))]), [2]);
 });
 
-Deno.test("fuseChains leaves a task alone whose shared input a later step would make it copy", () => {
+Deno.test("fuseChains does not add a step that would force a copy of a shared input", () => {
   const change = (list: unknown) => (list as unknown[]).pop();
   const lengthsWith = (next: typeof change, readers: number) => {
     const table = delayed(() => [1], { pure: false })();
@@ -87,7 +87,7 @@ Deno.test("fuseChains leaves a task alone whose shared input a later step would 
   assertEquals(lengthsOf([0, 1].map((i) => marked(marked(table, i)))), [2, 2]);
 });
 
-Deno.test("fuseChains warns of a step that only seems pure, and refuses what can't be sent", () => {
+Deno.test("fuseChains warns about an impure-looking step, and refuses tasks that can't be sent", () => {
   using log = new LogWatch();
   lengthsOf([step(
     delayed(function dice() {
@@ -98,13 +98,13 @@ Deno.test("fuseChains warns of a step that only seems pure, and refuses what can
   assertThrows(() => lengthsOf([step(step(), () => 1)]), SerializationError, "args[1]");
 });
 
-Deno.test("fuseChains leaves a graph as it is in which a task needs itself", () => {
+Deno.test("fuseChains leaves a cyclic graph unchanged", () => {
   const circle: unknown[] = [];
   circle.push(step(step(circle)));
   assertEquals(lengthsOf([step(step(1)), step(circle)]), []);
 });
 
-Deno.test("fuseChains leaves arguments plain, or fit for columns", () => {
+Deno.test("fuseChains keeps arguments plain, or eligible for columnar encoding", () => {
   const encoded = (argument: unknown) => {
     const [call] = fuseChains(HOST, [step(step(argument))], {}).values();
     return serializeArguments(call?.args ?? []);

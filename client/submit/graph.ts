@@ -1,5 +1,6 @@
 /**
- * Submits graphs of delayed tasks, in one turn: the scheduler gets a graph as a whole, and orders it.
+ * Submits a graph of delayed tasks within one event-loop turn, so that the scheduler receives and orders it
+ * as a whole.
  *
  * @module
  */
@@ -21,7 +22,9 @@ import { type TaskOptions, withSignal } from "./task_options.ts";
 interface OpenTask extends LinkedArguments, HandlesAt {
   readonly task: Delayed<unknown>;
   readonly call: DelayedCall;
-  /** One per handle, filled up to `linked`. Sized exactly, as it is kept until the scheduler has it. */
+  /**
+   * One per handle, filled up to `linked`. Sized exactly, because it is retained until the scheduler has it.
+   */
   readonly references: Reference[];
   /** Number of handles that have their reference. */
   linked: number;
@@ -48,18 +51,21 @@ export class GraphSubmission {
   readonly #names: ReadonlyMap<Delayed<unknown>, string>;
   /** Submitters by the options of the tasks: tasks with the same options share a message. */
   readonly #submitters = new Map<TaskOptions, TaskSubmitter>();
-  /** Tasks that are submitted; `null` while their inputs are. Few of them get a Future, which costs more. */
+  /**
+   * The submitted tasks; `null` while a task's inputs are being submitted. Few get a Future, which costs
+   * more.
+   */
   readonly #states = new Map<Delayed<unknown>, KeyState | null>();
-  /** What the tasks do that have a key of the program, by that key. */
+  /** The definitions of the tasks with a user-chosen key, by that key. */
   readonly #named = new Map<string, readonly unknown[]>();
   /** Tasks with a signal of their own. */
   readonly #signalled = new Set<KeyState>();
-  /** Calls that stand for whole chains, by the last task of each. */
+  /** The fused call for each chain, by the chain's last task. */
   #fused: ReadonlyMap<Delayed<unknown>, DelayedCall> | undefined = undefined;
 
   /**
-   * @param options Options of all tasks that don't say something else.
-   * @param names Names of tasks, with which their keys begin. Default: the names of their functions.
+   * @param options Default options for all tasks.
+   * @param names Key prefixes of tasks. Default: the names of their functions.
    */
   constructor(
     host: SubmitHost,
@@ -72,11 +78,11 @@ export class GraphSubmission {
   }
 
   /**
-   * Submits tasks, each of which is given once, and those that they need. Returns Futures of the former
-   * alone: the results of the others are freed when they have been used.
+   * Submits the distinct tasks in `wanted`, and their dependencies. Returns Futures of `wanted` only:
+   * intermediate results are freed after their last use.
    *
    * @param fuse Whether each linear chain becomes one task.
-   * @throws {TypeError} If a task can't be sent, or needs itself. Then none is kept.
+   * @throws {TypeError} If a task can't be sent, or depends on itself. No task of the graph is kept then.
    */
   submit(wanted: Iterable<Delayed<unknown>>, fuse = false): ReadonlyMap<Delayed<unknown>, Future<unknown>> {
     const tasks = [...wanted];
@@ -94,8 +100,8 @@ export class GraphSubmission {
   }
 
   /**
-   * Releases the tasks inside of a graph. The client learns only of wanted tasks when they end. So those
-   * with a signal are kept until they have ended, or all `results` have.
+   * Releases a graph's intermediate tasks. The client gets reports only for keys that it holds, so tasks with
+   * a signal are held until they have ended, or all `results` have.
    */
   #release(inner: KeyState[], results: ReadonlyMap<unknown, Future<unknown>>): void {
     const host = this.#host;
@@ -120,7 +126,10 @@ export class GraphSubmission {
     for (const state of open) host.watch(state, onResult);
   }
 
-  /** A result that a Future holds is asked for again, so that each Future can be released alone. */
+  /**
+   * Returns a task's state. A persisted result is requested again, so that each Future is released
+   * separately.
+   */
   #stateOf(task: Delayed<unknown>): KeyState {
     const plan = planOf(task);
     return isFuture(plan)
@@ -128,7 +137,9 @@ export class GraphSubmission {
       : this.#states.get(task) as KeyState;
   }
 
-  /** Depth first, so that results are used before more are computed. Chains are too long to recurse. */
+  /**
+   * Submits depth first, so that results are used before more are computed. Iterative, as chains can be long.
+   */
   #submitWithInputs(first: Delayed<unknown>): void { // hot: per task
     const plan = planOf(first);
     if (isFuture(plan) && isReleased(plan)) {
@@ -146,7 +157,9 @@ export class GraphSubmission {
     }
   }
 
-  /** Submits a task with plain arguments, and adds any other to `stack`. Returns the state of the former. */
+  /**
+   * Submits a task with only primitive arguments, and returns its state. Pushes any other task on `stack`.
+   */
   // hot: per task
   #begin(task: Delayed<unknown>, own: DelayedCall, stack: OpenTask[]): KeyState | undefined {
     const call = this.#fused?.get(task) ?? own;
@@ -160,8 +173,8 @@ export class GraphSubmission {
   }
 
   /**
-   * Gives `open` the reference to its next input. If that has inputs itself, it goes on the stack instead,
-   * and this is called again when it is submitted.
+   * Resolves the reference to the next input of `open`. If that input has inputs itself, it is pushed on the
+   * stack instead, and this is called again after it was submitted.
    */
   #link(open: OpenTask, stack: OpenTask[]): void { // hot: per input
     const { handle, path } = open.handles[open.linked] as PlacedHandle;
@@ -196,7 +209,7 @@ export class GraphSubmission {
     return state;
   }
 
-  /** One task would run for all that have its key. */
+  /** Refuses two different tasks with the same key, of which only one would run. */
   #checkKey(key: string, definition: readonly unknown[]): void {
     const first = this.#named.get(key) ?? definition;
     this.#named.set(key, first);
@@ -207,7 +220,7 @@ export class GraphSubmission {
     );
   }
 
-  /** A task's own options count more than the client's, but both signals count. */
+  /** A task's own options override the client's, but both signals apply. */
   #optionsOf(own: TaskOptions): TaskOptions {
     return { ...this.#options, ...withSignal(own, this.#options.signal) };
   }

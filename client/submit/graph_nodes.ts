@@ -1,5 +1,5 @@
 /**
- * Looks at a graph of delayed tasks before it is submitted: which results are used, and how often.
+ * Analyses a graph of delayed tasks for fusion: which results are used, and by how many tasks.
  *
  * @module
  */
@@ -19,7 +19,7 @@ import { refusalBy, type SubmitHost } from "./submit.ts";
 import type { TaskOptions } from "./task_options.ts";
 import { taskToken } from "./token.ts";
 
-/** Most bytes of the arguments of all steps of a chain after its first. */
+/** Maximum total bytes of the arguments of a chain's steps, not counting the first step. */
 export const ARGUMENT_BYTES_MAX = 256 * 1024;
 
 /** What {@linkcode graphNodes} needs from a client. */
@@ -30,33 +30,33 @@ export interface GraphNode {
   readonly task: Delayed<unknown>;
   readonly call: DelayedCall;
   readonly body: NamedFunctionBody;
-  /** Its own options, and those of the graph. */
+  /** The task's own options, merged over those of the graph. */
   readonly options: TaskOptions;
   readonly isPure: boolean;
-  /** The same for tasks that would share their key (`#prepare` in `submit.ts`), and for a few others. */
+  /** Equal for tasks that would get the same key (`#prepare` in `submit.ts`), and for a few others. */
   readonly id: string;
-  /** Number of tasks that take its result, or that of one with the same `id`; infinite if it is wanted. */
+  /** Number of dependents of all tasks with this `id`; infinite if user code requested the result. */
   readonly uses: { count: number };
-  /** The task whose result it takes, if it takes no other, and no Future. */
+  /** The task's input, if it has exactly one, and that is not a Future. */
   readonly onlyInput: GraphNode | undefined;
-  /** Paths to the results in its arguments. */
+  /** Paths to the inputs within the arguments. */
   readonly places: readonly (readonly PathStep[])[];
-  /** Its other arguments, unless they have actors, or need frames of their own. */
+  /** The serialized arguments, unless they contain actors or need their own frames. */
   readonly inlineArgs: Uint8Array | undefined;
-  /** Whether it takes a result that other tasks may take, too. */
+  /** Whether the task has an input that other tasks may take too. */
   hasSharedInput(): boolean;
 }
 
-/** A task whose inputs are being looked at. */
+/** A task whose inputs are being visited. */
 interface OpenTask extends HandlesAt {
   readonly task: Delayed<unknown>;
   readonly call: DelayedCall;
-  /** Number of handles that were looked at. */
+  /** Number of handles visited so far. */
   done: number;
 }
 
 /**
- * Returns the tasks that `wanted` need, each after its inputs; none if one needs itself.
+ * Returns `wanted` and their dependencies in topological order; nothing if the graph has a cycle.
  *
  * @throws {TypeError} If a task can't be sent.
  */
@@ -73,7 +73,7 @@ class Graph {
   readonly nodes = new Map<Handle, GraphNode>();
   readonly #host: NodeHost;
   readonly #common: TaskOptions;
-  /** By the options of the tasks themselves. */
+  /** Merged options, by the tasks' own options. */
   readonly #options = new Map<TaskOptions, TaskOptions>();
   readonly #uses = new Map<string, GraphNode["uses"]>();
   readonly #entered = new Set<Handle>();
@@ -83,7 +83,9 @@ class Graph {
     this.#common = options;
   }
 
-  /** Returns false at a cycle. It uses a stack, as chains can be too long for recursion. */
+  /**
+   * Adds a requested task and its dependencies. Returns false at a cycle. Iterative, as chains can be long.
+   */
   addWanted(task: Delayed<unknown>): boolean {
     const stack: OpenTask[] = [];
     this.#enter(task, stack);
@@ -97,7 +99,7 @@ class Graph {
     return true;
   }
 
-  /** Adds a task to `stack` if it is new. Returns false if it is there already. */
+  /** Pushes a new task on `stack`. Returns false if the task is already on it, which means a cycle. */
   #enter(task: Handle, stack: OpenTask[]): boolean {
     if (!isDelayed(task) || this.nodes.has(task)) return true;
     if (this.#entered.has(task)) return false;
@@ -142,7 +144,9 @@ class Graph {
     });
   }
 
-  /** Refuses a Future here, while its path is still the one that the program wrote. */
+  /**
+   * Returns the reference to an input. An unusable Future is refused here, before fusion changes its path.
+   */
   #referenceTo(handle: Handle, path: readonly PathStep[]): Reference {
     const plan = isDelayed(handle) ? planOf(handle) : handle;
     if (isFuture(plan)) return referenceTo(plan, path, refusalBy(this.#host));

@@ -85,7 +85,7 @@ Deno.test("GraphSubmission follows chains of any length", () => {
   assertEquals(submit({}, last).submitted.length, 20_001);
 });
 
-Deno.test("A task of a graph can take more results than a call has room for", () => {
+Deno.test("A graph task can have more inputs than a function call can take as arguments", () => {
   const host = new Host();
   const inc = delayed((x: number) => x + 1);
   const inputs = Array.from({ length: 150_000 }, (_, i) => inc(i));
@@ -94,7 +94,7 @@ Deno.test("A task of a graph can take more results than a call has room for", ()
   assertEquals(host.submitted.length, inputs.length + 1);
 });
 
-Deno.test("GraphSubmission keeps no task of a graph in which one needs itself, or can't be sent", () => {
+Deno.test("GraphSubmission keeps no task of a graph that is cyclic, or has a task that can't be sent", () => {
   const circle: unknown[] = [one(1)];
   circle.push(sum([sum(circle)]));
   const cases = [[sum(circle), "it needs its own result"], [sum([one(1), () => 1]), "args[0][1]"]] as const;

@@ -1,5 +1,5 @@
 /**
- * What stands for results in the arguments of a delayed task.
+ * Extracts the handles (delayed tasks and Futures) from the arguments of a delayed task.
  *
  * @module
  */
@@ -9,26 +9,30 @@ import { handleNumbers, IN_ARGUMENTS } from "./arguments.ts";
 import { type Delayed, isDelayed } from "./delayed.ts";
 import { type PathStep, replaceHandles } from "./structure.ts";
 
-/** Stands for a result. */
+/** An argument that stands for the result of another task. */
 export type Handle = Delayed<unknown> | Future<unknown>;
 
-/** A handle among arguments. */
+/** A handle, with its position in the arguments. */
 export interface PlacedHandle {
-  /** The handle. */
+  /** The delayed task or Future. */
   readonly handle: Handle;
-  /** The way to it. */
+  /** The path to the handle within the arguments. */
   readonly path: readonly PathStep[];
 }
 
 /** Arguments, and the handles that were taken out of them. */
 export interface HandlesAt {
-  /** With a number in place of each handle; see {@linkcode handleNumbers}. */
+  /** The arguments, with a number in place of each handle; see {@linkcode handleNumbers}. */
   readonly args: readonly unknown[];
-  /** Each with its place. */
+  /** The handles, each with its path. */
   readonly handles: readonly PlacedHandle[];
 }
 
-/** @throws {TypeError} If a handle is in a place that can't be filled. */
+/**
+ * Extracts the handles from `given`.
+ *
+ * @throws {TypeError} If a handle is in a position where it can't be replaced.
+ */
 export function handlesIn(given: readonly unknown[]): HandlesAt { // hot: per task with inputs
   const handles: PlacedHandle[] = [];
   const numberOf = handleNumbers();

@@ -1,6 +1,6 @@
 /**
- * Links inside one program pass bytes by reference (`comm/core/inproc.ts`). A program may change the
- * arguments that it passed and the results that it received, so both are copied.
+ * Copies payloads for in-process connections, which pass bytes by reference (`comm/core/inproc.ts`). User
+ * code may mutate the arguments that it passed and the results that it received, so both are copied.
  *
  * @module
  */
@@ -12,14 +12,14 @@ import { isBorrowed, isolated } from "../../protocol/framing/payload_copies.ts";
 import { PayloadKind, payloadOfKind } from "../../protocol/values/payload_kinds.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 
-/** Whether payloads must be copied on links to `address`. */
+/** Whether payloads must be copied on connections to `address`. */
 export function sharesMemory(address: Address): boolean {
   return address.startsWith("inproc://");
 }
 
 /**
- * Prepares arguments that were just serialized for a message, which is sent later: the program may change its
- * buffers meanwhile. Big plain ones become a frame, or each role would copy them into the body of a message.
+ * Detaches freshly serialized arguments from user buffers, which may change before the message is sent. Large
+ * plain arguments become a separate frame, or every hop would copy them into a message body.
  */
 export function argumentsToSend(args: TaskArguments, sharesMemory: boolean): TaskArguments { // hot: per task
   if (args instanceof Serialized) return sharesMemory || isBorrowed(args) ? isolated(args) : args;

@@ -3,7 +3,7 @@ import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { deserializeArguments, serializeArguments } from "../../protocol/values/values.ts";
 import { argumentsToSend } from "./isolate.ts";
 
-Deno.test("argumentsToSend copies the buffers of the program, and a body only for links inside of it", () => {
+Deno.test("argumentsToSend always copies user buffers, and serialized bytes only for in-process connections", () => {
   const bytes = new Uint8Array(10_000);
   const sent = argumentsToSend(serializeArguments([bytes]), false);
   bytes.fill(1);

@@ -1,5 +1,6 @@
 /**
- * Warnings about what a submit asks for and does not get, because its key is known already.
+ * Warns if a task is submitted under an existing key with a different function, arguments or options, which
+ * are then ignored.
  *
  * @module
  */
@@ -15,28 +16,28 @@ const logger = getLogger("distributed.client");
 
 /** Function, arguments and options of a task. */
 export interface Definition {
-  /** Its function. */
+  /** Hash of the task's function. */
   readonly hash: FunctionHash;
-  /** Token of its arguments, if the program chose the key; else the key has it. */
+  /** Hash of the arguments, if the user chose the key. Otherwise the key itself contains that hash. */
   readonly token: string | undefined;
-  /** Its options. */
+  /** The task's options. */
   readonly annotations: GraphAnnotations;
 }
 
-/** The tasks of a client that have options, or a key that the program chose. */
+/** The definitions of a client's tasks that have options or a user-chosen key. */
 export class KnownTasks {
   readonly #definitions = new WeakMap<KeyState, Definition>();
-  /** Whether there are none, so that nothing needs to be compared. */
+  /** Whether no definition was recorded, so that nothing needs to be compared. */
   isEmpty = true;
-  /** Kinds of warnings that were given, by function. */
+  /** The warnings already logged, by function and kind. */
   readonly #told = new Set<string>();
 
   /**
-   * Notes what a key was submitted with, and warns if it was known with something else: the first submit
-   * counts as long as a client needs the key.
+   * Records the definition of a key, and warns if it differs from an earlier one: the first definition
+   * applies as long as a client needs the key.
    *
    * @param before State of the key before this submit, if it was known.
-   * @param hasOptions Whether the task has options, or a key that the program chose.
+   * @param hasOptions Whether the task has options or a user-chosen key.
    */
   check(
     state: KeyState,

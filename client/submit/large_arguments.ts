@@ -1,6 +1,7 @@
 /**
- * Warnings about arguments that are better scattered. Dask warns of a large graph (`distributed/client.py`,
- * `_graph_to_futures`); here the graph is all that a program submits before it awaits something.
+ * Warns about large arguments that should be scattered instead. Dask warns about a large graph
+ * (`distributed/client.py`, `_graph_to_futures`); here a graph is everything that user code submits before
+ * its next `await`.
  *
  * @module
  */
@@ -11,24 +12,30 @@ import type { NamedFunctionBody } from "../functions/function_source.ts";
 
 const logger = getLogger("distributed.client");
 
-/** Smaller arguments don't add up: scattering them would gain nothing, and small tasks stay free of this. */
+/**
+ * Arguments below this size in bytes are not counted: scattering them gains nothing, and small tasks stay
+ * fast.
+ */
 const COUNTED_BYTES = 1000;
 
 const warned = new WeakSet<NamedFunctionBody>();
 
-/** The sizes of the arguments that a client sends. */
+/** Tracks the sizes of the arguments that a client sends. */
 export class LargeArguments {
   readonly #most: number;
-  /** Bytes of the present graph. */
+  /** Total argument bytes of the current graph. */
   #bytes = 0;
   #hasWarnedOfGraph = false;
 
-  /** @param most More bytes are warned about. */
+  /** @param most The warning threshold in bytes. */
   constructor(most: number) {
     this.#most = most;
   }
 
-  /** Notes the arguments of a task. Warns once per function of a large task, and once of a large graph. */
+  /**
+   * Records the arguments of a task. Warns once per function about a large task, and once about a large
+   * graph.
+   */
   note(fn: NamedFunctionBody, nbytes: number): void { // hot: per task
     if (nbytes > this.#most) warnOfTask(fn, nbytes);
     else if (nbytes >= COUNTED_BYTES && !this.#hasWarnedOfGraph) this.#add(fn, nbytes);

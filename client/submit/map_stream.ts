@@ -1,5 +1,5 @@
 /**
- * `map` over what is not there yet: a task is submitted as soon as its arguments arrive.
+ * `map` over async iterables: each task is submitted as soon as its arguments arrive.
  *
  * @module
  */
@@ -10,12 +10,12 @@ import type { Future } from "../futures/future.ts";
 import { Change, Source, type StreamHost } from "./source.ts";
 import type { UploadPace } from "./upload_pace.ts";
 
-/** Number of tasks that are submitted ahead of the loop over their Futures. */
+/** Maximum number of tasks that are submitted ahead of the loop over their Futures. */
 const AHEAD = 1000;
 
 type Iterables = readonly (Iterable<unknown> | AsyncIterable<unknown>)[];
 
-/** Why no more tasks will come; `error` is thrown behind the last one. */
+/** Marks the end of the stream. `error`, if present, is thrown after the last Future. */
 interface End {
   readonly error?: unknown;
 }
@@ -27,16 +27,16 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
   readonly #submit: (row: readonly unknown[]) => Future<T>;
   readonly #pace: UploadPace;
   readonly #change = new Change();
-  /** Readers take turns, or each element would wake them all. */
+  /** Admits one reader at a time, or each element would wake all readers. */
   readonly #readers = new Gate(1);
   #ready: Future<T>[] = [];
   #end: End | undefined = undefined;
   #stopListening: (() => void) | undefined;
 
   /**
-   * Begins at once. Each task gets one element of each iterable, until the shortest ends.
+   * Starts reading immediately. Each task gets one element of each iterable, until the shortest ends.
    *
-   * @param signal Ends it with its reason, also while it waits for arguments.
+   * @param signal Fails the stream with its reason, even while the stream waits for arguments.
    */
   constructor(
     host: StreamHost,
@@ -69,7 +69,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
     return { done: true, value: undefined };
   }
 
-  /** Stops reading arguments, and releases the Futures that the program did not take. */
+  /** Stops reading arguments, and releases the Futures that the loop has not taken. */
   async return(): Promise<IteratorResult<Future<T>, undefined>> {
     for (const future of this.#ready.splice(0)) future.release();
     this.#finish(this.#end = {});
@@ -81,7 +81,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
     return this;
   }
 
-  /** Never rejects. */
+  /** Reads the sources and submits tasks. Never rejects. */
   async #run(iterables: Iterables, signal: AbortSignal | undefined): Promise<void> {
     try {
       signal?.throwIfAborted();
@@ -106,7 +106,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
     }
   }
 
-  /** Ends at once, without waiting for the sources. */
+  /** Fails the stream immediately, without waiting for the sources to stop. */
   #fail(error: unknown): void {
     this.#finish({ error });
     for (const source of this.#sources) source.stop(error).catch(() => {});

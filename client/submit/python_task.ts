@@ -1,5 +1,5 @@
 /**
- * Tasks for Python workers, as Dask's clients write them (`dask/_task_spec.py`).
+ * Builds tasks for Python workers, in the format of Dask's clients (`dask/_task_spec.py`).
  *
  * @module
  */
@@ -20,13 +20,13 @@ const PARSE_INPUT = new PyGlobal("dask._task_spec", "parse_input");
 export const TASK: PyGlobal = new PyGlobal("dask._task_spec", "Task");
 
 /**
- * What a task does, as an expression: `eval` is a function that every Python has. Schedulers and workers read
- * tasks while they read messages. So whatever can fail, such as an import, is in the inner pickle: it fails
- * the task alone.
+ * The task as an expression for `eval`, which every Python has. Schedulers and workers unpickle tasks while
+ * they read messages, so anything that can fail, such as an import, is in the inner pickle, where it fails
+ * only this task.
  */
 const EXPRESSION = `(exec(${JSON.stringify(RUN_CALL_PY)}, globals()), run(call, results))[1]`;
 
-/** Returns what stands for a result in {@linkcode pickleCall}, by its index among the results of a task. */
+/** Returns the placeholder in {@linkcode pickleCall} for the task's input with this index. */
 export function resultAt(index: number): PyObject {
   return new PyObject(PERSISTENT, [index]);
 }
@@ -35,7 +35,7 @@ export function resultAt(index: number): PyObject {
  * Pickles a call.
  *
  * @param args The arguments, with {@linkcode resultAt} in place of Futures.
- * @throws {SerializationError} If Python has no equivalent of a part; the error has its path.
+ * @throws {SerializationError} If an argument has no Python equivalent; the error has its path.
  */
 export function pickleCall({ callable }: PythonFunctionBody, args: readonly unknown[]): Uint8Array {
   return encodePickle(
@@ -43,15 +43,16 @@ export function pickleCall({ callable }: PythonFunctionBody, args: readonly unkn
   );
 }
 
-/** Returns what stands for the result of another task in the arguments of one. */
+/** Returns Dask's `Alias`, which refers to the result of another task. */
 export function aliasOf(key: string): PyObject {
   return new PyObject(ALIAS, [pythonKey(key)]);
 }
 
-/** Returns the task that makes a call with the results of other tasks. */
+/** Returns a Dask task that runs the pickled `call` with the results of other tasks. */
 export function pythonTask(key: Key, call: Uint8Array, results: readonly Key[]): OpaqueSpec {
   const inputs = results.map(aliasOf);
-  const names = new PyObject(PARSE_INPUT, [{ call, results: inputs }]); // Dask puts the results there
+  // Dask replaces the aliases by the results.
+  const names = new PyObject(PARSE_INPUT, [{ call, results: inputs }]);
   const pickle = encodePickle(new PyObject(TASK, [pythonKey(key), EVAL, EXPRESSION, names]));
   return new Pickled({ "pickled-obj": pickle, "compression": [] }, []);
 }

@@ -1,6 +1,6 @@
 /**
- * Results of a function over the elements of a source, as they are read: no more elements are taken than are
- * under way.
+ * Implements `Client.mapStream`: maps a function over a source with backpressure, so that only a limited
+ * number of elements is in flight.
  *
  * @module
  */
@@ -15,39 +15,39 @@ import { type Future, ownerOf, stateOf } from "../futures/future.ts";
 import { Change, Source, type StreamHost } from "./source.ts";
 import type { UploadPace } from "./upload_pace.ts";
 
-/** Elements under way, if no other number is asked for. */
+/** Default maximum number of elements in flight. */
 const CONCURRENCY = 100;
 
 /** Options of {@linkcode Client.mapStream}. */
 export interface MapStreamOptions {
   /**
-   * Maximum number of elements under way: taken from the source, and their results not read. It should be a
-   * few times the number of threads in the cluster. Default: 100.
+   * Maximum number of elements in flight: read from the source, but with their results not yet consumed. It
+   * should be a few times the number of threads in the cluster. Default: 100.
    */
   concurrency?: number;
   /**
-   * Whether results come in the order of the elements. If not, each comes as soon as it is there. Default:
-   * true.
+   * Whether results are yielded in the order of the elements. If false, they are yielded in order of
+   * completion. Default: true.
    */
   ordered?: boolean;
-  /** When it is aborted, reading and tasks end, and the loop gets its reason as an error. */
+  /** Aborting it stops reading, cancels the tasks, and makes the loop throw the signal's reason. */
   signal?: AbortSignal;
 }
 
-/** What {@linkcode MapStreamOptions} must be. */
+/** Validators for {@linkcode MapStreamOptions}. */
 export const MAP_STREAM_OPTIONS: Kinds<MapStreamOptions> = {
   concurrency: whole(1, 1e6),
   ordered: BOOLEAN,
   signal: SIGNAL,
 };
 
-/** Results of `Client.mapStream`. Leaving the loop over them, or disposing of them, ends the work. */
+/** The results of `Client.mapStream`. Leaving the loop, or disposing of the stream, stops the work. */
 export interface ResultStream<T> extends AsyncIterableIterator<T, undefined>, AsyncDisposable {}
 
 /** A task whose result was not read. */
 interface Unread<T> {
   readonly future: Future<T>;
-  /** Its result, once that is being fetched. */
+  /** The task's result, once its fetch has started. */
   value?: Promise<T>;
 }
 
@@ -60,25 +60,25 @@ export class Results<E, T> implements ResultStream<T> {
   readonly #options: MapStreamOptions;
   /** All tasks, in the order of their elements. */
   readonly #unread = new Set<Unread<T>>();
-  /** Those that can be read next, in order. */
+  /** The tasks whose results can be read next, in order. */
   readonly #next = new Fifo<Unread<T>>();
-  /** How many of these are being fetched, or were. The other results stay on their workers. */
+  /** Number of tasks in `#next` whose fetch has started. The other results stay on their workers. */
   #asked = 0;
   readonly #window = new FetchWindow();
-  /** Set when no more tasks will come; its error is thrown behind the last result. */
+  /** Set when no more tasks will be submitted. Its `error`, if present, is thrown after the last result. */
   #end: { readonly error?: unknown } | undefined;
   /** Whether an element could not be submitted. Then `#end` is set, but the source is still open. */
   #wasRefused = false;
-  /** Why the signal was aborted, until the loop has heard it. */
+  /** The signal's abort reason, until it has been thrown to the loop. */
   #reason: { readonly error: unknown } | undefined;
-  /** Whether nothing more is read. */
+  /** Whether the stream has stopped. */
   #isOver = false;
   readonly #change = new Change();
-  /** The last call of `next`: they take turns. */
+  /** The last call of `next`. Calls run one at a time. */
   #last: Promise<unknown> | undefined;
   #stopListening: (() => void) | undefined;
 
-  /** Begins with the first call of `next`. */
+  /** Reading starts with the first call of `next`. */
   constructor(
     host: StreamHost,
     source: Iterable<E> | AsyncIterable<E>,
@@ -134,14 +134,14 @@ export class Results<E, T> implements ResultStream<T> {
           break;
         }
         await this.#change.orEndOf(this.#host);
-        signal?.throwIfAborted(); // an abort is a change, too
+        signal?.throwIfAborted(); // an abort also wakes this wait
       }
       return { done: true, value: undefined };
     } catch (error) {
       // Leaving the loop cancels the task that a pending read waits for: that is no failure.
       if (this.#isOver && signal?.aborted !== true) return { done: true, value: undefined };
       await this.#stop(error);
-      this.#reason = undefined; // thrown now
+      this.#reason = undefined; // it is thrown here, so don't throw it again
       throw signal?.aborted === true ? signal.reason : error;
     }
   }
@@ -165,7 +165,7 @@ export class Results<E, T> implements ResultStream<T> {
       this.#asked++;
       const values = ownerOf(one.future).fetch([stateOf(one.future)], undefined, this.#window);
       one.value = values.then(([value]) => value as T);
-      one.value.catch(() => {}); // told when it is read
+      one.value.catch(() => {}); // the error is thrown when the result is read
     }
   }
 
@@ -179,7 +179,8 @@ export class Results<E, T> implements ResultStream<T> {
           continue;
         }
         const given = this.#source.next();
-        const step = given instanceof Promise ? await given : given; // elements of an array go together
+        // No `await` for a sync source, so that its elements are sent in one message.
+        const step = given instanceof Promise ? await given : given;
         if (this.#isOver) return;
         if (step.done === true) break;
         this.#add(step.value);
@@ -214,10 +215,10 @@ export class Results<E, T> implements ResultStream<T> {
   readonly #onAbort = (): void => {
     const error: unknown = this.#options.signal?.reason;
     this.#reason = { error };
-    this.#stop(error).catch(() => {}); // the loop gets the reason, not what the source throws as it stops
+    this.#stop(error).catch(() => {}); // the loop gets the abort reason, not the source's cleanup error
   };
 
-  /** Ends everything. Idempotent. */
+  /** Releases all tasks and stops the source. Idempotent. */
   async #stop(reason: unknown): Promise<void> {
     if (this.#isOver) return;
     this.#isOver = true;

@@ -1,5 +1,5 @@
 /**
- * When failed tasks run again, as a program says it.
+ * Retry policies for failed tasks: the public type, its validation, and its wire form.
  *
  * @module
  */
@@ -12,8 +12,8 @@ import type { ErrorClass } from "../futures/error_classes.ts";
 import { ERRORS_MAX, type RetryPolicy as PolicyMessage } from "../../protocol/messages/types/retry_policy.ts";
 
 /**
- * How failed tasks run again; `retries` of `Client.with`. The scheduler waits, so no worker is held up
- * meanwhile.
+ * A retry policy with exponential back-off, for the `retries` option of `Client.with`. The scheduler does the
+ * waiting, so no worker is blocked meanwhile.
  *
  * The defaults wait about 1, 2, 4, 8, … seconds, up to a minute.
  *
@@ -30,23 +30,23 @@ import { ERRORS_MAX, type RetryPolicy as PolicyMessage } from "../../protocol/me
  * ```
  */
 export interface RetryPolicy {
-  /** Number of times that a failing task is run again. */
+  /** Maximum number of retries of a failing task. */
   readonly times: number;
-  /** Wait before the first of these times: milliseconds, or a text such as `"5s"`. Default: `"1s"`. */
+  /** Delay before the first retry: milliseconds, or a string such as `"5s"`. Default: `"1s"`. */
   readonly delay?: number | string;
-  /** By how many times each wait is longer than the one before, at least 1. Default: 2. */
+  /** Factor by which the delay grows with each retry, at least 1. Default: 2. */
   readonly factor?: number;
-  /** Longest wait: milliseconds, or a text such as `"5m"`. Default: `"1m"`. */
+  /** Maximum delay: milliseconds, or a string such as `"5m"`. Default: `"1m"`. */
   readonly maxDelay?: number | string;
   /**
-   * Share of each wait, from 0 to 1, that differs from task to task, so that tasks that failed together do
-   * not run again together. With 0.5 a wait is half as long at least. Default: 0.5.
+   * Fraction of each delay, from 0 to 1, that varies from task to task, so that tasks that failed together
+   * are not retried together. With 0.5, a delay is at least half its nominal length. Default: 0.5.
    */
   readonly jitter?: number;
   /**
-   * Errors after which a task runs again: classes, or names such as `"ConnectionRefused"`, as `error.name`
-   * has them. A class is known by its name, and stands for those that extend it, too; a class of Python
-   * only for itself. After other errors it fails at once. Default: all errors.
+   * The errors that are retried: classes, or values of `error.name` such as `"ConnectionRefused"`. A class is
+   * matched by name and includes its subclasses; a Python class matches only itself. Any other error fails
+   * the task immediately. Default: all errors.
    */
   readonly errors?: readonly (string | ErrorClass)[];
 }
@@ -56,7 +56,7 @@ const ERROR: Kind = {
   accepts: (value) => text(1, 200).accepts(value) || (typeof value === "function" && value.name !== ""),
 };
 
-/** A number in a range. */
+/** Returns a validator for a number in a range. */
 function between(least: number, most: number): Kind {
   return {
     wanted: `a number from ${least} to ${most}`,
@@ -74,13 +74,13 @@ const POLICY: Kinds<RetryPolicy> = {
   errors: listOf("errors", ERROR, 1, ERRORS_MAX),
 };
 
-/** What `retries` of `Client.with` must be. */
+/** Validator for the `retries` option of `Client.with`. */
 export const RETRIES: Kind = either(whole(0), {
   wanted: 'a policy such as { times: 3, delay: "1s" }',
   accepts: (value) => typeof value === "object" && value !== null && !Array.isArray(value),
 });
 
-/** @throws {TypeError | RangeError} If something in a policy is unknown or has a wrong value. */
+/** @throws {TypeError | RangeError} If a policy has an unknown field or an invalid value. */
 export function checkRetries(retries: number | RetryPolicy | undefined): void {
   if (typeof retries !== "object") return;
   checkOptions("retries", retries, POLICY);
@@ -89,7 +89,7 @@ export function checkRetries(retries: number | RetryPolicy | undefined): void {
   }
 }
 
-/** Returns how often something is tried again. */
+/** Returns the maximum number of retries. */
 export function timesOf(retries: number | RetryPolicy = 0): number {
   return typeof retries === "number" ? retries : retries.times;
 }
@@ -112,7 +112,7 @@ export function retryAnnotations(
   };
 }
 
-/** `Infinity` can't be written in every encoding, and means the same as very long. */
+/** Converts a duration to finite seconds, because not every encoding can represent `Infinity`. */
 function secondsOf(time: number | string): number {
   return Math.min(timeoutMs(time) / 1000, Number.MAX_SAFE_INTEGER);
 }

@@ -1,5 +1,6 @@
 /**
- * The tasks that Dask's own scheduler keeps for a client: those that it wants, and all that they need.
+ * Mirrors the tasks that Dask's Python scheduler keeps for a client: the keys that the client holds, and
+ * their dependencies.
  *
  * @module
  */
@@ -15,7 +16,7 @@ interface SentTask {
   dependents: Set<SentTask> | undefined;
 }
 
-/** Follows the messages of one link. It has only tasks that take inputs, and these inputs. */
+/** Tracks the messages of one connection. It stores only tasks that have inputs, and those inputs. */
 export class SentTasks {
   readonly #tasks = new TextMap<Key, SentTask>();
 
@@ -24,7 +25,7 @@ export class SentTasks {
     return this.#tasks.size;
   }
 
-  /** Notes that a task was submitted. */
+  /** Records that a task was submitted. */
   add(key: Key, references: readonly Reference[]): void { // hot: per task
     if (references.length === 0) return this.want(key);
     const task = this.#taskOf(key);
@@ -36,13 +37,13 @@ export class SentTasks {
     });
   }
 
-  /** Notes that a key was asked for. */
+  /** Records that a key was requested. */
   want(key: Key): void {
     const task = this.#tasks.get(key);
     if (task !== undefined) task.isWanted = true;
   }
 
-  /** Notes that a key was released. */
+  /** Records that a key was released. */
   release(key: Key): void { // hot: per task
     const released = this.#tasks.get(key);
     if (released === undefined) return;
@@ -55,7 +56,7 @@ export class SentTasks {
     }
   }
 
-  /** Returns the keys that were released, of all tasks that depend on `keys`. */
+  /** Returns the released keys among all direct and indirect dependents of `keys`. */
   releasedDependents(keys: readonly Key[]): Key[] {
     const reached = new Set(keys.flatMap((key) => [...this.#tasks.get(key)?.dependents ?? []]));
     for (const { dependents } of reached) for (const task of dependents ?? []) reached.add(task);

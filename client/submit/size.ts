@@ -1,5 +1,6 @@
 /**
- * The size of one task. Graphs are split for the scheduler, but a task can't be.
+ * Checks the size of a single task against the scheduler's message limits. Graphs can be split, but a task
+ * can't.
  *
  * @module
  */
@@ -9,8 +10,8 @@ import type { Reference, TaskArguments } from "../../protocol/messages/types/run
 import { type MessageLimits, MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 
 /**
- * Checks that a scheduler takes a task. One that is only a little too large, with its key and options, is
- * cancelled when it is sent.
+ * Checks that a task fits into one message. A task that exceeds the limit only together with its key and
+ * options passes this check, and is cancelled when it is sent.
  *
  * @param bytes Size of the function's body.
  * @throws {MessageTooLarge} With the size, the limit, and what to do instead.

@@ -1,23 +1,24 @@
 /**
- * Elements that a program gives one by one, and that may never come: those of an iterable or of a stream.
+ * Reads elements from a user's iterable or stream, in a way that can be stopped even if the next element
+ * never arrives.
  *
  * @module
  */
 
 import type { Clock } from "../../internal/async/clock.ts";
 
-/** Milliseconds for which a source that is being read gets to clean up. It may never go on. */
+/** Milliseconds that a source with a pending read gets to clean up. That read may never finish. */
 const GRACE_MS = 1000;
 
 type Step<E> = IteratorResult<E, unknown>;
 
-/** What iterators and streams have in common. */
+/** A common interface for iterators and stream readers. */
 interface Reader<E> {
   next(): Step<E> | Promise<Step<E>>;
   stop(reason: unknown): unknown;
 }
 
-/** Reads an iterable, and can stop that at any time. */
+/** Reads an iterable, and can be stopped at any time. */
 export class Source<E> {
   readonly #reader: Reader<E>;
   #isReading = false;
@@ -37,9 +38,9 @@ export class Source<E> {
   }
 
   /**
-   * Tells the iterable that no more elements are wanted, and waits until it has cleaned up. Idempotent.
+   * Closes the iterable, and waits until it has cleaned up. Idempotent.
    *
-   * @param clock Limits the wait if a read has not ended. Without it there is no wait then.
+   * @param clock Times the grace period if a read is pending. Without a clock, that case does not wait.
    */
   async stop(reason: unknown, clock?: Clock): Promise<void> {
     if (this.#isStopped) return;
@@ -57,7 +58,7 @@ function isPlainStream<E>(iterable: Iterable<E> | AsyncIterable<E>): iterable is
     iterable[Symbol.asyncIterator] === ReadableStream.prototype[Symbol.asyncIterator];
 }
 
-/** Unlike the iterator of a stream, its reader can end a read that waits. */
+/** Uses the stream's reader, which unlike its iterator can cancel a pending read. */
 function streamReader<E>(stream: ReadableStream<E>): Reader<E> {
   const reader = stream.getReader();
   let hasEnded = false;
@@ -73,24 +74,25 @@ function streamReader<E>(stream: ReadableStream<E>): Reader<E> {
 }
 
 function iteratorReader<E>(iterable: Iterable<E> | AsyncIterable<E>): Reader<E> {
-  const isAsync = typeof iterable === "object" && Symbol.asyncIterator in iterable; // a text is no object
+  // `in` would throw for a string.
+  const isAsync = typeof iterable === "object" && Symbol.asyncIterator in iterable;
   const iterator = isAsync ? iterable[Symbol.asyncIterator]() : (iterable as Iterable<E>)[Symbol.iterator]();
   const stop = () => iterator.return?.();
   // As in `for await`, a step can be any thenable: a promise of a library, or of another realm.
   return { next: isAsync ? () => Promise.resolve(iterator.next()) : () => iterator.next(), stop };
 }
 
-/** What a loop over results needs from its client. */
+/** What a result stream needs from its client. */
 export interface StreamHost {
-  /** Time. */
+  /** The clock for grace periods. */
   readonly platform: { readonly clock: Clock };
   /** @throws {SchedulerClosed} If the session has ended. */
   checkOpen(): void;
-  /** Disposes of something when the session ends, unless the returned function is called before. */
+  /** Disposes of `resource` when the session ends. The returned function cancels that. */
   own(resource: Disposable): () => void;
 }
 
-/** Lets a loop wait until something has changed. */
+/** A condition variable: lets a loop wait until something has changed. */
 export class Change {
   #next: PromiseWithResolvers<void> = Promise.withResolvers();
 
@@ -99,17 +101,17 @@ export class Change {
     return this.#next.promise;
   }
 
-  /** Ends all waits. */
+  /** Wakes all waiters. */
   tell(): void {
     this.#next.resolve();
     this.#next = Promise.withResolvers();
   }
 
   /**
-   * Like `next`, but the end of the session counts as a change. The session knows of the loop only meanwhile,
-   * so that one which the program has dropped can be collected.
+   * Like `next`, but also resolves when the session ends. The session refers to the loop only during this
+   * wait, so that an abandoned stream can be garbage collected.
    *
-   * @throws {SchedulerClosed} If the session has ended before.
+   * @throws {SchedulerClosed} If the session has already ended.
    */
   async orEndOf(host: StreamHost): Promise<void> {
     host.checkOpen();

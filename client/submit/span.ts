@@ -1,5 +1,5 @@
 /**
- * Spans: a name for tasks that belong together (`distributed/spans.py`).
+ * Spans, which group related tasks under a name (`distributed/spans.py`).
  *
  * @module
  */
@@ -19,9 +19,9 @@ import { systemIds } from "../../internal/ids.ts";
  * ```
  */
 export class TaskSpan {
-  /** The names of the spans around it, from the outside in, then its own. */
+  /** The names of the enclosing spans, outermost first, then this span's name. */
   readonly name: readonly string[];
-  /** Their ids, in the same order. */
+  /** The ids of the same spans, in the same order. */
   readonly ids: readonly string[];
 
   /** Use {@linkcode span}. */
@@ -30,7 +30,7 @@ export class TaskSpan {
     this.ids = ids;
   }
 
-  /** Returns a span within this one. */
+  /** Returns a child span of this one. */
   span(name: string): TaskSpan {
     checkArgument("TaskSpan.span", "name", name, NAME);
     return new TaskSpan([...this.name, name], [...this.ids, systemIds.uuid()]);
@@ -39,15 +39,15 @@ export class TaskSpan {
 
 const NAME: Kind = text(1, 200);
 
-/** What the option `span` takes. */
+/** Validator for the `span` option. */
 export const SPAN: Kind = {
   wanted: 'what span("name") returns',
   accepts: (value) => value instanceof TaskSpan,
 };
 
 /**
- * Returns a new span: tasks that are submitted with it belong together. Their sums are in
- * `client.performanceMetrics()`, and with Dask's own scheduler on its dashboard. Source:
+ * Returns a new span, which groups the tasks that are submitted with it. Its totals appear in
+ * `client.performanceMetrics()`, or on the dashboard of Dask's Python scheduler. Source:
  * https://distributed.dask.org/en/stable/spans.html
  *
  * ```ts

@@ -1,5 +1,6 @@
 /**
- * Futures in nested structures. Nothing here recurses: data can be nested deeper than the stack is.
+ * Finds and replaces Futures in nested data. Nothing here is recursive, because data can be nested deeper
+ * than the call stack allows.
  *
  * @module
  */
@@ -29,24 +30,24 @@ export interface ReplaceOptions {
   readonly paths?: boolean;
 }
 
-/** For those who don't look at paths. To make them takes quadratic time in a linked list. */
+/** Options for callers that don't need paths. Building paths takes quadratic time in a linked list. */
 export const WITHOUT_PATHS: ReplaceOptions = { paths: false };
 
 /**
  * Returns `value` with every Future replaced by the result of `replace`, in order. Futures can be in arrays,
  * plain objects, Sets and values of Maps, at any depth; other objects are opaque. Only containers with
- * Futures inside are copied. The copy has the same shape: an object that occurs twice, or in itself, does so
- * in the copy, and its Futures are replaced once.
+ * Futures inside are copied. Shared and cyclic references are preserved in the copy, and their Futures are
+ * replaced once.
  *
- * @throws {TypeError} If a Future is a property of another object, or a key of a Map, or if there is a
- * promise; the message has the path.
- * @throws {MessageTooLarge} If paths are needed, and are too long together.
+ * @throws {TypeError} If a Future is a property of an opaque object or a key of a Map, or if `value` contains
+ * a promise; the message has the path.
+ * @throws {MessageTooLarge} If paths are needed, and their total length exceeds the limit.
  */
 export function replaceFutures(value: unknown, replace: Replace, options: ReplaceOptions = {}): unknown {
   return replaceHandles(value, isFuture, replace, options);
 }
 
-/** Same as {@linkcode replaceFutures} for other objects that stand for results. */
+/** Like {@linkcode replaceFutures}, for any kind of handle, such as delayed tasks. */
 export function replaceHandles<Handle extends object>(
   value: unknown,
   isHandle: IsHandle<Handle>,
@@ -62,7 +63,7 @@ export function replaceHandles<Handle extends object>(
   return hasHandles(value, isHandle) ? new Walk(isHandle, replace, options).from(value) : value;
 }
 
-/** Returns a path as text: `value.rows[0]`. */
+/** Formats a path, such as `value.rows[0]`. */
 export function pathText(root: string, path: readonly PathStep[]): string {
   let text = root;
   for (const step of path) text += typeof step === "number" ? `[${step}]` : `.${step}`;
@@ -74,26 +75,29 @@ function isFlat(value: unknown, isHandle: IsHandle<object>): boolean {
   return typeof value !== "object" || value === null || isHandle(value);
 }
 
-/** The parts of an object that can be Futures, or have some inside. */
+/** The children of a container, which can be Futures or contain some. */
 interface Parts {
   /** Values, in order. */
   readonly values: readonly unknown[];
-  /** Their names, if they are properties. */
+  /** The property names, if the container is an object. */
   readonly names?: readonly string[];
-  /** Their keys, if they are entries of a Map. */
+  /** The keys, if the container is a Map. */
   readonly keys?: readonly unknown[];
 }
 
 const NO_PARTS: Parts = { values: [] };
-/** A longer array can have so many holes that there is no time to look at each index. */
+/**
+ * Longer arrays are checked for holes first, because visiting each index of a sparse array could take too
+ * long.
+ */
 const DENSE_MAX = 65_536;
 /**
- * Steps in the paths of all handles; a linked list can have billions. It is the default of
- * `distributed.comm.limits.message-values`, and holds also where a link would take more.
+ * Maximum total number of steps in the paths of all handles; a linked list can have billions. It equals the
+ * default of `distributed.comm.limits.message-values`, and applies even if a connection allows more.
  */
 const STEPS_MAX = 10_000_000;
 
-/** Returns the parts of a container; undefined if the object is opaque. */
+/** Returns the children of a container; undefined if the object is opaque. */
 function partsOf(object: object): Parts | undefined {
   if (Array.isArray(object)) {
     if (isFloatList(object)) return NO_PARTS;
@@ -111,7 +115,7 @@ function propertiesOf(object: object): Parts {
   return { names, values: names.map((name) => (object as Readonly<Record<string, unknown>>)[name]) };
 }
 
-/** Whether there is a handle, or something else that {@linkcode Walk} refuses. Most data has neither. */
+/** Whether `value` contains a handle, or anything that {@linkcode Walk} refuses. Most data has neither. */
 function hasHandles(value: object, isHandle: IsHandle<object>): boolean { // hot: per task with data
   const seen = new Set([value]);
   for (const object of seen) {
@@ -134,19 +138,21 @@ interface Node {
   readonly parts: Parts;
   readonly parent: Node | undefined;
   readonly index: number;
-  /** Number of containers around it. */
+  /** Number of enclosing containers. */
   readonly depth: number;
-  /** Whether it is a Set, or inside of one. */
+  /** Whether the container is a Set, or inside one. */
   readonly isInSet: boolean;
-  /** Number of parts that were visited. */
+  /** Number of children visited so far. */
   visited: number;
   /** Replacements, each with its index. */
   readonly replaced: { readonly index: number; readonly value: unknown }[];
-  /** Containers inside, each with its index. */
+  /** Child containers, each with its index. */
   readonly inside: (readonly [number, Node])[];
 }
 
-/** Replaces handles, in two steps: the first finds them, the second copies what leads to them. */
+/**
+ * Replaces handles in two passes: the first finds them, the second copies the containers that lead to them.
+ */
 class Walk<Handle extends object> {
   readonly #isHandle: IsHandle<Handle>;
   readonly #replace: (handle: Handle, path: readonly PathStep[]) => unknown;
@@ -180,7 +186,7 @@ class Walk<Handle extends object> {
     return (first && copies.get(first)) ?? value;
   }
 
-  /** Visits a part of a container. Returns its node if it is a container that was not visited yet. */
+  /** Visits a child of a container. Returns its node if it is a container that was not visited yet. */
   #visit(part: unknown, parent: Node, index: number): Node | undefined {
     if (typeof part !== "object" || part === null) return undefined;
     if (this.#isHandle(part)) {
@@ -277,7 +283,9 @@ function pathTo(node: Node, index: number): PathStep[] {
   return path;
 }
 
-/** Elements of a sparse array are listed by name, and are still found by number. */
+/**
+ * Returns the path step for a child. Elements of a sparse array are listed by name, but get a numeric step.
+ */
 function stepOf({ container, parts }: Node, index: number): PathStep {
   const name = parts.names?.[index];
   if (name === undefined) return index;
@@ -288,8 +296,8 @@ function stepOf({ container, parts }: Node, index: number): PathStep {
 function copyOf(container: object): object {
   const prototype = Object.getPrototypeOf(container) as object | null;
   if (Array.isArray(container)) {
-    const copy = container.slice(); // keeps holes, but only elements
-    // The names of many elements take long to make.
+    const copy = container.slice(); // keeps holes, but drops named properties
+    // Fast path: listing the keys of a long array is slow.
     if (!container.includes(undefined) && Object.values(container).length === container.length) return copy;
     const names = Object.keys(container);
     return names.length > 0 && !(String(names.at(-1)) in copy) ? Object.assign(copy, container) : copy;

@@ -43,13 +43,13 @@ import { checkIterables, zip } from "./zip.ts";
 const logger = getLogger("distributed.client");
 
 const NO_ARGUMENTS = new Uint8Array(0);
-/** One object for all functions, so that the outbox need not compare those of each task. */
+/** Shared by all tasks without options, so that the outbox can compare annotations by identity. */
 const NO_ANNOTATIONS: GraphAnnotations = {};
 const NO_STATES: readonly KeyState[] = [];
 
 const warnedOfImpurity = new WeakSet<NamedFunctionBody>();
 
-/** Warns once if a function that is pure only by default does not look so. */
+/** Warns once if a function is treated as pure by default, but looks impure. */
 export function warnOfImpurity(fn: NamedFunctionBody): void { // hot: per task
   const call = fn.impurity;
   if (call === undefined || warnedOfImpurity.has(fn)) return;
@@ -60,47 +60,47 @@ export function warnOfImpurity(fn: NamedFunctionBody): void { // hot: per task
   );
 }
 
-/** A function that is sent. */
+/** A function that is sent to workers. */
 type TaskFunction = (...args: never[]) => unknown;
 
-/** A task that can be sent. */
+/** A serialized task, ready to be sent. */
 interface PreparedTask {
   readonly row: TaskRow;
-  /** Bytes of its arguments. */
+  /** Size of the arguments in bytes. */
   readonly nbytes: number;
-  /** What this client knows of the results that it takes. */
+  /** This client's states of the task's inputs. */
   readonly inputs: readonly KeyState[];
 }
 
-/** Arguments of a task, with placeholders for the results that it takes. */
+/** The arguments of a task, with placeholders for its inputs. */
 export interface LinkedArguments {
   /** The arguments. */
   readonly args: readonly unknown[];
-  /** Places of results in `args`. */
+  /** The key and path of each input in `args`. */
   readonly references: readonly Reference[];
-  /** What this client knows of these results; what other clients of the scheduler want is not known here. */
+  /** This client's states of the inputs. Futures of other clients are not included. */
   readonly inputs: readonly KeyState[];
 }
 
 /** What a submitter needs from its client. */
 export interface SubmitHost extends StreamHost, CancellationHost, UploadHost {
-  /** Time, and the source of random keys. */
+  /** Clock, and the source of random keys. */
   readonly platform: Pick<Platform, "clock" | "ids">;
-  /** Scheduler that gets the tasks. */
+  /** Address of the scheduler that receives the tasks. */
   readonly schedulerAddress: Address;
-  /** Whether payloads must be copied, because the cluster is in this program. */
+  /** Whether payloads must be copied, because the cluster runs in this process. */
   readonly sharesMemory: boolean;
-  /** How large a message to the scheduler may be. */
+  /** Size limits for messages to the scheduler. */
   readonly limits: MessageLimits;
-  /** Warns of arguments that are better scattered. */
+  /** Warns about arguments that should be scattered instead. */
   readonly largeArguments: LargeArguments;
-  /** What tasks were submitted with. */
+  /** The definitions of submitted tasks, for warnings about conflicting resubmissions. */
   readonly knownTasks: KnownTasks;
-  /** Makes the spans of submitted tasks, if they are wanted. */
+  /** Creates tracing spans for submitted tasks, if tracing is on. */
   readonly spans?: Pick<SubmitSpans, "mark"> | undefined;
-  /** Returns the state of a key that the client wants. */
+  /** Returns the state of a key that the client holds a Future of. */
   get(key: Key): KeyState | undefined;
-  /** Calls a function when tasks that were just submitted are on their way, or the session ends. */
+  /** Defers a function until the tasks that were just submitted have been sent, or the session ends. */
   readonly later: Later;
   /** Registers a Future of a task that takes the results of `inputs`, and that `signal` may cancel. */
   submit(
@@ -110,7 +110,7 @@ export interface SubmitHost extends StreamHost, CancellationHost, UploadHost {
     inputs: readonly KeyState[],
     signal?: AbortSignal,
   ): KeyState;
-  /** Takes back the registration of Futures that were never made. */
+  /** Releases key references for which no Future was created. */
   release(states: readonly KeyState[]): void;
   /** Registers a Future of a key that is on the cluster. */
   desire(key: Key, signal?: AbortSignal): KeyState;
@@ -118,14 +118,14 @@ export interface SubmitHost extends StreamHost, CancellationHost, UploadHost {
   future<T>(state: KeyState): Future<T>;
 }
 
-/** Submits with one set of options. */
+/** Submits tasks with one set of options. */
 export class TaskSubmitter {
   #host: SubmitHost;
   #key: string | undefined;
   #isPure: boolean | undefined;
   #hasOptions: boolean;
   #annotations: GraphAnnotations;
-  /** For the tokens of pure tasks; empty if none were given. */
+  /** The permissions as JSON, which are part of a pure task's token; empty if none were given. */
   #permissionsText: string;
   #cancellation: Cancellation | undefined;
   #refusal: Refusal;
@@ -138,8 +138,8 @@ export class TaskSubmitter {
   };
 
   /**
-   * @param isActor Whether the tasks make actors.
-   * @throws {TypeError} If an option is unknown or has a wrong value.
+   * @param isActor Whether the tasks create actors.
+   * @throws {TypeError} If an option is unknown or has an invalid value.
    */
   constructor(host: SubmitHost, options: TaskOptions, isActor = false) {
     checkTaskOptions(options);
@@ -162,10 +162,10 @@ export class TaskSubmitter {
   }
 
   /**
-   * Submits a task of a graph. The caller makes a Future of it, or releases it.
+   * Submits a task of a graph. The caller must wrap the state in a Future, or release it.
    *
-   * @param token End of its key, if it is not pure. As for `map`, that begins with the key that was given.
-   * Without a token the key that was given is the whole one.
+   * @param token The key suffix if the task is impure. With a token, the `key` option is a prefix, as for
+   * `map`; without one, it is the whole key.
    */
   submitPart(fn: TaskFunction, args: LinkedArguments, token: string | undefined): KeyState { // hot: per task
     this.#checkOpen();
@@ -174,7 +174,7 @@ export class TaskSubmitter {
     return this.#register(body, this.#prepare(body, args, isMapped, token), isMapped);
   }
 
-  /** Asks for the result that a Future holds once more. The caller makes a Future of it. */
+  /** Creates another reference to the key of `future`. The caller wraps it in a Future. */
   desireAgain(future: Future<unknown>): KeyState {
     const inputs = ownStates(this.#host, [future]);
     const inherited = inheritedSignal(inputs);
@@ -223,7 +223,7 @@ export class TaskSubmitter {
       const submit = (args: readonly unknown[]) => this.#send(body, prepare(args), true);
       return new MapStream(this.#host, sources, submit, pace, this.#cancellation?.signal);
     }
-    // All rows are made before the first is sent: if one can't be, no task runs.
+    // Serialize all rows before sending the first, so that no task runs if one of them fails.
     return zip(iterables as readonly Iterable<unknown>[], this.#elementsOf(body))
       .map((row) => this.#send(body, row, true));
   }
@@ -247,7 +247,10 @@ export class TaskSubmitter {
     this.#cancellation?.signal.throwIfAborted();
   }
 
-  /** Returns what prepares one task after the other. Its errors name the element that can't be sent. */
+  /**
+   * Returns a function that prepares the task for each successive element. Its errors include the element's
+   * index.
+   */
   #elementsOf(body: NamedFunctionBody, pace?: UploadPace): (args: readonly unknown[]) => PreparedTask {
     let index = 0;
     return (args) => { // hot: per task
@@ -268,7 +271,7 @@ export class TaskSubmitter {
   }
 
   #linked(given: readonly unknown[]): LinkedArguments { // hot: per task
-    this.#checkOpen(); // says more than that the Futures of a closed client are of no use
+    this.#checkOpen(); // first, because "client is closed" is a better error than "Future is unusable"
     const { args, references, futures } = extractFutures(given, this.#refusal);
     return { args, references, inputs: ownStates(this.#host, futures) };
   }
@@ -331,7 +334,7 @@ export class TaskSubmitter {
   }
 }
 
-/** Returns the states of those Futures that are of `host`. */
+/** Returns the states of the Futures that belong to `host`. */
 export function ownStates(host: object, futures: readonly Future<unknown>[]): readonly KeyState[] {
   if (futures.length === 0) return NO_STATES; // hot: per task
   return futures.filter((future) => ownerOf(future) === host).map(stateOf);

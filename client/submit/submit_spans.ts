@@ -1,6 +1,6 @@
 /**
- * Spans of what a client submits. Tasks that are submitted in one turn below one span of the program are sent
- * together, and have one span together.
+ * Tracing spans for task submission. Tasks that are submitted in one event-loop turn under the same parent
+ * span are sent together, and share one span.
  *
  * @module
  */
@@ -11,33 +11,33 @@ import { SpanKind } from "../../runtime/telemetry/api.ts";
 
 type Notes = GraphAnnotations["own"];
 
-/** Tasks of one turn. */
+/** The span of the tasks from one event-loop turn. */
 interface Submission extends OpenSpan {
   /** Number of tasks. */
   count: number;
-  /** Annotations with the identity of the span, by those without. */
+  /** Annotations with the span's `traceparent` added, by the original annotations. */
   readonly marked: Map<Notes, Notes>;
 }
 
-/** Makes the spans of one client. */
+/** Creates the tracing spans of one client. */
 export class SubmitSpans {
   readonly #tracing: Tracing;
-  /** By the span of the program. */
+  /** Open submissions, by the parent span in user code. */
   readonly #open = new Map<unknown, Submission>();
 
   private constructor(tracing: Tracing) {
     this.#tracing = tracing;
   }
 
-  /** Returns undefined if no spans are wanted. */
+  /** Returns undefined if tracing is off. */
   static open(): SubmitSpans | undefined {
     const tracing = Tracing.open();
     return tracing === undefined ? undefined : new SubmitSpans(tracing);
   }
 
   /**
-   * Returns the annotations of a task with the identity of its span. A program that names another one in its
-   * own annotations has its way.
+   * Returns a task's annotations with the `traceparent` of its span. A `traceparent` that user code has set
+   * is kept.
    */
   mark(name: string, annotations: GraphAnnotations): GraphAnnotations {
     const { own } = annotations;
@@ -57,7 +57,7 @@ export class SubmitSpans {
     let marked = submission.marked.get(own);
     if (marked === undefined) {
       marked = { ...own, traceparent: submission.traceparent };
-      submission.marked.set(own, marked); // one object, by which tasks are found to belong together
+      submission.marked.set(own, marked); // reuse one object: the outbox groups tasks by its identity
     }
     return { ...annotations, own: marked };
   }

@@ -19,30 +19,31 @@ import { checkRetries, RETRIES, retryAnnotations, type RetryPolicy } from "./ret
 import { SPAN, type TaskSpan } from "./span.ts";
 
 /**
- * Where and how tasks run; see `Client.with`. The options apply to new tasks: a task with the same key that a
- * client already needs keeps its own.
+ * Where and how tasks run; see `Client.with`. The options apply to new tasks: if a client already holds a
+ * task with the same key, that task keeps its options.
  *
  * `scatter` uses `key`, `pure` (as its `hash`), `signal`, and `workers` unless other workers are allowed.
- * `gather` uses `signal`. `run` uses `workers`, `timeout` and `signal`. For `actor` they apply to the task
- * that makes it; `permissions` count for its calls, too, and `timeout` and `signal` end the wait for each.
+ * `gather` uses `signal`. `run` uses `workers`, `timeout` and `signal`. For `actor` the options apply to the
+ * task that creates it; `permissions` also apply to its method calls, and `timeout` and `signal` limit the
+ * wait for each call.
  */
 export interface TaskOptions {
   /**
-   * Key of the task, unique in the cluster; for `map` and `scatter` the beginning of the keys. Default: the
-   * function's name, followed by a hash of the function and its arguments if `pure`, else by random
+   * Key of the task, unique in the cluster; for `map` and `scatter`, the prefix of the keys. Default: the
+   * function's name, followed by a hash of the function and its arguments if `pure`, otherwise by random
    * characters.
    */
   key?: string;
   /**
    * Whether the function returns the same result for the same arguments. If so, calls with the same arguments
    * share one key and are computed once, as long as a client needs the result. Set it to `false` for
-   * functions that are random, depend on time, or have effects. Default: true, unless an actor is among the
-   * arguments.
+   * functions that are random, depend on time, or have side effects. Default: true, unless an actor is among
+   * the arguments.
    */
   pure?: boolean;
   /**
    * Addresses, names or hosts of the workers that may run the tasks. Default: any. Write addresses and hosts
-   * as `schedulerInfo` has them: unlike in Dask, a host name is not resolved.
+   * as `schedulerInfo` lists them: unlike in Dask, a host name is not resolved.
    */
   workers?: readonly string[];
   /** Whether other workers may run the tasks if none of `workers` can. Default: false. */
@@ -50,44 +51,44 @@ export interface TaskOptions {
   /** Tasks with a higher number run earlier. Default: 0. */
   priority?: number;
   /**
-   * Number of times that a failing task is run again, at once; or a {@linkcode RetryPolicy}, which waits in
-   * between, and can leave out errors that would come again. Default: 0.
+   * Number of times that a failing task is retried immediately; or a {@linkcode RetryPolicy}, which adds
+   * back-off and can restrict retries to certain errors. Default: 0.
    */
   retries?: number | RetryPolicy;
   /**
-   * Abstract resources that each task needs while it runs, such as `{ GPU: 1 }`. Only workers that have them
-   * run it, as long as enough is free (`resources` of `Worker.start`, `--resources`). Amounts may be
-   * fractions. A task also takes a thread, so ten with `{ GPU: 0.1 }` run at once only on ten threads.
-   * Default: none.
+   * Abstract resources that each task needs while it runs, such as `{ GPU: 1 }`. A task runs only on a worker
+   * that has enough of them free (`resources` of `Worker.start`, `--resources`). Amounts may be fractions. A
+   * task also occupies a thread, so ten tasks with `{ GPU: 0.1 }` run at once only on ten threads. Default:
+   * none.
    */
   resources?: Readonly<Record<string, number>>;
   /**
-   * How long a run of a task may take: milliseconds, or a text such as `"30s"`. It counts from the moment
-   * when the function begins on a worker. Then `currentTask().signal` is aborted, and if the function does
-   * not end within a second (`distributed.worker.cancel-grace`), it is stopped. The task fails with a
+   * Time limit for one run of a task: milliseconds, or a string such as `"30s"`, counted from when the
+   * function starts on a worker. At the limit `currentTask().signal` is aborted, and if the function does not
+   * return within a second (`distributed.worker.cancel-grace`), it is stopped. The task fails with a
    * {@linkcode TaskTimeoutError}, or runs again if it has `retries`. Default: no limit.
    *
-   * For a call of an actor it counts from the call, fails with a `TimeoutError`, and does not stop the
-   * method.
+   * For an actor's method, the limit is counted from the call. The call fails with a `TimeoutError`, and the
+   * method is not stopped.
    */
   timeout?: number | string;
   /**
-   * What the tasks may do, as Deno's permissions: `"none"`, a text such as `"read=/data,net=example.com"`, or
-   * an object such as `{ read: ["/data"] }`. A task that asks for more than its worker allows fails, and so
-   * does one whose worker has no processes for tasks. Pure tasks with other permissions have other keys.
-   * Functions of Python refuse it. Default: what the worker allows.
+   * The Deno permissions of the tasks: `"none"`, a string such as `"read=/data,net=example.com"`, or an
+   * object such as `{ read: ["/data"] }`. A task fails if it requests more than its worker allows, or if its
+   * worker does not run tasks in processes. Pure tasks with different permissions have different keys. Not
+   * supported for Python functions. Default: all that the worker allows.
    */
   permissions?: TaskPermissions;
   /**
-   * Notes about the tasks, as JSON can hold them. They stay with the tasks, appear in dumps of the
-   * cluster's state, and are sent to Python's workers. Default: none.
+   * Custom JSON metadata for the tasks. It stays with the tasks, appears in cluster dumps, and is sent to
+   * Python workers. Default: none.
    */
   annotations?: Readonly<Record<string, unknown>>;
-  /** What the tasks belong to; see {@linkcode span}. Default: nothing. */
+  /** The span that the tasks belong to; see {@linkcode span}. Default: none. */
   span?: TaskSpan;
   /**
-   * When it is aborted, the tasks that have not ended are cancelled, and those that were given their Futures.
-   * A task goes on for others that have submitted it without this signal.
+   * Aborting it cancels the tasks that have not ended, and the tasks that were given their Futures. A task
+   * continues for other callers that submitted it without this signal.
    */
   signal?: AbortSignal;
 }
@@ -114,9 +115,9 @@ const OPTIONS: Kinds<TaskOptions> = {
 };
 
 /**
- * Checks options from a program.
+ * Validates task options from user code.
  *
- * @throws {TypeError | RangeError} If one is unknown or has a wrong value; the message names it.
+ * @throws {TypeError | RangeError} If an option is unknown or has an invalid value; the message names it.
  */
 export function checkTaskOptions(options: TaskOptions, what = "Client.with"): void {
   checkOptions(what, options, OPTIONS);
@@ -127,8 +128,8 @@ export function checkTaskOptions(options: TaskOptions, what = "Client.with"): vo
 }
 
 /**
- * Returns `options`, with those of `own` in their place. One that is undefined replaces nothing. Lists and
- * records are copied, as the program may change them later.
+ * Returns `options` overridden by the defined fields of `own`. Arrays and objects are copied, because user
+ * code may mutate them later.
  */
 export function mergeOptions(options: TaskOptions, own: TaskOptions): TaskOptions {
   const given = Object.entries(own).filter(([, value]) => value !== undefined);
@@ -136,18 +137,18 @@ export function mergeOptions(options: TaskOptions, own: TaskOptions): TaskOption
   const merged: TaskOptions = { ...options, ...Object.fromEntries(copied) };
   const { retries } = own;
   if (typeof retries !== "object") return merged;
-  // Not as plain data: a policy can name classes.
+  // Not copied through JSON, because a policy can contain classes.
   return { ...merged, retries: { ...retries, ...retries.errors && { errors: [...retries.errors] } } };
 }
 
 const COPIED: readonly string[] = ["workers", "resources", "permissions", "annotations"];
 
-/** Copies plain data. Unlike `structuredClone` it takes proxies, too. */
+/** Copies JSON data. Unlike `structuredClone`, this also accepts proxies. */
 function copyOf(data: unknown): unknown {
   return JSON.parse(JSON.stringify(data));
 }
 
-/** Returns the options of a call that ends by a submitter's signal, too. */
+/** Returns `options` with a signal that is also aborted by the submitter's `signal`. */
 export function withSignal<Options extends { readonly signal?: AbortSignal }>(
   options: Options,
   signal: AbortSignal | undefined,
@@ -158,7 +159,7 @@ export function withSignal<Options extends { readonly signal?: AbortSignal }>(
 }
 
 /**
- * Returns the annotations of options for the scheduler. There is one object per set of options: tasks that
+ * Converts task options to annotations for the scheduler. There is one object per set of options: tasks that
  * share it share a message.
  */
 export function annotationsOf(options: TaskOptions): GraphAnnotations {

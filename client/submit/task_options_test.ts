@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { annotationsOf, checkTaskOptions } from "./task_options.ts";
 
-Deno.test("annotationsOf keeps a program's own notes apart, as they were when they were given", () => {
+Deno.test("annotationsOf keeps a snapshot of user annotations in a separate field", () => {
   const annotations = { team: "risk", run: { id: 7, tags: ["a", null, true] } };
   const given = annotationsOf({ priority: 1, annotations });
   annotations.run.tags.push("later");
@@ -9,7 +9,7 @@ Deno.test("annotationsOf keeps a program's own notes apart, as they were when th
   assertEquals(annotationsOf({ annotations: {} }), {});
 });
 
-Deno.test("checkTaskOptions refuses notes that JSON can't hold, large ones, and names that have a meaning", () => {
+Deno.test("checkTaskOptions refuses annotations that are not JSON, are too large, or use reserved names", () => {
   const circle: Record<string, unknown> = {};
   circle["self"] = circle;
   const wrong: Readonly<Record<string, unknown>>[] = [

@@ -20,13 +20,16 @@ import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { splitFrame } from "../../protocol/framing/payload.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 
-/** Bytes that are hashed in one call. This bounds the time between pauses, and does not affect keys. */
+/**
+ * Number of bytes hashed per call. This bounds the time between event-loop yields, and does not affect keys.
+ */
 const PIECE_BYTES = 256 * 1024;
 
 /**
- * Token of a pure task.
+ * Returns the token of a pure task.
  *
- * @param permissions Text of the permissions that it was given, if any. With others it is another task.
+ * @param permissions The task's permissions as a string, if it has any. Different permissions give a
+ * different token.
  */
 export function taskToken(
   fn: FunctionHash,
@@ -45,7 +48,7 @@ export function valueToken(value: Serialized): string {
   return tokenOf(shapeOf(value), value.frames, "");
 }
 
-/** The same token as {@linkcode valueToken}, but the program goes on meanwhile: a gigabyte takes a second. */
+/** Like {@linkcode valueToken}, but yields to the event loop between chunks: a gigabyte takes a second. */
 export async function valueTokenInTurns(value: Serialized, signal: AbortSignal | undefined): Promise<string> {
   const began = performance.now();
   const hash = createHash("sha256").update(shapeOf(value));
@@ -57,12 +60,12 @@ export async function valueTokenInTurns(value: Serialized, signal: AbortSignal |
   return hash.digest("hex").slice(0, TOKEN_LENGTH);
 }
 
-/** Names that a program may choose for keys; a dash and a token follow. */
+/** Validator for user-chosen key prefixes, which are followed by a dash and a token. */
 export const KEY_PREFIX: Kind = keyKind(KEY_MAX - 1 - TOKEN_LENGTH);
 
 /** Joins a key from a name and, if there is one, a token. */
 export function keyOf(name: string, token?: string): Key { // hot: per task
-  // `join` makes a text in one piece. That of a template stays in parts, and each reader pays for it.
+  // `join` creates a flat string. A template literal creates a V8 rope, which is slower for every reader.
   return (token === undefined ? name : [name, token].join("-")) as Key;
 }
 
@@ -73,7 +76,9 @@ function tokenOf(head: string, frames: readonly Uint8Array[], tail: string): str
   return hash.digest("hex").slice(0, TOKEN_LENGTH);
 }
 
-/** Has the lengths, too, so that the same bytes with other boundaries have another hash. */
+/**
+ * Describes a value's header and frame lengths, so that the same bytes in different frames hash differently.
+ */
 function shapeOf({ header, frames }: Serialized): string {
   return JSON.stringify([header["serializer"], header["type"], header["sub-header"], frames.map(byteLength)]);
 }

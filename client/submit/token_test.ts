@@ -73,7 +73,7 @@ Deno.test("taskToken of long arguments is their plain SHA-256", () => {
   assertEquals(taskToken(F, args, []), "1658734f8f4d9cfb7ae7e8a456de619a"); // made in Python, by docs/wire.md
 });
 
-Deno.test("valueTokenInTurns tells values apart by any piece, as valueToken does", async () => {
+Deno.test("valueTokenInTurns detects a difference in any chunk, as valueToken does", async () => {
   const piece = 256 * 1024;
   const length = 5 * piece + 8;
   const marked = (at: number) => new Uint8Array(length).fill(1, at, at + 1);

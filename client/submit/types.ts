@@ -1,17 +1,17 @@
 /**
- * Types for Futures in place of values, and for their results.
+ * Type-level helpers that substitute Futures for values, and results for Futures.
  *
  * @module
  */
 
 import type { Future } from "../futures/future.ts";
 
-/** Whether an array has a type for each place, or for those at its begin or its end. */
+/** Whether an array type is a tuple: it has a type for each position, or for its first or last positions. */
 export type IsTuple<T extends readonly unknown[]> = number extends T["length"]
   ? T extends readonly [unknown, ...unknown[]] | readonly [...unknown[], unknown] ? true : false
   : true;
 
-/** Values that tasks get as a whole: no Futures are searched in them. */
+/** Values that are passed to tasks as they are, without searching them for Futures. */
 export type WholeValue =
   | string
   | number
@@ -26,16 +26,16 @@ export type WholeValue =
   | ((...args: never[]) => unknown);
 
 /**
- * Values that tasks get as a whole.
+ * Values that are passed to tasks as they are.
  *
  * @deprecated Use {@linkcode WholeValue}.
  */
 export type Opaque = WholeValue;
 
-// Below, an array that is no tuple has a case of its own: TypeScript takes `X[]` apart only as far as it has
-// to. Else types that contain themselves, such as that of all JSON, would have no end.
+// Below, arrays that are not tuples have their own case, because TypeScript expands `X[]` lazily. Otherwise
+// recursive types, such as that of all JSON, would expand forever.
 
-// Tuples are always taken apart, so below three of them, one in the other, the places are not told apart.
+// Tuples are always expanded eagerly, so tuples nested more than three deep are treated as arrays.
 
 /** `T`, or a Future of `T`, or `T` with Futures instead of nested values. */
 export type Unresolved<T, Tuples extends readonly 0[] = [0, 0, 0]> =
@@ -64,7 +64,7 @@ export type Resolved<T, Tuples extends readonly 0[] = [0, 0, 0]> = T extends Fut
   : T;
 
 /**
- * As {@linkcode Resolved}, with `undefined` for the results of tasks that failed or were cancelled.
+ * Like {@linkcode Resolved}, with `undefined` for the results of tasks that failed or were cancelled.
  *
  * ```ts
  * import type { Future, ResolvedIfFinished } from "jsr:@dask/distributed";
@@ -103,15 +103,16 @@ export type Gathered<T, Options> = Options extends { readonly errors: "skip" }
 /** Arguments of a task: `P`, in which Futures can stand for values. */
 export type TaskArgs<P extends readonly unknown[]> = { [I in keyof P]: Unresolved<P[I]> };
 
-/** What a function gets for the arguments `A` of `submit`: results in place of Futures. */
+/** The parameters that a function receives for the arguments `A` of `submit`: results in place of Futures. */
 export type ArgsOf<A extends readonly unknown[]> = { -readonly [I in keyof A]: Resolved<A[I]> };
 
-/** Lets `A` pass if `F` takes that many arguments. */
+/** `unknown` if `F` accepts as many arguments as `A` has, otherwise `never`. */
 export type Fitting<A extends readonly unknown[], F extends (...args: never[]) => unknown> =
   A["length"] extends Parameters<F>["length"] ? unknown : never;
 
 /**
- * What a function gets for one element of each of the iterables `I` of `map`: results in place of Futures.
+ * The parameters that a function receives from the iterables `I` of `map`: one element of each, with results
+ * in place of Futures.
  */
 export type RowOf<I extends readonly unknown[]> = {
   -readonly [N in keyof I]: I[N] extends Iterable<infer V> | AsyncIterable<infer V> ? Resolved<V> : never;
@@ -120,7 +121,7 @@ export type RowOf<I extends readonly unknown[]> = {
 /** Arguments of `map`: for each parameter an iterable of its values, or of Futures of them. */
 export type MapArgs<P extends readonly unknown[]> = { [I in keyof P]: Iterable<Unresolved<P[I]>> };
 
-/** As {@linkcode MapArgs}, of which some arrive over time, such as a `ReadableStream`. */
+/** Like {@linkcode MapArgs}, but iterables may be async, such as a `ReadableStream`. */
 export type MapStreamArgs<P extends readonly unknown[]> = {
   [I in keyof P]: Iterable<Unresolved<P[I]>> | AsyncIterable<Unresolved<P[I]>>;
 };

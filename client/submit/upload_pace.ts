@@ -1,22 +1,24 @@
 /**
- * Keeps a stream from reading its source faster than the scheduler takes the tasks. A file is read faster
- * than it is sent, and a link ends if a GiB waits for it.
+ * Backpressure that keeps a stream from reading its source faster than the scheduler receives the tasks. A
+ * file is read faster than it is sent, and a connection is closed if 1 GiB is queued for it.
  *
  * @module
  */
 
-/** Bytes of arguments after which a stream waits. They take much longer to send than a round trip. */
+/**
+ * Unacknowledged argument bytes at which a stream waits. Sending them takes much longer than a round trip.
+ */
 const UNHEARD_BYTES = 64 * 2 ** 20;
 
 /** What an {@linkcode UploadPace} needs from its client. */
 export interface UploadHost {
   /** Whether the scheduler is Dask's own. */
   readonly isPython: boolean;
-  /** Resolves when the scheduler has answered all that was said, or is gone. */
+  /** Resolves when the scheduler has acknowledged all messages sent so far, or is gone. */
   answered(options: undefined): Promise<void>;
 }
 
-/** Counts the arguments of one stream. */
+/** Counts the unacknowledged argument bytes of one stream. */
 export class UploadPace {
   readonly #host: UploadHost;
   #unheard = 0;
@@ -30,12 +32,15 @@ export class UploadPace {
     return this.#unheard >= UNHEARD_BYTES && !this.#host.isPython;
   }
 
-  /** Notes the arguments of a task. */
+  /** Records the size of a task's arguments. */
   note(nbytes: number): void { // hot: per task
     this.#unheard += nbytes;
   }
 
-  /** Waits until the scheduler has them all. Never rejects: the next submit tells of a closed client. */
+  /**
+   * Waits until the scheduler has acknowledged all tasks. Never rejects: the next submit reports a closed
+   * client.
+   */
   async wait(): Promise<void> {
     this.#unheard = 0;
     await this.#host.answered(undefined).catch(() => {});

@@ -8,9 +8,9 @@ import { wrongArgument } from "../../internal/errors.ts";
 import { described } from "../../internal/options/options.ts";
 
 /**
- * Returns whether `iterables` include an asynchronous one.
+ * Validates the iterables of `map`, and returns whether any of them is async.
  *
- * @throws {TypeError} If one is no iterable, or there is none.
+ * @throws {TypeError} If one is not iterable, or there is none.
  */
 export function checkIterables(what: string, iterables: readonly unknown[]): boolean {
   if (iterables.length === 0) throw wrongArgument(`${what} needs an iterable per parameter of the function`);
@@ -31,7 +31,9 @@ function has(value: unknown, method: symbol): boolean {
     typeof (value as Readonly<Record<symbol, unknown>>)[method] === "function";
 }
 
-/** Returns what `take` makes of each row, before the next is read: a generator may reuse its objects. */
+/**
+ * Zips iterables, and applies `take` to each row before reading the next: a generator may reuse its objects.
+ */
 export function zip<T>(iterables: readonly Iterable<unknown>[], take: (row: unknown[]) => T): T[] {
   const [first] = iterables;
   if (first !== undefined && iterables.length === 1) return Array.from(first, (value) => take([value]));
@@ -42,7 +44,7 @@ export function zip<T>(iterables: readonly Iterable<unknown>[], take: (row: unkn
     for (;;) {
       const row: unknown[] = [];
       for (const iterator of iterators) {
-        open.delete(iterator); // one that ends or throws is not closed
+        open.delete(iterator); // an iterator that finishes or throws must not be closed
         const next = iterator.next();
         if (next.done === true) return rows;
         open.add(iterator);
