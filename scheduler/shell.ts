@@ -374,7 +374,7 @@ export class SchedulerShell {
     await Promise.all([this.#listener?.close(), this.#http?.close()]);
     using deadline = new Deadline(
       { timeout: GOODBYE_MS },
-      () => new TimeoutError("Peers do not read"),
+      () => new TimeoutError("Timed out flushing messages to peers"),
       this.#platform.clock,
     );
     await this.#peers.sayGoodbye(deadline.signal);
@@ -433,7 +433,7 @@ function linksFrom(config: Config): ReturnType<typeof dashboardLinks> {
     return dashboardLinks(config);
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    logger.warning(`The dashboard's own address is told instead: ${error.message}`);
+    logger.warning(`Ignoring the dashboard link template, and using the dashboard's own address: ${error.message}`);
     return undefined;
   }
 }

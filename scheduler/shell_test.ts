@@ -12,7 +12,7 @@ import { Scheduler } from "./scheduler.ts";
 import { SchedulerShell } from "./shell.ts";
 import type { RetireOptions } from "./state/model/retirement.ts";
 
-/** A clock whose time stands still until it is told, and whose timers never run out. */
+/** A clock that advances only when the test sets it, and whose timers never fire. */
 class StoppedClock implements Clock {
   readonly #start = systemClock.time();
   seconds = 0;
@@ -23,7 +23,7 @@ class StoppedClock implements Clock {
   every = (): () => void => () => {};
 }
 
-Deno.test("A refused registration leaves nothing undone of what was due at the same time", async () => {
+Deno.test("A refused registration does not drop other effects that were due at the same time", async () => {
   const clock = new StoppedClock();
   const shell = await SchedulerShell.start({ protocol: "inproc" }, {
     platform: { ...systemPlatform, clock },
@@ -47,7 +47,7 @@ Deno.test("A refused registration leaves nothing undone of what was due at the s
   await shell.close();
 });
 
-Deno.test("Scheduler.retireWorkers refuses what is no list, and goes on", async () => {
+Deno.test("Scheduler.retireWorkers refuses an argument that is not a list, and the scheduler keeps running", async () => {
   await using scheduler = await Scheduler.start({ protocol: "inproc" });
   const wrong: readonly unknown[] = [{ workers: 5 }, { names: "w0" }, { workers: "tls://h:1" }];
   for (const options of wrong) {
@@ -80,15 +80,15 @@ Deno.test("A graph that can't be handled has its tasks cancelled, and the client
     ]),
     [["cancelled-keys", ["a", "b"], true], ["cancelled-keys", ["c"], false]],
   );
-  // A loop of a program can submit many.
+  // User code may submit many invalid graphs in a loop.
   await comm.write([...Array<unknown>(300).fill(graph), { op: "report-key", key: "last" }]);
   while (!JSON.stringify(await comm.read()).includes('["last"]'));
-  // What nobody could be told of ends the stream.
+  // An invalid message without keys to cancel closes the stream.
   await comm.write([{ ...graph, groups: [{ function: "f", tasks: [[null]] }] }]);
   await assertRejects(() => comm.read(), CommClosed);
 });
 
-Deno.test("A worker that goes while its address is tried is not registered", async () => {
+Deno.test("A worker that disconnects during the reachability check is not registered", async () => {
   const dialled = Promise.withResolvers<AbortSignal>();
   const network = {
     ...systemPlatform.network,
@@ -96,7 +96,7 @@ Deno.test("A worker that goes while its address is tried is not registered", asy
       const { promise, reject } = Promise.withResolvers<Comm>();
       signal?.addEventListener("abort", () => reject(signal.reason), { once: true });
       if (signal !== undefined) dialled.resolve(signal);
-      return promise; // where nobody answers, yet
+      return promise; // the address does not answer yet
     },
   };
   const options = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;

@@ -104,7 +104,7 @@ export class Broadcast {
         return [worker, await this.#host.pool.call(address, untyped(String(op)), fields, signal)] as const;
       } catch (cause) {
         signal.throwIfAborted();
-        this.#host.log.about(address, `Cannot pass "${op}" on to ${address}: ${messageOf(cause)}`);
+        this.#host.log.about(address, `Cannot forward "${op}" to ${address}: ${messageOf(cause)}`);
         const error = unreachableError(address, cause);
         if (onError === "raise") throw error;
         if (onError === "ignore") return [worker, NOTHING] as const;

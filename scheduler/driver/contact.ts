@@ -51,7 +51,7 @@ export async function contactFailure(
   const timeout = Math.min(timeoutMs(links.timeout), CONNECT_MS);
   using deadline = new Deadline(
     { signal: AbortSignal.any([signal, gone.signal]), timeout: ANSWER_MS },
-    (ms) => new TimeoutError(`it took the link, and did not answer within ${ms / 1000} s`),
+    (ms) => new TimeoutError(`it accepted the connection, but did not answer within ${ms / 1000} s`),
     clock,
   );
   const options = { ...links, clock, random: () => ids.random(), signal: deadline.signal, timeout };

@@ -4,7 +4,7 @@ import type { Address } from "../../protocol/messages/types/common.ts";
 import type { RegisterWorker } from "../../protocol/messages/requests/membership.ts";
 import { contactFailure } from "./contact.ts";
 
-/** Time passes five times as fast. */
+/** A clock that runs five times as fast as real time. */
 function hasty({ clock, ...platform }: Platform): Platform {
   return {
     ...platform,
@@ -17,7 +17,7 @@ function hasty({ clock, ...platform }: Platform): Platform {
   };
 }
 
-Deno.test("contactFailure tells what is in the way, whatever the time-out of links is", async () => {
+Deno.test("contactFailure reports the underlying connect error, whatever the connect timeout is", async () => {
   const worker = { name: "w", server_id: "w" } as RegisterWorker;
   const { signal } = new AbortController();
   const address = "tcp://127.0.0.1:9" as Address;

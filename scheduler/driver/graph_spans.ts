@@ -25,7 +25,7 @@ export class GraphSpans {
   readonly #clock: Clock;
   readonly #waits = Durations.open(
     "dask_scheduler_task_wait_seconds",
-    "Time from the arrival of a task until a worker was told to run it",
+    "Time from the arrival of a task until it was sent to a worker",
   );
 
   private constructor(tracing: Tracing, clock: Clock) {

@@ -3,7 +3,7 @@ import { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { schedulerSettings } from "./options.ts";
 
-Deno.test("schedulerSettings: options count more than configuration, and that more than what is built in", () => {
+Deno.test("schedulerSettings: options override configuration, which overrides the defaults", () => {
   const built = schedulerSettings({}, new Config());
   assertEquals<unknown>(built.place, { address: "tcp://127.0.0.1:8786", isPlainByDefault: true });
   assertEquals(built.state, {
@@ -100,7 +100,7 @@ Deno.test("schedulerSettings: options count more than configuration, and that mo
   assertEquals<unknown>(given.place, { address: "tcp://:8786", isPlainByDefault: false });
 });
 
-Deno.test("schedulerSettings: certificates choose tls, wherever they come from", () => {
+Deno.test("schedulerSettings selects tls if certificates are given by options or by configuration", () => {
   const config = new Config().with({ "distributed.comm.tls.ca-file": "ca.pem" });
   const tls = { address: "tls://:8786", isPlainByDefault: false };
   assertEquals<unknown>(schedulerSettings({}, config).place, tls);
@@ -123,14 +123,14 @@ for (
   });
 }
 
-Deno.test("schedulerSettings refuses the prefix of a dashboard that there is not", () => {
+Deno.test("schedulerSettings refuses a dashboard prefix without a dashboard", () => {
   const none = new Config();
   assertThrows(() => schedulerSettings({ dashboardPrefix: "dask" }, none), TypeError, "add --dashboard");
   schedulerSettings({ dashboardPrefix: "dask", dashboardAddress: ":0" }, none);
   schedulerSettings({ dashboardPrefix: "dask", dashboard: false }, none);
 });
 
-Deno.test("An idle time-out of 0 is none, as in Dask", () => {
+Deno.test("An idle timeout of 0 disables the timeout, as in Dask", () => {
   const config = new Config().with({ "distributed.scheduler.idle-timeout": 0 });
   assertEquals(schedulerSettings({}, config).state.idleTimeout, Infinity);
   assertEquals(schedulerSettings({ idleTimeout: "0s" }, new Config()).state.idleTimeout, Infinity);

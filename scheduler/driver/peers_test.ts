@@ -3,7 +3,7 @@ import { systemClock } from "../../internal/async/clock.ts";
 import type { ClientId } from "../../protocol/messages/types/common.ts";
 import { type ClientPeer, Peers, workerPatience } from "./peers.ts";
 
-Deno.test("Python clients hear no goodbye, or they would not look for the next scheduler", async () => {
+Deno.test("Python clients get no stream-closed message, so that they reconnect to a restarted scheduler", async () => {
   const said: Record<string, string[]> = {};
   const peers = new Peers();
   for (const [name, peerInfo] of [["python", {}], ["typescript", { javascript: {} }]] as const) {
@@ -18,7 +18,7 @@ Deno.test("Python clients hear no goodbye, or they would not look for the next s
   assertEquals(said, { python: ["end of the link"], typescript: ["stream-closed", "end of the link"] });
 });
 
-Deno.test("Of the orders to free, only those that are quiet wait for others, unless the worker is Python's", () => {
+Deno.test("Only quiet free-keys commands are delayed for batching, unless the worker is a Python worker", () => {
   const order = { op: "free-keys", keys: [], stimulus_id: "free" } as const;
   const waits = (["deno", "python"] as const).map((runtime) =>
     [order, { ...order, quiet: true } as const].map(workerPatience(runtime, systemClock).isPatient)

@@ -103,7 +103,7 @@ export class Performer {
     const effects = this.#decide([{ ...question, ask } as unknown as SchedulerStimulus]);
     if (effects === undefined) throw closingError();
     const found = effects.answers.find(([number]) => number === ask);
-    assert(found !== undefined, () => `Question "${question.op}" was not answered`);
+    assert(found !== undefined, () => `Request "${question.op}" was not answered`);
     const answer = found[1] as AnswerTo<Op>;
     onAnswer(answer);
     this.#perform(effects);
@@ -218,5 +218,5 @@ export class Performer {
 
 /** Returns the error for requests that are refused because the scheduler is closing. */
 export function closingError(): DistributedError {
-  return new DistributedError("SCHEDULER_CLOSING", "Cannot answer: the scheduler closes");
+  return new DistributedError("SCHEDULER_CLOSING", "Cannot answer: the scheduler is closing");
 }

@@ -3,7 +3,7 @@ import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { Performer } from "./performer.ts";
 import { SchedulerState } from "../state/scheduler_state.ts";
 
-/** A clock whose time of day can be set. */
+/** A clock whose wall-clock time can be set. */
 class SetClock extends ManualClock {
   ahead = 0;
 
@@ -12,7 +12,7 @@ class SetClock extends ManualClock {
   }
 }
 
-Deno.test("Performer does not take a clock that was set ahead for time that has passed", () => {
+Deno.test("Performer does not count a forward clock jump as elapsed time", () => {
   const clock = new SetClock();
   const events: unknown[] = [];
   const performer = new Performer({

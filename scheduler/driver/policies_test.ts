@@ -11,7 +11,7 @@ function read(policies: unknown) {
   );
 }
 
-Deno.test("memoryPolicies knows the policies that Dask comes with, by their names there", () => {
+Deno.test("memoryPolicies accepts Dask's built-in policies by their class names", () => {
   assertEquals(memoryPolicies(new Config()), { reducesReplicas: true, emptied: [] });
   assertEquals(read([]), { reducesReplicas: false, emptied: [] });
   assertEquals(
@@ -23,10 +23,10 @@ Deno.test("memoryPolicies knows the policies that Dask comes with, by their name
   );
 });
 
-Deno.test("memoryPolicies refuses what is not one of them, and wrong arguments", () => {
+Deno.test("memoryPolicies refuses unknown policies and wrong arguments", () => {
   for (
     const [policies, message] of [
-      [[{ class: "mine.Policy" }], 'has "mine.Policy", which is Python, and none runs in this scheduler'],
+      [[{ class: "mine.Policy" }], 'has "mine.Policy", but this scheduler can't run custom Python policies'],
       [[{ class: "ReduceReplicas" }], 'has "ReduceReplicas"'],
       [[{ class: `${MODULE}.ReduceReplicas`, n: 2 }], "which takes none"],
       [[{ class: `${MODULE}.RetireWorker` }], "must give RetireWorker the address of a worker"],

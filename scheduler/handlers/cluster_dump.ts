@@ -45,7 +45,7 @@ function pathOf(url: string): string {
   const parsed = new URL(url);
   if (parsed.protocol === "file:") return decodeURIComponent(parsed.pathname);
   throw Object.assign(
-    new Error(`This scheduler writes files of its own machine alone, not ${parsed.protocol}// URLs`),
+    new Error(`Cluster dumps support only local paths, not ${parsed.protocol}// URLs`),
     { name: "NotImplementedError" },
   );
 }

@@ -13,7 +13,7 @@ const X = "x" as Key;
 
 type Answer = "busy" | "gone" | "refused" | "silence" | Readonly<Record<string, Serialized>>;
 
-/** Workers that answer as said, one answer after the other. */
+/** Fake workers that return scripted replies in order. */
 function make(script: Readonly<Record<string, Answer[]>>, holders: readonly Address[]) {
   const lacking: [Address, readonly Key[]][] = [];
   const unreachable: [Address, readonly Key[], string][] = [];
@@ -37,7 +37,7 @@ function make(script: Readonly<Record<string, Answer[]>>, holders: readonly Addr
     sleep: (milliseconds, signal) => {
       slept.push(milliseconds);
       if (signal?.aborted === true) return Promise.reject(signal.reason);
-      return new Promise((resolve) => void setTimeout(resolve)); // what has been answered is dealt with first
+      return new Promise((resolve) => void setTimeout(resolve)); // lets earlier replies be handled first
     },
     timer: () => () => {},
   };
@@ -54,7 +54,7 @@ function make(script: Readonly<Record<string, Answer[]>>, holders: readonly Addr
 
 const { signal } = new AbortController();
 
-Deno.test("Gatherer does not report a value as lacking that was freed while it asked", async () => {
+Deno.test("Gatherer does not report a value as missing if it was freed during the request", async () => {
   const { gatherer, lacking, orders } = make({ [A]: [{}, {}] }, [A]);
   const gathering = gatherer.gather([X], null, signal);
   orders.count++; // and it may have been scattered again
@@ -63,7 +63,7 @@ Deno.test("Gatherer does not report a value as lacking that was freed while it a
   assertEquals(lacking, [[A, [X]]]);
 });
 
-Deno.test("Gatherer asks a busy worker again, later and later", async () => {
+Deno.test("Gatherer retries a busy worker with increasing delays", async () => {
   const value = serializeValue(1);
   const { gatherer, asked, slept, lacking } = make({ [A]: ["busy", "busy", "busy", { [X]: value }] }, [A]);
   assertEquals(await gatherer.gather([X], null, signal), { status: "OK", data: { [X]: value } });
@@ -78,20 +78,20 @@ Deno.test("Gatherer gives up on busy workers when its signal is aborted", async 
   await assertRejects(() => gatherer.gather([X], null, controller.signal), TypeError, "the end");
 });
 
-Deno.test("Gatherer tells who lacks a key that it should have, and asks the next holder", async () => {
+Deno.test("Gatherer reports a holder that lacks a key, and asks the next holder", async () => {
   const value = serializeValue(1);
   const { gatherer, lacking } = make({ [A]: [{}], [B]: [{ [X]: value }] }, [A, B]);
   assertEquals(await gatherer.gather([X], null, signal), { status: "OK", data: { [X]: value } });
   assertEquals(lacking, [[A, [X]]]);
 });
 
-Deno.test("Gatherer keeps the claims of a worker that it can't reach", async () => {
+Deno.test("Gatherer does not report the keys of an unreachable worker as missing", async () => {
   const { gatherer, lacking, asked } = make({ [A]: ["gone"] }, [A]);
   assertEquals(await gatherer.gather([X], null, signal), { status: "error", keys: [X] });
   assertEquals([asked, lacking], [[A], []]);
 });
 
-Deno.test("Gatherer asks the next holder, and tells of one that it will never reach", async () => {
+Deno.test("Gatherer asks the next holder, and reports one that is permanently unreachable", async () => {
   const value = serializeValue(1);
   const { gatherer, unreachable, asked } = make({ [A]: ["refused"], [B]: [{ [X]: value }] }, [A, B]);
   assertEquals(await gatherer.gather([X], null, signal), { status: "OK", data: { [X]: value } });

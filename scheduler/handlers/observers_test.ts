@@ -1,4 +1,4 @@
-// What schedulers tell observers, as Dask's tools ask for it: on links of their own.
+// Tests the feeds and subscriptions that Dask's tools open on dedicated connections.
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
@@ -9,13 +9,13 @@ import { call } from "../../comm/rpc/call.ts";
 import { startCluster } from "../../tests/support/clusters/cluster.ts";
 import { fromTagged, loadVectors } from "../../tests/support/vectors.ts";
 
-/** The request `feed` that a tool of Dask's sends. */
+/** The `feed` request as Dask's tools send it. */
 function feed(tool: string): RawMessage {
   const { id: _, description: __, ...message } = loadVectors("feeds").find(({ id }) => id === tool) ?? {};
   return { ...fromTagged(message, { floats: false }) as RawMessage, interval: 0.01 };
 }
 
-/** Reads until a message is as wanted. */
+/** Reads messages until one matches. */
 async function readUntil<T>(comm: Comm, isWanted: (message: T) => boolean): Promise<T> {
   for (;;) {
     const message = await comm.read() as T;
@@ -23,7 +23,7 @@ async function readUntil<T>(comm: Comm, isWanted: (message: T) => boolean): Prom
   }
 }
 
-Deno.test("Scheduler feeds tools with runs and numbers of tasks until they leave", async () => {
+Deno.test("Scheduler feeds task runs and task counts to tools until they disconnect", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client, scheduler } = cluster;
   await using events = await connect(scheduler.address);
@@ -41,7 +41,7 @@ Deno.test("Scheduler feeds tools with runs and numbers of tasks until they leave
   assertEquals([Object.values(all), Object.values(memory)], [[1], [1]]);
 });
 
-Deno.test("Scheduler tells a progress bar of its tasks when it knows them, and what it can't tell", async () => {
+Deno.test("Scheduler feeds a progress bar once it knows the tasks, and refuses unsupported feeds", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client, scheduler } = cluster;
   await using bar = await connect(scheduler.address);
@@ -80,7 +80,7 @@ Deno.test("Scheduler tells observers which workers join and leave", async () => 
   assertEquals(await comm.read(), [["remove", second.address]]);
 });
 
-Deno.test("Scheduler takes messages for a client or a worker on any link of an administrator", async () => {
+Deno.test("Scheduler accepts messages on behalf of a client or worker on an administrator's connection", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client, scheduler, workers: [worker] } = cluster;
   await using stream = await connect(scheduler.address);

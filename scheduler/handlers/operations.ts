@@ -258,7 +258,7 @@ function ofWorkers(
 function checkRuns(host: OperationHost, comm: Comm, op: string, key: Key): void {
   if (comm.tls?.peer.grant?.role !== "worker") return;
   const worker = host.state.runnerOf(key);
-  if (worker === undefined) throw new MessageError(`Cannot handle "${op}": task "${key}" does not run`);
+  if (worker === undefined) throw new MessageError(`Cannot handle "${op}": task "${key}" is not running`);
   speaksFor(host, comm, op, worker);
 }
 
@@ -280,7 +280,7 @@ async function serveNanny(comm: Comm, plugins: ShippedPlugins): Promise<void> {
 
 function updateData(host: OperationHost, message: UpdateData): null {
   if (!host.state.hasClient(message.client)) {
-    throw new MessageError(`Cannot take values for client "${message.client}": it is not connected`);
+    throw new MessageError(`Cannot store scattered values for client "${message.client}": it is not connected`);
   }
   const { number: _, ...values } = message; // sequence numbers apply only to the client's own stream
   host.performer.clientSays(message.client, [values]);

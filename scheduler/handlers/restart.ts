@@ -117,7 +117,7 @@ function begin(
     host.performer.handle([{ ...removal, worker: address, close }]);
     if (close) {
       closed.push(name);
-      logger.warning(`Worker ${address} has no nanny that could restart it: it is closed`);
+      logger.warning(`Worker ${address} has no nanny to restart it, so it is closed`);
     }
     if (nanny === null) continue;
     nannies.push(host.watch.leaveToNanny(address, restartNanny(host, nanny, seconds, "scheduler-restart")));

@@ -67,7 +67,7 @@ function host(delay: number) {
 
 const chosen = { op: "restart_workers", workers: null, wait_for_workers: true, on_error: "return" } as const;
 
-Deno.test("restartWorkers has one time-out for the nannies and for the workers after them", async () => {
+Deno.test("restartWorkers shares one timeout between the nannies and the wait for their workers", async () => {
   using _log = new LogWatch();
   const { waits, asked, scheduler } = host(4);
   assertEquals(await restartWorkers({ ...chosen, timeout: 10 }, signal, scheduler), { [WORKER]: "OK" });
@@ -77,7 +77,7 @@ Deno.test("restartWorkers has one time-out for the nannies and for the workers a
   assertEquals([unlimited.asked, unlimited.waits], [[null], [{ count: 1, among: null, timeout: null }]]);
 });
 
-Deno.test("restartWorkers gives up a nanny that says nothing", async () => {
+Deno.test("restartWorkers times out on a nanny that does not reply", async () => {
   using _log = new LogWatch();
   const { waits, scheduler } = host(Infinity);
   assertEquals(await restartWorkers({ ...chosen, timeout: 10 }, signal, scheduler), {
@@ -92,7 +92,7 @@ Deno.test("restartWorkers gives up a nanny that says nothing", async () => {
   );
 });
 
-Deno.test("restartWorkers says which workers did not come back in time", async () => {
+Deno.test("restartWorkers reports which workers did not return in time", async () => {
   using _log = new LogWatch();
   const { scheduler } = host(0);
   const worker = (name: string, nanny: string | null) => ({ address: `tcp://${name}:1`, name, nanny });
@@ -115,7 +115,7 @@ Deno.test("restartWorkers says which workers did not come back in time", async (
   });
 });
 
-Deno.test("restart ends when the workers are back, though a nanny says nothing", async () => {
+Deno.test("restart resolves when the workers are back, even if a nanny does not reply", async () => {
   using _log = new LogWatch();
   const { waits, scheduler } = host(Infinity);
   assertEquals(
@@ -125,7 +125,7 @@ Deno.test("restart ends when the workers are back, though a nanny says nothing",
   assertEquals(waits, [{ count: 1, among: null, timeout: 10 }]);
 });
 
-Deno.test("restart does not tell each worker of all that are removed before it", async () => {
+Deno.test("restart does not announce each removed worker to the remaining ones", async () => {
   using _log = new LogWatch();
   const fixture = new SchedulerFixture();
   for (const address of [A, B]) fixture.addWorker(address);
@@ -136,7 +136,7 @@ Deno.test("restart does not tell each worker of all that are removed before it",
   assertEquals([state.workerCount, fixture.flush()], [0, ["alice restart", "bob restart"]]);
 });
 
-Deno.test("restart names the workers that nobody starts again", async () => {
+Deno.test("restart names the workers that were closed for lack of a nanny", async () => {
   using _log = new LogWatch();
   const { scheduler } = host(0);
   const workers = Array.from({ length: 11 }, (_, i) => ({ address: WORKER, name: `w${i}`, nanny: null }));

@@ -113,7 +113,7 @@ export class ScatterRelay {
       if (typescript) return [];
       const which = workers === null
         ? ""
-        : `: none of "${workers.slice(0, 10).map(keyText).join('", "')}" came in time`;
+        : `: none of "${workers.slice(0, 10).map(keyText).join('", "')}" joined in time`;
       throw new TimeoutError(`No valid workers found${which}`);
     }
     this.#checkClient(client);
@@ -245,7 +245,7 @@ export class ScatterRelay {
 
   #checkClient(client: ClientId): void {
     if (this.#host.state.hasClient(client)) return;
-    throw new MessageError(`Cannot take values for client "${client}": it is not connected`);
+    throw new MessageError(`Cannot store scattered values for client "${client}": it is not connected`);
   }
 
   /**

@@ -24,7 +24,7 @@ Deno.test("ScatterSources doubles the senders with each round of copies", async 
   assertEquals([rounds, sent], [[4, 8, 16], 12]);
 });
 
-Deno.test("ScatterSources names no worker that did not take the values, and goes on after errors", async () => {
+Deno.test("ScatterSources never offers a worker that did not store the values, and continues after errors", async () => {
   const sources = new ScatterSources();
   const named = new Set<Address | null>();
   await Promise.all(WORKERS.map((worker, i) => {

@@ -9,9 +9,9 @@ import { type ScatterHost, ScatterRelay } from "./scatter.ts";
 const WORKER = "tcp://127.0.0.1:1" as Address;
 
 /**
- * Scatters a value to one worker. Returns what that worker was asked.
+ * Scatters a value to one worker. Returns the operations that the worker received.
  *
- * @param frees What it answers each time: the number of orders to free that it has had, of three.
+ * @param frees The worker's successive replies: how many of three `free-keys` it has processed.
  */
 async function asked(
   { isPython = false, wasFreed = false, leaves = false, isOfPython = false, isWanted = false },
@@ -55,7 +55,7 @@ async function asked(
   return operations;
 }
 
-Deno.test("ScatterRelay waits until workers of Python have freed a value before they get it again", async () => {
+Deno.test("ScatterRelay waits until a Python worker has freed a value before sending it again", async () => {
   assertEquals(await asked({ isPython: true, wasFreed: true }), ["wait", "update_data"]);
   assertEquals(await asked({ isPython: true, wasFreed: false }), ["update_data"]);
   assertEquals(await asked({ isPython: false, wasFreed: true }), ["update_data"]);
@@ -71,14 +71,16 @@ Deno.test("ScatterRelay does not dial a worker that has left meanwhile", async (
   assertEquals(await asked({ isPython: true, wasFreed: true, leaves: true }), ["wait"]);
 });
 
-Deno.test("ScatterRelay gives a value again when the worker has carried out the order that freed it", async () => {
+Deno.test("ScatterRelay sends a value again after the worker has processed the free-keys for it", async () => {
   const operations = await asked({ isPython: false, wasFreed: true }, [2, 2, 3, 3]);
   assertEquals(operations, ["update_data", "count", "sleep", "count", "update_data"]);
 });
 
-Deno.test("ScatterRelay gives a value again that was freed while another worker took its own", async () => {
+Deno.test("ScatterRelay resends a value that was freed while another worker was storing its share", async () => {
   const slow = "tcp://127.0.0.1:2" as Address;
-  /** Orders that the first worker was given: one, for its value, comes just before the slow one answers. */
+  /**
+   * `free-keys` sent to the first worker. The one for its value comes just before the slow worker replies.
+   */
   let orders = 0;
   const said: unknown[] = [];
   const host = {
@@ -112,10 +114,10 @@ Deno.test("ScatterRelay gives a value again that was freed while another worker 
 
 const OTHER = "tcp://127.0.0.1:2" as Address;
 
-/** Two workers. Something may happen to them while they take values. */
+/** Two fake workers, with a hook that runs while they store values. */
 class TwoWorkers {
   readonly gone = new Set<Address>();
-  /** Keys that the first one was told to free, in order. */
+  /** Keys that the first worker was told to free, in order. */
   readonly freed: string[] = [];
   readonly relay: ScatterRelay;
   #said: UpdateData | undefined;
@@ -160,7 +162,7 @@ class TwoWorkers {
   }
 }
 
-Deno.test("ScatterRelay does not count a value for kept because its worker took another one later", async () => {
+Deno.test("ScatterRelay does not treat a freed value as stored because its worker stored another one later", async () => {
   let given = 0;
   const workers: TwoWorkers = new TwoWorkers((worker) => {
     if (worker === WORKER && ++given === 2) workers.freed.push("x"); // it gets "y" in place of the other
@@ -169,7 +171,7 @@ Deno.test("ScatterRelay does not count a value for kept because its worker took 
   assertEquals([await workers.scatter("x", "y"), given], [[[WORKER], [WORKER]], 4]);
 });
 
-Deno.test("ScatterRelay passes over a worker that is retired while it takes a value, but not one that dies", async () => {
+Deno.test("ScatterRelay skips a worker that retires while storing a value, but not one that crashes", async () => {
   const scatter = (isRetired: boolean) => {
     const workers: TwoWorkers = new TwoWorkers((worker) => {
       if (worker !== WORKER) return;
@@ -183,7 +185,7 @@ Deno.test("ScatterRelay passes over a worker that is retired while it takes a va
   await assertRejects(() => scatter(false), Error, "it is gone");
 });
 
-Deno.test("ScatterRelay gives a value to another worker if its own has left while others took theirs", async () => {
+Deno.test("ScatterRelay sends a value to another worker if its holder left during the scatter", async () => {
   const workers: TwoWorkers = new TwoWorkers(async (worker) => {
     if (worker === WORKER) return;
     await nextTurn();
@@ -192,19 +194,19 @@ Deno.test("ScatterRelay gives a value to another worker if its own has left whil
   assertEquals(await workers.scatter("x", "y"), [[OTHER], [OTHER]]);
 });
 
-Deno.test("ScatterRelay goes on with the worker after the last one that got a value", async () => {
+Deno.test("ScatterRelay continues its round-robin across requests", async () => {
   const workers = new TwoWorkers(() => {});
   const holders = [await workers.scatter("a", "b"), await workers.scatter("c"), await workers.scatter("d")];
   assertEquals(holders.flat(2), [WORKER, OTHER, WORKER, OTHER]);
 });
 
-/** Begins a broadcast to workers of Python whose fetches take too long. The test lets them answer. */
+/** Starts a broadcast to Python workers whose fetches time out. The test decides when they reply. */
 async function slowBroadcast() {
   const workers = Array.from({ length: 20 }, (_, i) => `tcp://127.0.0.1:${i + 1}` as Address);
   const [fetches, copies] = [Promise.withResolvers<unknown>(), Promise.withResolvers<unknown>()];
   const timers = new Set<() => void>();
   const fetchers: Address[] = [];
-  /** What the state machine is told, and of which worker. */
+  /** The messages to the state machine, with the worker that each is about. */
   const told: string[] = [];
   const relay = new ScatterRelay({
     pool: {
@@ -240,13 +242,13 @@ async function slowBroadcast() {
   const request = { op: "scatter", client: "c" as ClientId, data, workers: null, broadcast: true } as const;
   const scattering = relay.scatter({ ...request, timeout: 1 }, new AbortController().signal);
   await nextTurn();
-  for (const end of timers) end(); // also those that these set
+  for (const end of timers) end(); // including timers that these callbacks set
   await nextTurn();
   assertEquals(fetchers.length > 0, true);
   return { scattering, fetches, copies, told, checks: fetchers.map((worker) => `check-data x ${worker}`) };
 }
 
-Deno.test("ScatterRelay sends a broadcast itself if Python's workers are slow to fetch it, and believes in no late copy", async () => {
+Deno.test("ScatterRelay sends a broadcast itself if Python workers are slow to fetch it, and ignores late copies", async () => {
   const { scattering, fetches, copies, told, checks } = await slowBroadcast();
   copies.resolve({});
   await scattering;

@@ -84,12 +84,12 @@ export function infoRoutes(scheduler: InfoScheduler): Routes {
       "observe",
       ofWorker(async (worker, signal) => {
         const all = await scheduler.callStacks(null, signal) as Readonly<Record<string, unknown>>;
-        return stacksPage(`What runs on ${worker}`, { [worker]: all[worker] ?? {} });
+        return stacksPage(`Call stacks on ${worker}`, { [worker]: all[worker] ?? {} });
       }),
     ),
     "/info/call-stack/*.html": page("observe", async ({ part }, signal) => {
       return stacksPage(
-        `What runs for ${part}`,
+        `Call stack of ${part}`,
         await scheduler.callStacks(keysWritten(part) as Key[], signal) as object,
       );
     }),
@@ -109,7 +109,7 @@ function workerLink(address: Address): Content {
 }
 
 function workerTable(workers: readonly (readonly [string, WorkerIdentity])[], now: number): Content {
-  const head = ["Worker", "Name", "Status", "Threads", "Memory", "Limit", "On disk", "CPU", "Last seen", ""];
+  const head = ["Worker", "Name", "Status", "Threads", "Memory", "Limit", "Spilled", "CPU", "Last seen", ""];
   return table(
     head,
     workers.slice(0, ROWS).map(([address, { name, status, nthreads, memory_limit, last_seen, metrics }]) => [
@@ -133,14 +133,14 @@ function workersPage({ identity, clock }: InfoScheduler): Response {
     "info/main/logs.html",
     "Log",
   ]];
-  const more = n_workers > ROWS ? markup`<p>These are ${ROWS} of ${n_workers} workers.</p>` : "";
+  const more = n_workers > ROWS ? markup`<p>Showing ${ROWS} of ${n_workers} workers.</p>` : "";
   return htmlPage(
     `Scheduler ${address}`,
     ROOT,
     markup`<nav>${links.map(([path, text]) => markup`<a href="${ROOT}${path}">${text}</a>`)}</nav>
 <h2>Workers</h2>
 ${workerTable(Object.entries(workers), clock.time())}${more}
-${waiting.map(({ tasks, graphs, reason }) => markup`<p>${tasks + graphs} wait: ${reason}.</p>`)}`,
+${waiting.map(({ tasks, graphs, reason }) => markup`<p>Unrunnable tasks (${tasks + graphs}): ${reason}.</p>`)}`,
   );
 }
 
@@ -155,7 +155,7 @@ function workerPage({ state, identity, clock }: InfoScheduler, address: Address)
     `Worker ${address}`,
     ROOT,
     markup`${workerTable(worker === undefined ? [] : [[address, worker]], clock.time())}
-<p>${link("What runs there", `${ROOT}info/call-stacks/`, address)}</p>
+<p>${link("Call stacks", `${ROOT}info/call-stacks/`, address)}</p>
 ${resources.length > 0 ? markup`<h2>Resources</h2>${table(["Name", "Amount"], resources)}` : ""}
 <h2>Processing</h2>
 ${keys(state.processing([address]))}
@@ -165,7 +165,7 @@ ${keys(state.hasWhat([address]))}`,
 }
 
 function shownOf(count: number): Content {
-  return count > ROWS ? markup`<p>These are ${ROWS} of ${count}.</p>` : "";
+  return count > ROWS ? markup`<p>Showing ${ROWS} of ${count}.</p>` : "";
 }
 
 async function taskPage(
@@ -188,7 +188,7 @@ async function taskPage(
   return htmlPage(
     `Task ${keyText(key)}`,
     ROOT,
-    markup`${facts === undefined ? markup`<p>It was forgotten.</p>` : factsTable(facts, why)}
+    markup`${facts === undefined ? markup`<p>This task has been forgotten.</p>` : factsTable(facts, why)}
 ${facts?.failure && includes(access, "submit") ? failureText(facts.failure) : ""}
 ${
       facts === undefined ? "" : [
@@ -196,24 +196,24 @@ ${
         markup`<h2>Dependents</h2>${refsTable(facts.dependents)}`,
       ]
     }
-<h2>What happened to it</h2>
-${table(["Time", "From", "To", "Because of"], times)}`,
+<h2>Transitions</h2>
+${table(["Time", "From", "To", "Stimulus"], times)}`,
   );
 }
 
 function factsTable(facts: TaskFacts, why: TaskExplanation | undefined): Content {
   const rows: (readonly [string, Content])[] = [
     ["State", facts.state],
-    ["Why", why?.reason],
-    ["Runs on", facts.processingOn && workerLink(facts.processingOn)],
-    ["Result on", facts.whoHas.map((address) => [workerLink(address), " "])],
+    ["Reason", why?.reason],
+    ["Processing on", facts.processingOn && workerLink(facts.processingOn)],
+    ["Workers with data", facts.whoHas.map((address) => [workerLink(address), " "])],
     ["Bytes", facts.nbytes && bytesText(facts.nbytes)],
     ["Priority", facts.priority.join(", ")],
     ["Wanted by", facts.whoWants.join(", ")],
-    ["Only on", facts.restrictions?.map(keyText).join(", ")],
-    ["Needs", facts.resources && JSON.stringify(facts.resources)],
+    ["Worker restrictions", facts.restrictions?.map(keyText).join(", ")],
+    ["Resources", facts.resources && JSON.stringify(facts.resources)],
     ["Retries left", facts.retries || ""],
-    ["Workers that died with it", facts.suspicious || ""],
+    ["Workers that died running it", facts.suspicious || ""],
   ];
   return table(["", ""], rows.filter(([, value]) => (Array.isArray(value) ? value.length : value)));
 }

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { systemClock } from "../../internal/async/clock.ts";
 import { Pictures } from "./pictures.ts";
 
-/** Pictures of a scheduler, and a clock for them. */
+/** Returns the dashboard snapshots of a fake scheduler, and their clock. */
 function start(present: unknown = {}) {
   const time = { now: 0, taken: 0, whole: 0 };
   const pictures = new Pictures({
@@ -24,7 +24,7 @@ function start(present: unknown = {}) {
   return { time, read };
 }
 
-Deno.test("Pictures takes one a second for all who look", async () => {
+Deno.test("The dashboard takes one snapshot per second for all viewers", async () => {
   const { time, read } = start();
   const all = await Promise.all(Array.from({ length: 10 }, () => read(0)));
   assertEquals(all, all.map(() => [1, "moment present"]));
@@ -33,7 +33,7 @@ Deno.test("Pictures takes one a second for all who look", async () => {
   assertEquals([await read(1), time.taken], [[2, "moment present"], 2]);
 });
 
-Deno.test("Pictures keeps the latest moments for who comes later, as far as there is room", async () => {
+Deno.test("The dashboard keeps the latest samples for later viewers, up to a size limit", async () => {
   const { time, read } = start();
   for (const second of [0, 1, 2]) {
     time.now = 1000 * second;
@@ -50,8 +50,8 @@ Deno.test("Pictures keeps the latest moments for who comes later, as far as ther
   assertEquals(await read(0), [13, "moment present"]);
 });
 
-Deno.test("Pictures tells less often how things are if that is long, and at once to who has just come", async () => {
-  const { time, read } = start("x".repeat(60_000)); // 2.4 s of what a reader is sent
+Deno.test("The dashboard sends large tables less often, but at once to a new viewer", async () => {
+  const { time, read } = start("x".repeat(60_000)); // 2.4 s of a viewer's bandwidth
   const seen = [];
   for (let second = 0; second < 6; second++) {
     time.now = 1000 * second;

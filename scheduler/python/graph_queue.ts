@@ -262,8 +262,8 @@ export class GraphQueue {
       }
     }
     if (hasEndedTwo) return await this.#oneByOne(client, graphs, signal, tried);
-    const exception = `No Python worker could make the tasks of this graph (${tries} tried): ${
-      refusal ?? "each ended meanwhile, or lost its link"
+    const exception = `No Python worker could materialize this graph (${tries} tried): ${
+      refusal ?? "each worker died or lost its connection"
     }`;
     return graphs.map(({ keys }) => ({ op: "failed-graph", keys, exception, traceback: null }));
   }

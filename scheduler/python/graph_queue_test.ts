@@ -25,7 +25,7 @@ interface HeldRequest {
   endWorker(): void;
 }
 
-/** A scheduler whose workers answer when a test says so. It chooses the first one that was not tried. */
+/** A fake scheduler whose workers reply when the test decides. It chooses the first untried worker. */
 class HeldHost implements GraphQueueHost {
   readonly queue: GraphQueue = new GraphQueue(this);
   readonly clock = new ManualClock();
@@ -76,7 +76,7 @@ class HeldHost implements GraphQueueHost {
   }
 }
 
-Deno.test("A graph that ends the workers which make its tasks takes no other with it", async () => {
+Deno.test("A graph that crashes the workers that materialize it does not fail other graphs", async () => {
   const asked: string[] = [];
   const delivered = Promise.withResolvers<readonly ClientMessage[]>();
   let workers = 0;
@@ -103,21 +103,22 @@ Deno.test("A graph that ends the workers which make its tasks takes no other wit
   assertEquals(asked, ["one deadly two", "one deadly two", "one", "deadly", "deadly", "two"]);
 });
 
-Deno.test("A graph that ends workers takes no graph of another client with it, if they come one by one", async () => {
+Deno.test("A graph that crashes workers does not fail another client's graph if workers join one by one", async () => {
   const delivered = new Map<ClientId, string>();
   const all = Promise.withResolvers<void>();
   const asked: string[][] = []; // what each worker was asked for
   let together: string[] = [];
   const queue: GraphQueue = new GraphQueue({
     chooseWorker: (tried) => {
-      const address = `tls://10.0.0.1:${asked.length}` as Address; // the only one that lives
+      const address = `tls://10.0.0.1:${asked.length}` as Address; // the only live worker
       return tried.has(address) ? undefined : address;
     },
     materialise: async (graphs, worker) => {
       const keys = graphs.flatMap(({ keys }) => keys);
       const own = together;
       own.push(...keys);
-      await new Promise((resolve) => setTimeout(resolve)); // all others ask in this turn, too
+      // lets the other requests start in this event-loop turn
+      await new Promise((resolve) => setTimeout(resolve));
       if (own.includes("deadly")) {
         if (own === together) startWorker();
         throw new CommClosed(worker, "Link was closed by the peer");
@@ -145,7 +146,7 @@ Deno.test("A graph that ends workers takes no graph of another client with it, i
   assertEquals(asked, [["deadly", "good"], ["deadly"], ["deadly"], ["good"]]);
 });
 
-Deno.test("A graph that no Python worker came for in time fails as Dask's tasks do", async () => {
+Deno.test("A graph fails like Dask's tasks if no Python worker joins in time", async () => {
   const delivered = Promise.withResolvers<readonly ClientMessage[]>();
   const waits: number[] = [];
   const queue = new GraphQueue({
@@ -187,7 +188,7 @@ Deno.test("A graph does not fail because workers are retired, however many", asy
   assertEquals((await delivered.promise).map(({ op }) => op), ["python-graph"]);
 });
 
-Deno.test("Graphs go on with the next Python worker after all that there were have ended over them", async () => {
+Deno.test("Graphs continue with the next Python worker after crashing all existing ones", async () => {
   const delivered = Promise.withResolvers<readonly ClientMessage[]>();
   const [one, two, later] = [1, 2, 3].map((port) => `tls://10.0.0.1:${port}` as Address);
   let alive: readonly (Address | undefined)[] = [one, two];
@@ -215,7 +216,7 @@ Deno.test("Graphs go on with the next Python worker after all that there were ha
   assertEquals((await delivered.promise).map(({ op }) => op), ["python-graph", "python-graph"]);
 });
 
-Deno.test("A graph does not wait for another Python worker if the only one has closed a link, and stays", async () => {
+Deno.test("A graph retries the only Python worker if it closed the connection but is still registered", async () => {
   const delivered = Promise.withResolvers<readonly ClientMessage[]>();
   const worker = "tls://10.0.0.1:1" as Address;
   const pauses: number[] = [];
@@ -244,7 +245,7 @@ Deno.test("A graph does not wait for another Python worker if the only one has c
   assertEquals([tries, pauses], [2, [1000]]);
 });
 
-Deno.test("GraphQueue says that a worker makes graphs until its last request has ended", async () => {
+Deno.test("GraphQueue reports a worker as materializing until its last request has finished", async () => {
   const host = new HeldHost();
   for (const client of [ALICE, BOB]) host.queue.receive(client, [graphOf(client)]);
   assertEquals([...host.making], [ONE]);
@@ -258,7 +259,7 @@ Deno.test("GraphQueue says that a worker makes graphs until its last request has
   await host.until(() => host.making.size === 0);
 });
 
-Deno.test("GraphQueue.whenFiredAreDelivered waits for all, if a fire-and-forget waits", async () => {
+Deno.test("GraphQueue.whenFiredAreDelivered waits for all messages if a fire-and-forget is pending", async () => {
   const host = new HeldHost();
   const { queue, requests } = host;
   queue.receive(ALICE, [graphOf("x")]);
@@ -275,10 +276,10 @@ Deno.test("GraphQueue.whenFiredAreDelivered waits for all, if a fire-and-forget 
   assertEquals(queue.whenFiredAreDelivered(ALICE), undefined);
 });
 
-/** What `submit` sends. */
+/** A graph as `submit` sends it. */
 const CALL = graphOf("x", { order: { ["x" as Key]: 0 } });
 
-Deno.test("GraphQueue asks one more worker for a few calls that get no answer, and takes the first", async () => {
+Deno.test("GraphQueue sends a small graph to a second worker if the first is slow, and uses the first reply", async () => {
   for (const first of [0, 1]) {
     const host = new HeldHost();
     const { queue, requests, clock } = host;
@@ -293,7 +294,7 @@ Deno.test("GraphQueue asks one more worker for a few calls that get no answer, a
   }
 });
 
-Deno.test("GraphQueue asks no second worker for calls that are answered, nor for what may be large", async () => {
+Deno.test("GraphQueue asks no second worker for a graph that is answered in time or may be large", async () => {
   const host = new HeldHost();
   host.queue.receive(ALICE, [CALL]);
   host.requests[0]?.answer();
@@ -308,7 +309,7 @@ Deno.test("GraphQueue asks no second worker for calls that are answered, nor for
   }
 });
 
-Deno.test("GraphQueue counts the second worker among the three that a graph may end", async () => {
+Deno.test("GraphQueue counts the second worker towards a graph's three attempts", async () => {
   const host = new HeldHost();
   const { queue, requests, clock } = host;
   queue.receive(ALICE, [CALL]);
@@ -334,7 +335,7 @@ for (const doesLeave of [false, true]) {
     host.queue.receive("carol" as ClientId, [graphOf("other")]);
     const [large, small, other] = host.requests;
     small?.answer("large");
-    other?.answer("own"); // which it brings itself
+    other?.answer("own"); // a key that the graph defines itself
     await host.until(() => host.keys.length > 0);
     assertEquals(host.keys, ["other"]);
     if (doesLeave) host.queue.forget(ALICE);
@@ -355,7 +356,7 @@ Deno.test("A release that waits behind a graph does not free a value that was sc
   assertEquals(host.keys, ["a", "old", "old"]);
 });
 
-Deno.test("GraphQueue keeps more messages behind a graph than a call takes arguments", () => {
+Deno.test("GraphQueue can queue more messages than the argument limit of a call", () => {
   const { queue } = new HeldHost();
   queue.receive(ALICE, [graphOf("one")]);
   const releases = new Array(200_000).fill({ op: "client-releases-keys", keys: ["x"] });

@@ -85,7 +85,7 @@ export async function materialise(
   };
   const reply = await pool.call(worker, RUN, request, signal);
   if (reply.status === "error") {
-    throw new Error(`Worker ${worker} can't make graphs: ${reply.exception_text}`);
+    throw new Error(`Worker ${worker} failed to materialize graphs: ${reply.exception_text}`);
   }
   const [packed = new Uint8Array(), ...made] = joinFrames(reply.result);
   const answers = decodeMsgpack(packed) as readonly RawAnswer[];
@@ -94,7 +94,7 @@ export async function materialise(
   const bytesOf = (piece: Piece) => {
     if (typeof piece !== "number") return piece.slice();
     const bytes = large[piece];
-    if (bytes === undefined) throw new Error(`Worker ${worker} names a frame ${piece} that is not there`);
+    if (bytes === undefined) throw new Error(`Worker ${worker} refers to frame ${piece}, which does not exist`);
     return large[piece] = ownBytes(bytes);
   };
   return graphs.map((graph, i) => resultOf(graph, answers[i] ?? {}, bytesOf));
@@ -129,7 +129,7 @@ function resultOf(
 ): PythonGraph | FailedGraph {
   const { keys, submittingTask, fifoTimeout, actors } = graph;
   if (answer.rows === undefined) {
-    const { exception = "The worker that should make the graph gave no answer", traceback = null } = answer;
+    const { exception = "The worker returned no result for this graph", traceback = null } = answer;
     return { op: "failed-graph", keys, exception, traceback };
   }
   const annotations = (answer.annotations ?? []).map((packed) => decodeMsgpack(packed)) as Record<

@@ -5,7 +5,7 @@ import { PROMPT_BATCHES, ReportPatience } from "./report_patience.ts";
 
 const RESULT = { op: "key-in-memory" };
 
-/** Returns a patience after the prompt batches of a flood. */
+/** Returns a `ReportPatience` that has already sent a burst's undelayed batches. */
 function flooded() {
   const time = { ms: 0 };
   const patience = new ReportPatience({ ...systemClock, now: () => time.ms });
@@ -13,19 +13,19 @@ function flooded() {
   return { patience, time };
 }
 
-Deno.test("ReportPatience lets results of a flood wait, but no errors", () => {
+Deno.test("ReportPatience delays results during a burst, but not errors", () => {
   const { patience } = flooded();
   patience.hear([{ op: "client-releases-keys" }, { op: "heartbeat-client" }]);
   assertEquals([RESULT, { op: "task-erred" }].map((report) => patience.isPatient(report)), [true, false]);
 });
 
-Deno.test("ReportPatience ends with a pause between results", () => {
+Deno.test("ReportPatience stops delaying after a pause between results", () => {
   const { patience, time } = flooded();
   time.ms += PATIENCE_MS;
   assertEquals(patience.isPatient(RESULT), false);
 });
 
-Deno.test("ReportPatience ends when the client submits", () => {
+Deno.test("ReportPatience stops delaying when the client submits", () => {
   const { patience } = flooded();
   patience.hear([{ op: "pickled-graph" }]);
   assertEquals(patience.isPatient(RESULT), false);

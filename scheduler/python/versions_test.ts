@@ -18,7 +18,7 @@ Deno.test("mismatchedVersions returns the table that Dask's scheduler sends", ()
   }
 });
 
-Deno.test("mismatchedVersions has nothing to compare without workers of Python", () => {
+Deno.test("mismatchedVersions reports nothing without Python workers", () => {
   assertEquals(mismatchedVersions(withVersion("2026.8.0"), "Client", []), "");
 });
 

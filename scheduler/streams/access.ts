@@ -33,10 +33,10 @@ export function contactRefusal(
   const parsed = parseAddress(address);
   if (address === own) return `"${address}" is the scheduler's own address`;
   if (parsed.scheme === "inproc" && parseAddress(comm.peerAddress).scheme !== "inproc") {
-    return `"${address}" is an address within one process, and the worker is in another`;
+    return `"${address}" is an in-process address, but the worker is in another process`;
   }
   if (parsed.scheme !== "inproc" && isWildcard(parsed.host)) {
-    return `"${address}" is no address that can be dialled: name one by --host or --contact-address`;
+    return `"${address}" is a wildcard address, which can't be dialled: set --host or --contact-address`;
   }
   if (parsed.scheme !== "tcp") return undefined;
   try {
@@ -88,7 +88,7 @@ export function isOwnNanny(
   if (host === hostOf(worker) || host === hostOf(registered.peerAddress)) return true;
   peers.about(
     registered.peerAddress,
-    `Worker ${worker} can't have ${nanny} restart: that is on another machine`,
+    `Not restarting worker ${worker} through nanny ${nanny}: the nanny is on another machine`,
   );
   return false;
 }
@@ -115,7 +115,7 @@ export function checkMayList(comm: Comm, op: string, count: () => void): void {
 export function checkMayLog(comm: Comm, topics: readonly string[], count: () => void): void {
   const peer = comm.tls?.peer;
   if (peer?.grant?.role !== "worker" || topics.every((topic) => topic === MEMORY_RESTART_TOPIC)) return;
-  const reason = `the certificate "${peer.name}" is that of a worker, which logs on its stream`;
+  const reason = `the certificate "${peer.name}" is that of a worker, which must log on its stream`;
   throw refusal(comm, "log_event", reason, count);
 }
 

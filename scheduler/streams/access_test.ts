@@ -4,7 +4,7 @@ import type { Address } from "../../protocol/messages/types/common.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { isOwnNanny } from "./access.ts";
 
-Deno.test("isOwnNanny is false for the nanny of another machine, if the peer may only be a worker", () => {
+Deno.test("isOwnNanny is false for a nanny on another machine, if the peer has the worker role", () => {
   using _log = new LogWatch();
   const worker = "tls://w1.example:9000" as Address;
   const link = (role: "worker" | "scheduler") =>

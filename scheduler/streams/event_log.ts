@@ -30,10 +30,10 @@ export function logEvent(event: SchedulerEvent): void {
       return logger.info(`Remove client ${event.client}`);
     case "client-away":
       return logger.warning(
-        `The link to client ${event.client} broke. What it wants is kept for ${event.seconds} s`,
+        `The connection to client ${event.client} broke. Its tasks and results are kept for ${event.seconds} s`,
       );
     case "client-back":
-      return logger.info(`Client ${event.client} is back`);
+      return logger.info(`Client ${event.client} reconnected`);
     case "worker-added":
       return logger.info(`Register worker addr: ${event.worker} name: ${event.name}`);
     case "worker-removed":
@@ -73,19 +73,19 @@ export function logEvent(event: SchedulerEvent): void {
       return logger.warning(
         event.client === FIRE_AND_FORGET
           ? `Tasks that no client waits for (fireAndForget): ${event.text}`
-          : `Told ${event.client}: ${event.text}`,
+          : `Warned ${event.client}: ${event.text}`,
       );
     case "task-redefined":
       return logger.warning(
-        `Task ${keyText(event.key)} of ${event.client} was submitted before with another function or other ` +
-          `arguments, which count as long as a client needs the task: keys must be unique`,
+        `Task ${keyText(event.key)} of ${event.client} was submitted before with a different function or ` +
+          `arguments. The first definition applies while a client needs the task: keys must be unique`,
       );
     case "semaphore-overbooked":
       return logger.warning(
         `Lock or semaphore ${
           keyText(event.name)
         } has more holders than it allows: lease ${event.lease} had ` +
-          `ended, but is still in use. Raise distributed.scheduler.locks.lease-timeout`,
+          `expired, but is still in use. Raise distributed.scheduler.locks.lease-timeout`,
       );
     case "idle":
       return logger.info(`Scheduler closing after being idle for ${event.seconds} s`);
@@ -133,10 +133,10 @@ function listed(keys: readonly Key[]): string {
 
 const UNKNOWN_ADDRESS =
   "The address above is for this machine only: its other addresses are not known without " +
-  "--allow-sys=networkInterfaces. Add that, or name one by --host, if workers or clients run elsewhere";
+  "--allow-sys=networkInterfaces. Add that, or set --host, if workers or clients run elsewhere";
 
 const IPV6_ONLY =
-  "The address above is for this machine only: its other addresses are of IPv6, and the scheduler " +
+  "The address above is for this machine only: its other addresses are IPv6, and the scheduler " +
   "listens on IPv4. Add --host :: if workers or clients run elsewhere";
 
 /**

@@ -5,13 +5,13 @@ import { withAddresses } from "../../tests/support/interfaces.ts";
 import { captureLog } from "../../tests/support/logs.ts";
 import { announceAddress, logEvent } from "./event_log.ts";
 
-Deno.test("logEvent says what waits, and whose it is, also if no client waits for it", () => {
+Deno.test("logEvent reports unrunnable tasks with their client, including fire-and-forget tasks", () => {
   const text = 'Waiting for a worker: task "x" can\'t run, as there is no worker';
   const linesOf = (client: ClientId) => {
     const lines = captureLog(() => logEvent({ event: "client-waits", client, text }));
     return lines.map((line) => line.replace(/^.* - WARNING - /, ""));
   };
-  assertEquals(linesOf("Client-1" as ClientId), [`Told Client-1: ${text}`]);
+  assertEquals(linesOf("Client-1" as ClientId), [`Warned Client-1: ${text}`]);
   assertEquals(linesOf(FIRE_AND_FORGET), [`Tasks that no client waits for (fireAndForget): ${text}`]);
 });
 

@@ -134,14 +134,14 @@ export class PeerWatch {
     const peer = this.#peers.clients.get(client);
     if (peer?.secret !== secret) throw new MessageError(`Client "${client}" is not registered`);
     if (peer.pulses === 0 && !ends) {
-      logger.debug(`Client ${client} gives signs of life while its program is busy`);
+      logger.debug(`Client ${client} sends heartbeats from a separate thread`);
     }
     peer.pulse = comm;
     peer.pulses = ends ? 0 : peer.pulses + 1;
   }
 
   #giveUp(client: ClientId, { comm, pulse, mayReturn }: ClientPeer, reason: CommClosed): void {
-    const end = mayReturn ? "is waited for" : "is removed, and what only it wants is released";
+    const end = mayReturn ? "may still reconnect" : "is removed, and its keys are released";
     logger.warning(`${reason.message}. Client ${client} ${end}`);
     comm.abort(reason);
     pulse?.abort(reason);

@@ -12,7 +12,7 @@ import { PeerWatch } from "./peer_watch.ts";
 import { type ClientPeer, Peers, type WorkerPeer } from "../driver/peers.ts";
 import { Scheduler } from "../scheduler.ts";
 
-Deno.test("PeerWatch takes signs of life of a client only from who has its secret", async () => {
+Deno.test("PeerWatch accepts a client's heartbeats only with the client's secret", async () => {
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
   await using stream = await connect(scheduler.address);
   await using other = await connect(scheduler.address);
@@ -28,7 +28,7 @@ Deno.test("PeerWatch takes signs of life of a client only from who has its secre
   assertEquals(await call(other, row, { client, secret, ends: false }), null);
 });
 
-Deno.test("PeerWatch tells a worker that comes back that it was given up, until it has registered again", async () => {
+Deno.test("PeerWatch tells a returning worker that it was declared lost, until it has registered again", async () => {
   using _log = new LogWatch();
   await using pair = await LinkPair.make("tcp");
   const links: WatchedLink[] = [];
@@ -54,7 +54,7 @@ Deno.test("PeerWatch tells a removed worker that it was not lost, as long as it 
   assertEquals(watch.heartbeat(address, { status: "missing" }, 0), { status: "missing", lost: false });
 });
 
-Deno.test("PeerWatch watches one link for all clients on its channels, which end with it", async () => {
+Deno.test("PeerWatch watches a multiplexed connection once for all its clients, which are removed with it", async () => {
   using log = new LogWatch();
   await using pair = await LinkPair.make("tcp");
   const links: WatchedLink[] = [];

@@ -18,7 +18,7 @@ export function tellSkipped(log: PeerLog, comm: Comm, who: string): (op: string)
   return (op) => {
     if (told.has(op) || told.size === SKIPPED_TOLD) return;
     told.add(op);
-    const text = `Passed over "${op}" of ${who}: this scheduler does not have it yet`;
+    const text = `Ignored "${op}" from ${who}: this scheduler does not support that operation`;
     log.about(comm.peerAddress, text);
   };
 }

@@ -19,7 +19,10 @@ async function register({ address }: Scheduler): Promise<Comm> {
   return comm;
 }
 
-/** A client says these batches and ends its stream. Returns when the scheduler has closed the link. */
+/**
+ * Sends these batches as a client, and ends its stream. Resolves when the scheduler has closed the
+ * connection.
+ */
 async function visit(scheduler: Scheduler, ...batches: readonly (readonly object[])[]): Promise<void> {
   const comm = await register(scheduler);
   for (const batch of [...batches, [{ op: "close-stream" }]]) await comm.write(batch);

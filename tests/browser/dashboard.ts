@@ -144,8 +144,8 @@ test("The dashboard shows what the scheduler knows", async (t) => {
       `${sum((ws) => ws.processing.size)} on ${workers.length} workers`,
       `of ${sum((ws) => ws.nthreads)} threads`,
       `of ${bytesText(sum((ws) => ws.memoryLimit))}`,
-      `${bytesText(sum((ws) => ws.fetchedBytes))} so far`,
-      moved > 0 ? `per thread; ${moved} moved` : "per thread",
+      `${bytesText(sum((ws) => ws.fetchedBytes))} in total`,
+      moved > 0 ? `per thread; ${moved} stolen` : "per thread",
     ]);
     await shows(page, "#figures section:nth-child(5) strong", ["0 s"]);
   });
@@ -165,7 +165,7 @@ test("The dashboard shows what the scheduler knows", async (t) => {
     const [first] = workers;
     await shows(page, "#figures section:nth-child(3) span", ["of 2.0 GiB"]);
     await page.locator("#memory .u-over").hover({ position: { x: 20, y: 20 } });
-    await page.getByText(`${first?.name}: ${first?.nbytes} B results`).waitFor({ timeout: PATIENCE });
+    await page.getByText(`${first?.name}: ${first?.nbytes} B managed`).waitFor({ timeout: PATIENCE });
     await page.locator("#processing .u-over").hover({ position: { x: 20, y: 20 } });
     await page.getByText(`${first?.name}: 0 tasks for 1 thread`).waitFor({ timeout: PATIENCE });
   });
@@ -189,12 +189,12 @@ test("The dashboard shows what the scheduler knows", async (t) => {
     await shows(page, "#task .answer", ["erred it failed"]);
     assertMatch(await page.locator("#task pre").innerText(), /RangeError: No room for 7/);
     await page.goto(`${url}#task/${encodeURIComponent(sum.key)}`);
-    await page.getByRole("heading", { name: "Needs 8 tasks" }).waitFor();
+    await page.getByRole("heading", { name: "Dependencies (8)" }).waitFor();
     assertEquals(await unaccessible(page), []);
   });
   await t.step("its graph", async () => {
     await page.getByRole("link", { name: "Graph" }).click();
-    await page.getByText(`${state.snapshot().tasks.length} tasks. Full: done`).waitFor();
+    await page.getByText(`${state.snapshot().tasks.length} tasks. Filled: done`).waitFor();
   });
   await t.step("its log, and events", async () => {
     await page.getByRole("link", { name: "Log" }).click();
@@ -202,8 +202,8 @@ test("The dashboard shows what the scheduler knows", async (t) => {
     await page.locator("#log select").selectOption("topic all");
     await page.getByText("action: add-worker").first().waitFor();
   });
-  await t.step("who is linked, and until when", async () => {
-    await page.getByRole("link", { name: "Links" }).click();
+  await t.step("its connections, and when their certificates expire", async () => {
+    await page.getByRole("link", { name: "Connections" }).click();
     await page.getByRole("cell", { name: "trusted authority" }).waitFor();
     assert(await page.getByRole("cell", { name: "peer" }).count() >= 2);
   });
@@ -236,7 +236,7 @@ test("The dashboard shows what the scheduler knows", async (t) => {
   await t.step("for everybody: axe finds nothing, in light and in dark", async () => {
     for (const colorScheme of ["light", "dark"] as const) {
       await page.emulateMedia({ colorScheme });
-      for (const name of ["Overview", "Workers", "Tasks", "Graph", "Log", "Links"]) {
+      for (const name of ["Overview", "Workers", "Tasks", "Graph", "Log", "Connections"]) {
         await page.getByRole("link", { name }).click();
         await page.locator("main:visible").waitFor();
         assertEquals([colorScheme, name, await unaccessible(page)], [colorScheme, name, []]);
@@ -262,7 +262,7 @@ test("The dashboard fits a phone: nothing is cut off, and no list scrolls inside
   await shows(page, "#progress li b", futures.map(() => "1 of 1"));
   const hidden = await page.locator("#progress ul").evaluate((list) => list.scrollHeight - list.clientHeight);
   assertEquals(hidden, 0, "pixels of the list that are out of sight");
-  for (const name of ["Overview", "Workers", "Tasks", "Graph", "Log", "Links"]) {
+  for (const name of ["Overview", "Workers", "Tasks", "Graph", "Log", "Connections"]) {
     await page.getByRole("link", { name, exact: true }).click();
     await page.locator("main:visible").waitFor();
     if (name === "Tasks") await page.getByRole("cell", { name: "memory" }).first().waitFor();
@@ -282,7 +282,7 @@ test("The dashboard finds the scheduler again after a restart", async () => {
   const browser = stack.use(await TestBrowser.start());
   const { page } = await browser.open(first.url, pairOf(security));
   await shows(page, "#link", ["Live"]);
-  await page.getByText(/^No task has ended since \d\d:\d\d:\d\d$/).waitFor({ timeout: PATIENCE });
+  await page.getByText(/^No task has finished since \d\d:\d\d:\d\d$/).waitFor({ timeout: PATIENCE });
   const [port, webPort] = [first.scheduler.address, first.url].map((url) => Number(new URL(url).port));
   await first.scheduler.close();
   await page.getByText("No answer since").waitFor({ timeout: PATIENCE });
@@ -329,7 +329,7 @@ test("The dashboard says when a certificate is refused", async () => {
   await page.getByRole("link", { name: "Log" }).click();
   await page.getByText("may not administer here").waitFor({ timeout: PATIENCE });
   await scheduler.reloadSecurity({ ...security, authorization: { rules: rules.slice(0, 2) } });
-  await page.getByText(/Refused|no longer takes this browser's certificate/).waitFor({ timeout: PATIENCE });
+  await page.getByText(/Refused|no longer accepts this browser's certificate/).waitFor({ timeout: PATIENCE });
 });
 
 test("The dashboard draws groups that all need each other", async () => {
@@ -341,7 +341,7 @@ test("The dashboard draws groups that all need each other", async () => {
   for (let i = 0; i < 1300; i++) steps.push(fields.map((f) => client.submit(f, i, ...steps.at(-1) ?? [])));
   await shows(page, "#progress .note", ["5,200 tasks of 1 function"]);
   await page.getByRole("link", { name: "Graph" }).click();
-  await page.getByText("these are their 4 groups").waitFor({ timeout: PATIENCE });
+  await page.getByText("Showing their 4 groups").waitFor({ timeout: PATIENCE });
   assertEquals([problems, steps.length], [[], 1300]);
 });
 
@@ -386,8 +386,8 @@ test("The dashboard says that it leaves out groups", async () => {
   });
   await page.getByText(/^5,010 tasks of/).waitFor({ timeout: PATIENCE });
   await page.getByRole("link", { name: "Graph" }).click();
-  const note = await page.getByText("too many to show each").innerText();
-  assertMatch(note, new RegExp(`these are the first 500 of their ${futures.length} groups`));
+  const note = await page.getByText("too many to draw").innerText();
+  assertMatch(note, new RegExp(`Showing the first 500 of their ${futures.length} groups`));
 });
 
 test("The dashboard's charts go on between two tables of workers", async () => {
@@ -419,7 +419,7 @@ test("The dashboard opens in more tabs than a browser has connections to a host"
     await tab.goto(`${url}#task/100%`, { timeout: PATIENCE });
     await shows(tab, "#link", ["Live"]);
   }
-  await tab.getByText("Can't show this now").waitFor({ timeout: PATIENCE });
+  await tab.getByText("Can't load this view").waitFor({ timeout: PATIENCE });
   await tab.evaluate(hide(true));
   await shows(tab, "#link", ["Connecting …"]);
   await tab.evaluate(hide(false));

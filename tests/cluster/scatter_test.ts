@@ -295,7 +295,7 @@ Deno.test("scatter names the workers that did not come", async () => {
   await using comm = await connect(cluster.scheduler.address);
   const request = { client: "c" as ClientId, data: {}, workers: ["w9"], broadcast: false, timeout: 0 };
   const answer = () => call(comm, SCHEDULER_OPERATIONS.scatter, request);
-  await assertRejects(answer, Error, 'No valid workers found: none of "w9" came in time');
+  await assertRejects(answer, Error, 'No valid workers found: none of "w9" joined in time');
 });
 
 Deno.test("Client.scatter heeds a signal that is aborted, also if the cluster has the value", async () => {

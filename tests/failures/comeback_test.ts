@@ -83,7 +83,7 @@ Deno.test("A client is not taken up with a wrong secret, nor with another certif
   const { session = "" } = victim.first;
   assert(session !== "");
   victim.comm.abort();
-  await log.line(/The link to client Client-victim broke/);
+  await log.line(/The connection to client Client-victim broke/);
   const other = await ca.issue("somebody else");
   const stranger: Security = { ...security, tlsClientCert: other.cert, tlsClientKey: other.key };
   for (const [own, secret] of [[security, `${session}x`], [stranger, session]] as const) {

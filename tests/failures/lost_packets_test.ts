@@ -8,7 +8,7 @@ import { SplitNetwork } from "../support/split_network.ts";
 
 const TIMEOUT = "3s";
 /** Logged when a client can be missed though its program may be busy. */
-const PROMISED = /Client \S+ gives signs of life while its program is busy/;
+const PROMISED = /Client \S+ sends heartbeats from a separate thread/;
 
 /** Flags of a role with these certificates and that time-out. */
 async function flagsOf(
@@ -57,7 +57,7 @@ Deno.test({
       far.line(/Connection to scheduler broken.* No sign of life from .* new connections to it fail/),
       scheduler.line(/No sign of life from .*Removing worker .*\n(.*\n)*.*Remove worker addr: \S+ name: far/),
       scheduler.line(/Remove client Client-quiet/),
-      scheduler.line(/No sign of life from .*Client \S+ is waited for\n(.*\n)*.*Remove client/),
+      scheduler.line(/No sign of life from .*Client \S+ may still reconnect\n(.*\n)*.*Remove client/),
     ]);
   },
 });
@@ -89,7 +89,7 @@ for (const protocol of ["tls", "tcp"] as const) {
       await client.line(/told/, { stream: "stdout" });
       await network.cut();
       await Promise.all([
-        scheduler.line(/No sign of life from .*Client \S+ is waited for\n(.*\n)*.*Remove client/),
+        scheduler.line(/No sign of life from .*Client \S+ may still reconnect\n(.*\n)*.*Remove client/),
         scheduler.line(/Remove client Client-quiet/),
       ]);
     },

@@ -47,7 +47,7 @@ for (const protocol of ["tcp", "tls"] as const) {
     await using client = await Client.connect(cluster.proxy.address, cluster.options);
     cluster.proxy.fallSilent();
     await log.line(/ERROR - Lost the scheduler at "t.*": No sign of life from "t.*" for \S+ s/);
-    const line = await log.line(/No sign of life from "t.* for .*Client Client-\S+ is waited for/);
+    const line = await log.line(/No sign of life from "t.* for .*Client Client-\S+ may still reconnect/);
     assertMatch(line, /WARNING/);
     await log.line(new RegExp(`Remove client ${client.id}`));
   });

@@ -221,7 +221,7 @@ Deno.test("authorization lets a worker speak of a shuffle only where it runs the
   assertMatch(await ask("shuffle_restrict_task", output), /can't speak for the worker/);
   assertMatch(
     await ask("shuffle_barrier", { id: "s", run_id: 1 }),
-    /task "shuffle-barrier-s" does not run/,
+    /task "shuffle-barrier-s" is not running/,
   );
 });
 
@@ -450,7 +450,7 @@ Deno.test("authorization lets no client come back that was made an observer whil
     const comm = await connect(scheduler.address, links);
     await comm.write({ op: "register-client", client: "c", versions: {}, reconnect: 30, ...more });
     const [start] = await comm.read() as { readonly error: string; readonly session?: string }[];
-    const away = start?.error === "" && log.line(/The link to client c broke/);
+    const away = start?.error === "" && log.line(/The connection to client c broke/);
     comm.abort();
     await away;
     return start;

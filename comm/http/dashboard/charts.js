@@ -1,4 +1,4 @@
-/** Charts on uPlot: lines over time, columns by worker, and blocks by thread. */
+/** The dashboard's uPlot charts: time series, stacked bars per worker, and the task stream. */
 
 import { themed } from "./tools.js";
 
@@ -7,7 +7,7 @@ import { themed } from "./tools.js";
 
 const uPlot = /** @type {{ uPlot: typeof import("uplot") }} */ (/** @type {unknown} */ (window)).uPlot;
 
-/** Seconds that charts show. */
+/** Width of the time-series charts, in seconds. */
 export const SHOWN_SECONDS = 120;
 
 /** @type {Set<() => void>} */
@@ -18,7 +18,7 @@ matchMedia("(prefers-color-scheme: dark)").addEventListener(
 );
 
 /**
- * A chart that fills its element.
+ * Creates a chart that fills its element.
  *
  * @param {HTMLElement} element
  * @param {Partial<Options> & { series: Options["series"] }} options
@@ -43,15 +43,15 @@ function axis(axis) {
   };
 }
 
-/** Pixels of a time on an axis. */
+/** Width of a time label on an axis, in pixels. */
 const TIME_WIDTH = 50;
 
-/** Time as a watch shows it. */
+/** An axis with wall-clock time labels. */
 const TIME_AXIS = axis({
   space: 70,
   size: 24,
   grid: { show: false },
-  // Those at the ends would be cut.
+  // Hide labels that would be clipped at either end.
   values: ({ over: { clientWidth }, valToPos }, ticks) =>
     ticks.map((time) => {
       const left = valToPos(time, "x");
@@ -60,7 +60,7 @@ const TIME_AXIS = axis({
     }),
 });
 
-/** A number as it changes. */
+/** A time-series chart of one value. */
 export class Line {
   /** @type {number[]} */
   #times = [];
@@ -118,10 +118,10 @@ export class Line {
   }
 }
 
-/** Steps between numbers on an axis: those of people, and from 1024 on those of memory. */
+/** Allowed tick intervals: decimal steps for small values, and powers of two from 1024 on, for bytes. */
 const STEPS = [1, 2, 5, 10, 20, 50, 100, 200, 500, ...Array.from({ length: 40 }, (_, i) => 2 ** (i + 10))];
 
-/** A column for each worker, of several parts. */
+/** A stacked bar chart with one bar per worker. */
 export class Columns {
   /** @type {readonly string[]} */
   #names = [];
@@ -152,7 +152,7 @@ export class Columns {
         }),
         axis({ size: 60, incrs: STEPS, values: (_, ticks) => ticks.map(text) }),
       ],
-      // The sum of all parts is drawn first, and what is below it over it.
+      // Stack by overdrawing: the total is drawn first, then each smaller cumulative sum on top of it.
       series: [
         {},
         ...shades.toReversed().map((shade) => ({
@@ -173,7 +173,7 @@ export class Columns {
   draw(names, ...parts) {
     this.#names = names;
     const heights = names.map(() => 0);
-    // A part that is not there is not drawn: its edge would shine through.
+    // Skip empty parts, whose edge would show through.
     const sums = parts.map((part) =>
       names.map((_, i) => part[i] ? heights[i] = (heights[i] ?? 0) + part[i] : null)
     );
@@ -185,7 +185,7 @@ export class Columns {
  * @typedef {{ row: string, start: number, stop: number, colour: string, share: number, text: string }} Block
  */
 
-/** What runs on each thread. */
+/** The task stream chart: one row per thread, and one block per task run. */
 export class Blocks {
   /** @type {Block[]} */
   #blocks = [];

@@ -1,4 +1,4 @@
-/** The graph of the tasks: each stands right of all that it needs. */
+/** The graph view: draws tasks as nodes, each to the right of its dependencies. */
 
 import { ask, colourOf, counted, number, the, themed, write } from "./tools.js";
 
@@ -14,7 +14,7 @@ let places = [];
 let radius = 0;
 let text = "";
 
-/** Reads the graph again, and draws it. */
+/** Fetches the graph and draws it. */
 export async function showGraph() {
   graph = /** @type {TaskGraph} */ (await ask("graph"));
   const { nodes, total, nodeCount, keys, edges } = graph;
@@ -23,19 +23,19 @@ export async function showGraph() {
   text = total === 0
     ? "No tasks. They appear as soon as a client submits some"
     : nodes === "tasks"
-    ? `${counted(total, "task")}. Full: done. With a ring: running. Empty: not yet. Red: failed`
-    : `${number(total)} tasks are too many to show each: these are ${part}their ${
+    ? `${counted(total, "task")}. Filled: done. Ringed: running. Empty: pending. Red: failed`
+    : `${number(total)} tasks are too many to draw. Showing ${part}their ${
       counted(nodeCount, "group")
     }, ` +
-      "the fuller the more of them is done. With a ring: some run. Red: some failed";
+      "filled by the share of finished tasks. Ringed: some are running. Red: some failed";
   write(note, text);
   canvas.setAttribute("aria-label", text);
   draw();
 }
 
 /**
- * Columns by the longest way from a task that needs nothing, and rows near those of what a task needs. Both
- * are from 0 to 1.
+ * Lays out the graph, with coordinates from 0 to 1. A node's column is its longest path from a root, and its
+ * row is near the mean row of its dependencies.
  *
  * @param {number} count
  * @param {TaskGraph["edges"]} edges
@@ -48,11 +48,11 @@ function placed(count, edges) {
   /** @type {number[]} */
   const depths = new Array(count).fill(-1);
   for (let first = 0; first < count; first++) {
-    const path = [first]; // by hand: a chain can be longer than the stack
+    const path = [first]; // an explicit stack, because a long chain would overflow the call stack
     while (path.length > 0) {
       const node = path.at(-1) ?? 0;
       if (depths[node] === -1) {
-        depths[node] = -2; // entered, and only once: groups can need each other
+        depths[node] = -2; // marks the node as visited, because groups can form cycles
         path.push(...(needs[node] ?? []).filter((other) => depths[other] === -1));
         continue;
       }
@@ -80,10 +80,10 @@ function placed(count, edges) {
   return found;
 }
 
-/** Pixels from one line of text to the next. */
+/** Line height of labels, in pixels. */
 const LABEL = 16;
 
-/** How full a node is drawn in each state. */
+/** Fill opacity of a node in each state. */
 const STRENGTH = /** @type {Record<string, number>} */ ({ memory: 1, processing: 1, released: 0.35 });
 
 function draw() {
@@ -136,7 +136,7 @@ function draw() {
       const wide = context.measureText(text).width;
       const left = Math.max(Math.min(x - wide / 2, width - wide), 0);
       let below = y + size + 18;
-      // On a phone, those beside each other would cover each other.
+      // Move a label down if it would overlap another, as happens on a phone.
       while (labels.some(([from, to, y]) => left < to && from < left + wide && Math.abs(y - below) < LABEL)) {
         below += LABEL;
       }

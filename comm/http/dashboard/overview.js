@@ -1,4 +1,4 @@
-/** The first page: what one would leave on a screen. */
+/** The overview page: headline figures, task stream, progress, and memory and tasks per worker. */
 
 import { Blocks, Columns, Line } from "./charts.js";
 import { bytes, clock, colourOf, counted, make, number, seconds, the, write } from "./tools.js";
@@ -6,11 +6,11 @@ import { bytes, clock, colourOf, counted, make, number, seconds, the, write } fr
 /** @typedef {import("../../../protocol/messages/types/picture.ts").Moment} Moment */
 /** @typedef {import("../../../protocol/messages/types/picture.ts").Present} Present */
 
-/** Bytes fetched until the last moment, for the rate; NaN before the first one. */
+/** Total bytes fetched at the previous sample, for computing the rate; NaN before the first sample. */
 let fetched = NaN;
 
 /**
- * Numbers that change all the time: name, value, text of a value, and what stands beside it.
+ * The headline figures: title, value, formatter, and the note beside the value.
  *
  * @type {readonly [
  *   string, (moment: Moment) => number, (value: number) => string, (moment: Moment) => string
@@ -34,25 +34,25 @@ const FIGURES = [
     ({ totals: { managed, unmanaged, recent } }) => managed + unmanaged + recent,
     bytes,
     ({ totals: { limit, spilled } }) =>
-      [limit > 0 && `of ${bytes(limit)}`, spilled > 0 && `${bytes(spilled)} on disk`].filter(Boolean).join(
+      [limit > 0 && `of ${bytes(limit)}`, spilled > 0 && `${bytes(spilled)} spilled`].filter(Boolean).join(
         ", ",
       ),
   ],
   [
-    "Between workers",
+    "Transfers",
     ({ totals, seconds }) => {
       const more = totals.fetched - fetched;
       fetched = totals.fetched;
-      return seconds > 0 && more > 0 ? more / seconds : 0; // less if a worker has left
+      return seconds > 0 && more > 0 ? more / seconds : 0; // the total drops when a worker leaves
     },
     (value) => `${bytes(value)}/s`,
-    ({ totals }) => `${bytes(totals.fetched)} so far`,
+    ({ totals }) => `${bytes(totals.fetched)} in total`,
   ],
   [
-    "Work ahead",
+    "Occupancy",
     ({ totals: { occupancy, threads } }) => threads > 0 ? occupancy / threads : 0,
     seconds,
-    ({ totals: { returned } }) => returned > 0 ? `per thread; ${number(returned)} moved` : "per thread",
+    ({ totals: { returned } }) => returned > 0 ? `per thread; ${number(returned)} stolen` : "per thread",
   ],
 ];
 
@@ -86,16 +86,16 @@ const figures = FIGURES.map(([name, valueOf, text, aside]) => {
 
 const streamNote = the("#stream .note");
 let streamText = "";
-/** First and latest moment that the page knows, in seconds since the epoch. */
+/** Times of the first and the latest sample, in seconds since the epoch. */
 let [since, until] = [Infinity, 0];
 const stream = new Blocks(the("#stream .chart"), (block) => write(streamNote, block?.text ?? streamText));
 
-/** Colours are for functions; all else has shades of one. */
+/** Memory categories: field, label and shade. Only task prefixes get distinct colours. */
 const MEMORY = /** @type {const} */ ([
-  ["managed", "results", "strong"],
-  ["unmanaged", "process", "medium"],
-  ["recent", "process, lately", "weak"],
-  ["spilled", "on disk", "disk"],
+  ["managed", "managed", "strong"],
+  ["unmanaged", "unmanaged (old)", "medium"],
+  ["recent", "unmanaged (recent)", "weak"],
+  ["spilled", "spilled", "disk"],
 ]);
 
 /** @type {Present["workers"] | undefined} */
@@ -109,7 +109,7 @@ const memory = new Columns(the("#memory .chart"), MEMORY.map(([, , shade]) => sh
 });
 
 const PROCESSING =
-  /** @type {const} */ ([["running", "running", "strong"], ["next", "waiting there", "weak"]]);
+  /** @type {const} */ ([["running", "running", "strong"], ["next", "waiting", "weak"]]);
 const processingNote = the("#processing .note");
 const processing = new Columns(
   the("#processing .chart"),
@@ -153,7 +153,7 @@ export function addMoment(moment) {
         runs.count[i],
       ];
       const row = runs.lanes[lane] ?? "";
-      const what = mark.startsWith("!") ? " failed" : mark.startsWith(">") ? " fetched what it needs" : "";
+      const what = mark.startsWith("!") ? " failed" : mark.startsWith(">") ? " (input transfer)" : "";
       return {
         row,
         start: time + start / 1000,
@@ -175,7 +175,7 @@ export function addMoment(moment) {
 const FAILED = "#d92d3a";
 const FETCHING = "#8c8fa366";
 
-/** Draws what was added, if somebody sees it. */
+/** Draws the samples that were added. Called only while the overview is visible. */
 export function drawMoments() {
   for (const { line, show } of figures) {
     line.draw();
@@ -186,13 +186,13 @@ export function drawMoments() {
 }
 
 function idleText() {
-  if (since === Infinity) return ""; // the scheduler has told nothing yet
+  if (since === Infinity) return ""; // no sample has arrived yet
   return until - since < 60
-    ? `No task has ended since ${clock(since)}`
-    : "No task has ended in the last minute";
+    ? `No task has finished since ${clock(since)}`
+    : "No task has finished in the last minute";
 }
 
-/** Another scheduler has another past. */
+/** Clears the history, after the page has connected to a different scheduler. */
 export function clearMoments() {
   for (const { line } of figures) line.clear();
   stream.clear();
@@ -220,7 +220,7 @@ export function drawPresent(present) {
 }
 
 /**
- * Draws what can't run, which stands above all parts of the page.
+ * Draws the banner of unrunnable tasks, which appears above every view.
  *
  * @param {Present} present
  */
@@ -231,10 +231,10 @@ export function drawWaiting(present) {
   }));
 }
 
-/** States from left to right, and how strong their colour is. */
+/** The segments of a progress bar from left to right: state and opacity. */
 const PARTS = /** @type {const} */ ([["released", 1], ["memory", 1], ["erred", 1], ["processing", 0.55]]);
 
-/** Rows stay as long as their function has tasks, or the keyboard would lose its place each second. */
+/** Progress rows by prefix. Reused, because rebuilding them every second would lose the keyboard focus. */
 const rows = /** @type {Map<string, ReturnType<typeof newRow>>} */ (new Map());
 
 /** @param {string} name */

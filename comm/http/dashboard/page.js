@@ -1,4 +1,4 @@
-/** Which part of the page is seen, and the stream of what it shows. */
+/** Entry point of the dashboard: routes between views, and subscribes to the scheduler's event stream. */
 
 import { showGraph } from "./graph.js";
 import { addMoment, clearMoments, drawMoments, drawPresent, drawWaiting } from "./overview.js";
@@ -7,7 +7,7 @@ import { clock, the, write } from "./tools.js";
 
 /** @typedef {import("../../../protocol/messages/types/picture.ts").Present} Present */
 
-/** Parts that ask for what they show, and milliseconds until they ask again; 0 for never. */
+/** Views that fetch their own data, with the refresh interval in milliseconds; 0 for no refresh. */
 const ASKING =
   /** @type {Record<string, readonly [(rest: string, query: URLSearchParams) => Promise<void>, number]>} */ ({
     graph: [showGraph, 2000],
@@ -24,7 +24,7 @@ let shown = "overview";
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let timer;
 
-/** Shows the part of the page that the address names. */
+/** Shows the view that the URL's fragment names. */
 async function go() {
   clearTimeout(timer);
   const [place = "", search = ""] = location.hash.slice(1).split("?");
@@ -52,7 +52,7 @@ async function go() {
   if (!document.hidden) {
     await Promise.resolve(rest.join("/"))
       .then((text) => show(decodeURIComponent(text), new URLSearchParams(search)))
-      .then(() => say(""), (/** @type {Error} */ { message }) => say(`Can't show this now: ${message}`));
+      .then(() => say(""), (/** @type {Error} */ { message }) => say(`Can't load this view: ${message}`));
   }
   if (pause && here === location.hash) timer = setTimeout(go, pause);
 }
@@ -69,7 +69,7 @@ function draw() {
 
 let frame = 0;
 
-/** Draws once for all events that come together. */
+/** Schedules one redraw for all events that arrive in the same frame. */
 function drawSoon() {
   cancelAnimationFrame(frame);
   frame = requestAnimationFrame(draw);
@@ -84,15 +84,15 @@ document.addEventListener("visibilitychange", () => void go());
 const link = the("#link");
 let scheduler = "";
 let heard = 0;
-/** Milliseconds until a page that was refused tries again. */
+/** Milliseconds before the page reconnects after the event stream was closed. */
 const AGAIN_MS = 3000;
 
 /** @type {EventSource | undefined} */
 let stream;
 
 /**
- * A browser opens six connections to a host, and a stream keeps one. So a hidden tab does without, unless it
- * shows the overview, whose charts would have a gap.
+ * Opens or closes the event stream. A browser allows six connections per host, and the stream occupies one.
+ * So a hidden tab closes it, unless it shows the overview, whose charts would get a gap.
  */
 function listenIfNeeded() {
   const isNeeded = !document.hidden || shown === "overview";
@@ -108,7 +108,7 @@ function listen() {
   const events = new EventSource("events");
   events.addEventListener("scheduler", ({ data }) => {
     const { id, address } = JSON.parse(data);
-    if (id !== scheduler) { // it was started again
+    if (id !== scheduler) { // the scheduler was restarted
       clearMoments();
       heard = 0;
     }
@@ -118,10 +118,10 @@ function listen() {
   });
   events.addEventListener("moment", ({ data }) => {
     const moment = JSON.parse(data);
-    if (moment.time <= heard) return; // a new stream begins with what was before
+    if (moment.time <= heard) return; // a new stream replays earlier samples
     heard = moment.time;
     addMoment(moment);
-    drawSoon(); // with hundreds of workers, most moments come without the present
+    drawSoon(); // with hundreds of workers, most samples come without a "present" event
   });
   events.addEventListener("present", ({ data }) => {
     present = JSON.parse(data);
@@ -130,18 +130,18 @@ function listen() {
     drawSoon();
   });
   events.addEventListener("error", async () => {
-    // Browsers connect again by themselves, but not all of them after each kind of error.
+    // Browsers reconnect automatically, but not all of them after every kind of error.
     if (events.readyState === EventSource.CLOSED) setTimeout(listenIfNeeded, AGAIN_MS);
     link.className = "lost";
     const reason = await refusal();
     const since = heard > 0 ? ` since ${clock(heard)}` : "";
-    const lost = `No answer${since}. The scheduler is gone, or no longer takes this browser's certificate`;
+    const lost = `No answer${since}. The scheduler is gone, or no longer accepts this browser's certificate`;
     write(link, reason ?? lost);
   });
   return events;
 }
 
-/** What the scheduler says if it answers, and refuses. */
+/** Returns the status to show after a stream error; undefined if the scheduler does not answer at all. */
 async function refusal() {
   try {
     const response = await fetch("health");

@@ -1,4 +1,4 @@
-/** Pages to read: workers, tasks, one task, logs, certificates. */
+/** The dashboard's table views: workers, task search, task details, logs, and connections. */
 
 import { ask, bytes, clock, counted, make, number, seconds, the, write } from "./tools.js";
 
@@ -11,7 +11,7 @@ import { ask, bytes, clock, counted, make, number, seconds, the, write } from ".
 /** @typedef {import("../../../protocol/values/remote_error.ts").RemoteErrorInfo} RemoteErrorInfo */
 /** @typedef {import("./tools.js").Child} Child */
 
-/** Rows that are shown: others are found by the filter. */
+/** Maximum number of worker rows. The filter finds the others. */
 const ROWS = 200;
 
 /**
@@ -37,17 +37,17 @@ const COLUMNS = [
   ["Status", "status", (/** @type {string} */ status) => status],
   ["Threads", "threads", number],
   ["Tasks", "processing", number],
-  ["Work", "occupancy", seconds],
+  ["Occupancy", "occupancy", seconds],
   ["CPU", "cpu", (/** @type {number} */ cpu) => `${number(cpu)} %`],
   ["Memory", "managed", (_, workers, i) => {
     const limit = workers.limit[i];
     return `${bytes(memoryOf(workers, i))}${limit ? ` of ${bytes(limit)}` : ""}`;
   }],
   ["Results", "results", number],
-  ["On disk", "spilled", bytes],
+  ["Spilled", "spilled", bytes],
   ["Fetched", "fetched", bytes],
-  ["Given back", "returned", number],
-  ["Last heard", "silence", (/** @type {number} */ silence) => `${seconds(silence)} ago`],
+  ["Stolen", "returned", number],
+  ["Last seen", "silence", (/** @type {number} */ silence) => `${seconds(silence)} ago`],
   ["Address", "address", (/** @type {string} */ address) => address],
 ];
 
@@ -104,7 +104,7 @@ export function drawWorkers(present = latest) {
   const among = workerCount > workers.name.length
     ? ` among the first ${number(workers.name.length)} of ${number(workerCount)}`
     : "";
-  const first = `, the first ${ROWS} of them below`;
+  const first = `; showing the first ${ROWS}`;
   const text = filter.value.toLowerCase();
   const found = [...workers.name.keys()]
     .filter((i) => `${workers.name[i]} ${workers.address[i]}`.toLowerCase().includes(text))
@@ -112,14 +112,14 @@ export function drawWorkers(present = latest) {
   write(
     the("#workers .note"),
     workers.name.length === 0
-      ? "No worker is here yet"
+      ? "No workers yet"
       : `${counted(found.length, "worker")}${among}${found.length > ROWS ? first : ""}`,
   );
   heads.forEach((head, i) => {
     const isSorted = COLUMNS[i]?.[1] === sortedBy;
     head.setAttribute("aria-sort", isSorted ? isDown ? "descending" : "ascending" : "none");
   });
-  // Rows stay: a table that is made anew each second loses what somebody has marked.
+  // Reuse the rows: rebuilding the table every second would clear the user's text selection.
   const rows = found.slice(0, ROWS);
   while (workerBody.rows.length > rows.length) workerBody.deleteRow(-1);
   while (workerBody.rows.length < rows.length) {
@@ -155,7 +155,7 @@ taskForm.addEventListener("submit", (event) => {
   const { text, state } = Object.fromEntries(new FormData(taskForm));
   const before = location.hash;
   location.hash = `tasks?${new URLSearchParams({ text: String(text), state: String(state) })}`;
-  if (location.hash === before) dispatchEvent(new Event("hashchange")); // the same search finds other tasks now
+  if (location.hash === before) dispatchEvent(new Event("hashchange")); // repeat the same search
 });
 
 /** @param {URLSearchParams} query */
@@ -173,7 +173,7 @@ export async function showTasks(query) {
       {},
       tasks.length === 0
         ? isPart
-          ? `None found${where}, but there are too many tasks to look at all: give a state, or the whole key`
+          ? `None found${where}, but there are too many tasks to search them all: select a state, or enter the whole key`
           : `No such task${where}`
         : `${isPart ? "The first " : ""}${counted(tasks.length, "task")}${where}`,
     ),
@@ -202,21 +202,21 @@ function stateMark(state) {
   return make("span", { class: `state ${state}` }, state ?? "unknown");
 }
 
-/** Names of facts for people; the others are not for them. */
+/** Labels of the task fields that are shown. */
 const FACTS = /** @type {Record<string, string>} */ ({
-  prefix: "Name",
-  nbytes: "Size of its result",
-  processing_on: "Runs on",
+  prefix: "Prefix",
+  nbytes: "Result size",
+  processing_on: "Processing on",
   priority: "Priority",
   retries: "Retries left",
   failures: "Failed runs",
   suspicious: "Workers that died running it",
   exception_blame: "Failed because of",
-  worker_restrictions: "May run on",
-  resource_restrictions: "Needs resources",
+  worker_restrictions: "Worker restrictions",
+  resource_restrictions: "Resources",
 });
 
-/** What the page of a task was made of: it is made anew only if that changes, or readers lose their place. */
+/** The data last rendered on the task page. Re-rendering unchanged data would reset the scroll position. */
 let madeOf = "";
 
 /** @param {string} key */
@@ -240,15 +240,15 @@ export async function showTask(key) {
       make(
         "dl",
         {},
-        ...[...listed, ["Result is on", holders.join(", ")], ["Wanted by", clients.join(", ")]]
+        ...[...listed, ["Workers with data", holders.join(", ")], ["Wanted by", clients.join(", ")]]
           .flatMap(([text, value]) => value ? [make("dt", {}, text), make("dd", {}, value)] : []),
       ),
     ),
     state === "erred" ? await errorPanel(key) : "",
     blockers.length === 0 ? "" : panel(
-      "It waits for",
+      "Blocked by",
       table(
-        ["Key", "State", "Why"],
+        ["Key", "State", "Reason"],
         blockers.map((
           one,
           i,
@@ -256,15 +256,15 @@ export async function showTask(key) {
       ),
     ),
     Object.keys(workers).length === 0 ? "" : panel(
-      "Where it could run",
-      table(["Worker", "It"], Object.entries(workers)),
+      "Candidate workers",
+      table(["Worker", "Status"], Object.entries(workers)),
     ),
-    related("Needs", dependencies),
-    related("Is needed by", dependents),
+    related("Dependencies", dependencies),
+    related("Dependents", dependents),
     story.length === 0 ? "" : panel(
-      "What happened",
+      "Transitions",
       table(
-        ["Time", "From", "To", "Because of"],
+        ["Time", "From", "To", "Stimulus"],
         story.map(([time, from, to, why]) => [clock(time), from, to, why]),
       ),
     ),
@@ -291,7 +291,7 @@ function panel(title, ...children) {
 function related(title, { count, first }) {
   if (count === 0) return "";
   const rows = first.map(([key, text, state]) => [taskLink(key, text), stateMark(state)]);
-  return panel(`${title} ${counted(count, "task")}`, table(["Key", "State"], rows));
+  return panel(`${title} (${number(count)})`, table(["Key", "State"], rows));
 }
 
 /** @param {string} key */
@@ -314,7 +314,7 @@ logForm.addEventListener("submit", (event) => {
 source.addEventListener("change", () => void showLog());
 
 const workerSources = make("optgroup", { label: "Workers" });
-/** Addresses of the workers in it: it is made anew only if they change, as somebody may be choosing. */
+/** Worker addresses in the dropdown. It is rebuilt only if they change, because it may be open. */
 let offered = "";
 
 /** @param {Present} present */
@@ -328,7 +328,7 @@ export function drawLogSources({ workers: { name, address } }) {
   source.value = chosen;
 }
 
-/** Shows the log of a role, or the events of a topic. */
+/** Shows the log of the scheduler or a worker, or the events of a topic. */
 export async function showLog() {
   const chosen = source.value;
   const topics = /** @type {Record<string, [number, unknown][]>} */ (await ask("topics"));
@@ -371,7 +371,7 @@ function eventText(event) {
   }).join(", ");
 }
 
-/** Shows which certificates are linked, and when they end. */
+/** Shows the certificates of connected peers, and when they expire. */
 export async function showLinks() {
   const { security, links } =
     /** @type {{ security: SecurityFacts | null, links: LinkFacts[] }} */ (await ask("links"));
@@ -380,7 +380,7 @@ export async function showLinks() {
   if (security === null) {
     write(
       note,
-      "There are no certificates: links are in plain text, and whoever reaches the port can use it",
+      "TLS is off: connections are unencrypted, and anyone who can reach the port can use the cluster",
     );
     place.replaceChildren(table(["Peer"], links.map(({ peer }) => [peer])));
     return;
@@ -401,13 +401,13 @@ export async function showLinks() {
     const grant = own[0]?.tls?.peer.grant;
     return [
       facts.name,
-      grant === undefined ? whose : grant.role === "client" ? `client, may ${grant.access}` : grant.role,
+      grant === undefined ? whose : grant.role === "client" ? `client (${grant.access})` : grant.role,
       own.length === 0 ? "" : number(own.length),
       daysLeft(facts.days_left),
       facts.valid_to,
     ];
   };
-  place.replaceChildren(table(["Certificate", "Whose", "Links", "Days left", "Ends"], [
+  place.replaceChildren(table(["Certificate", "Role", "Connections", "Days left", "Expires"], [
     row(security.certificate, "this scheduler"),
     ...security.ca.map((facts) => row(facts, "trusted authority")),
     ...security.peers.map((facts) => row(facts, "peer")),

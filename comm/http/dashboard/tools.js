@@ -1,9 +1,9 @@
-/** What all parts of the page use: elements, numbers as text, colours. */
+/** Helpers for all views: DOM elements, number formatting, colours, and requests. */
 
 /** @typedef {Node | string | null | undefined} Child */
 
 /**
- * Makes an element. Text that peers have named goes into the page as text only.
+ * Creates an element. Strings become text nodes, so names from peers can't inject HTML.
  *
  * @template {keyof HTMLElementTagNameMap} Tag
  * @param {Tag} tag
@@ -21,7 +21,7 @@ export function make(tag, attributes = {}, ...children) {
 }
 
 /**
- * The element that a selector names.
+ * Returns the element that matches a selector. Throws if there is none.
  *
  * @template {HTMLElement} [Found=HTMLElement]
  * @param {string} selector
@@ -35,7 +35,7 @@ export function the(selector, within = document) {
 }
 
 /**
- * Sets a text, if it is another one than before.
+ * Sets an element's text, unless it is unchanged.
  *
  * @param {Element} element
  * @param {string} text
@@ -79,7 +79,7 @@ export function clock(time) {
   return new Date(time * 1000).toLocaleTimeString("en-GB");
 }
 
-/** Colours of functions: clear on light and on dark, and none of them red, which says that one failed. */
+/** Palette for task prefixes. Legible in light and dark mode, and without red, which marks failures. */
 const COLOURS = [
   "#4a8fdd",
   "#e58e26",
@@ -101,7 +101,7 @@ const chosen = new Map();
 const taken = new Set();
 
 /**
- * Colour of a name: the same one each time, unless two names of this page would share it.
+ * Returns the colour of a task prefix. It is derived from the name, unless that colour is already taken.
  *
  * @param {string} name
  * @returns {string}
@@ -118,12 +118,12 @@ export function colourOf(name) {
   return colour;
 }
 
-/** Colours of the style sheet as they are now: to ask for one costs as much as to draw a chart. */
+/** Cache of the theme's colours: resolving one costs as much as drawing a chart. */
 const theme = /** @type {Map<string, string>} */ (new Map());
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => theme.clear());
 
 /**
- * Value of a colour of the style sheet.
+ * Returns the computed value of a CSS colour variable.
  *
  * @param {string} name
  */
@@ -139,7 +139,7 @@ export function themed(name) {
 }
 
 /**
- * Asks the scheduler. Throws what it answers if it refuses.
+ * Fetches a JSON route of the scheduler. Throws the response's text if the request is refused.
  *
  * @param {string} path
  * @param {Record<string, string>} [query]

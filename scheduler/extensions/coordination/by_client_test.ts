@@ -4,7 +4,7 @@ import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { ALICE, BOB } from "../../../tests/support/scheduler_fixture.ts";
 import { ByClient } from "./by_client.ts";
 
-Deno.test("ByClient keeps the items of each client apart, and from those of none", () => {
+Deno.test("ByClient separates items by client, including items without a client", () => {
   const items = new ByClient<number>();
   for (const [item, client] of [ALICE, BOB, undefined, ALICE, "" as ClientId].entries()) {
     items.add(client, item);
@@ -14,7 +14,7 @@ Deno.test("ByClient keeps the items of each client apart, and from those of none
   assertEquals([ALICE, BOB, undefined].map((client) => items.of(client)), [[0, 3], [], [2]]);
 });
 
-Deno.test("ByClient stays quick for a client that takes and gives back among many others", () => {
+Deno.test("ByClient stays fast when one client repeatedly adds and deletes items among many others", () => {
   const count = 270_000; // it takes minutes in a Map
   const items = new ByClient<number>();
   for (let i = 0; i < count; i++) items.add(`client-${i}` as ClientId, i);
@@ -25,8 +25,8 @@ Deno.test("ByClient stays quick for a client that takes and gives back among man
   assertEquals(items.of(ALICE), []);
 });
 
-Deno.test("A client leaves without a look at what all others have or wait for", () => {
-  const count = 20_000; // it takes minutes with such looks
+Deno.test("Removing a client does not scan the leases and requests of all other clients", () => {
+  const count = 20_000; // takes minutes with such scans
   const fixture = new ExtensionFixture({ validate: false });
   fixture.compute("x");
   fixture.state.validateState = () => {};

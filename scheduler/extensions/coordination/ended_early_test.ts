@@ -3,7 +3,7 @@ import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { ALICE } from "../../../tests/support/scheduler_fixture.ts";
 import { EndedEarly } from "./ended_early.ts";
 
-Deno.test("A queue loses no item to a request that is overtaken by the end of thousands", () => {
+Deno.test("A queue loses no item to a request that thousands of cancellations overtake", () => {
   const fixture = new ExtensionFixture();
   const name = "q";
   fixture.ask("queue_create", { name });
@@ -14,7 +14,7 @@ Deno.test("A queue loses no item to a request that is overtaken by the end of th
   assertEquals(fixture.answer("queue_qsize", { name }), 1);
 });
 
-Deno.test("EndedEarly forgets tokens that are old and many, or very many", () => {
+Deno.test("EndedEarly evicts tokens by age and count together, or by count alone at the upper limit", () => {
   const isKept = (count: number, secondsEach: number) => {
     const ended = new EndedEarly();
     for (let i = 0; i < count; i++) ended.add(`${i}`, i * secondsEach);

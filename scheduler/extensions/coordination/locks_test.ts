@@ -4,7 +4,7 @@ import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { ALICE, BOB } from "../../../tests/support/scheduler_fixture.ts";
 import type { SemaphoreFacts } from "./semaphores.ts";
 
-Deno.test("Semaphores gives leases up to their number, then in the order of asking", () => {
+Deno.test("Semaphores grants leases up to the maximum, then in request order", () => {
   const fixture = new ExtensionFixture();
   const acquire = (id: string, timeout: number | null = null) =>
     fixture.ask("semaphore_acquire", { name: "s", lease_id: id, timeout });
@@ -27,7 +27,7 @@ Deno.test("Semaphores gives leases up to their number, then in the order of aski
   assertEquals(fixture.answer("semaphore_value", { name: "s" }), 0);
 });
 
-Deno.test("Semaphores gives up waits whose time is over, or that nobody waits for", () => {
+Deno.test("Semaphores ends waits that time out or are cancelled", () => {
   const fixture = new ExtensionFixture();
   fixture.ask("semaphore_register", { name: "s", max_leases: 1, lease_timeout: null });
   const acquire = (id: string, timeout: number | null) =>
@@ -43,7 +43,7 @@ Deno.test("Semaphores gives up waits whose time is over, or that nobody waits fo
   assertEquals([fixture.answers.has(gone), fixture.answers.get(last)], [false, true]);
 });
 
-Deno.test("Semaphores ends leases that are not renewed, so that a dead holder blocks nobody", () => {
+Deno.test("Semaphores expires leases that are not renewed, so that a dead holder blocks nobody", () => {
   const fixture = new ExtensionFixture();
   fixture.ask("semaphore_register", { name: "s", max_leases: 1, lease_timeout: 30 });
   fixture.ask("semaphore_acquire", { name: "s", lease_id: "dies", timeout: null });
@@ -63,7 +63,7 @@ Deno.test("Semaphores ends leases that are not renewed, so that a dead holder bl
   assertEquals(fixture.answer("semaphore_value", { name: "s" }), 0);
 });
 
-Deno.test("MultiLocks takes so many of its locks together, and leaves the others", () => {
+Deno.test("MultiLocks acquires the requested number of locks together, and leaves the others free", () => {
   const fixture = new ExtensionFixture();
   const acquire = (id: string, locks: string[], count = locks.length, timeout: number | null = null) =>
     fixture.ask("multi_lock_acquire", { locks, id, num_locks: count, timeout });
@@ -82,7 +82,7 @@ Deno.test("MultiLocks takes so many of its locks together, and leaves the others
   assertEquals(fixture.answers.get(acquire("5", ["a"])), "ValueError: Cannot take 1 of 1 locks for 5");
 });
 
-Deno.test("Events wakes all who wait for one that is set, and keeps none that is not", () => {
+Deno.test("Events wakes all waiters when an event is set, and stores no event that is unset", () => {
   const fixture = new ExtensionFixture();
   const waiting = [1, 2].map(() => fixture.ask("event_wait", { name: ["e", 1], timeout: null }));
   const hasty = fixture.ask("event_wait", { name: ["e", 1], timeout: "500 ms" });
@@ -97,7 +97,7 @@ Deno.test("Events wakes all who wait for one that is set, and keeps none that is
   assertEquals(fixture.machine.requests.size, 0);
 });
 
-Deno.test("MultiLocks frees what a client had that is gone, and what it waited for", () => {
+Deno.test("MultiLocks releases the locks and pending requests of a client that left", () => {
   const fixture = new ExtensionFixture();
   const take = (id: string, timeout: number | null = null) =>
     fixture.ask("multi_lock_acquire", { locks: ["a"], id, timeout, num_locks: 1 });
@@ -114,7 +114,7 @@ Deno.test("MultiLocks frees what a client had that is gone, and what it waited f
   assertEquals(fixture.answers.get(last), true);
 });
 
-Deno.test("MultiLocks takes a lock once that is named twice", () => {
+Deno.test("MultiLocks acquires a lock only once if it is named twice", () => {
   const fixture = new ExtensionFixture();
   const locks = ["a", "a"];
   assertEquals(fixture.answer("multi_lock_acquire", { locks, id: "1", timeout: null, num_locks: 2 }), true);
@@ -123,7 +123,7 @@ Deno.test("MultiLocks takes a lock once that is named twice", () => {
   assertEquals(fixture.answers.get(next), true);
 });
 
-Deno.test("MultiLocks gives nothing to a request that comes after its client has left", () => {
+Deno.test("MultiLocks refuses a request that arrives after its client has left", () => {
   const fixture = new ExtensionFixture();
   const take = (id: string) =>
     fixture.answer("multi_lock_acquire", { locks: ["a"], id, timeout: null, num_locks: 1 });
@@ -132,7 +132,7 @@ Deno.test("MultiLocks gives nothing to a request that comes after its client has
   assertEquals(take("2"), true);
 });
 
-Deno.test("Semaphores ends the leases and waits of a client that says goodbye, and of no other", () => {
+Deno.test("Semaphores releases the leases and waits of a client only if it closes gracefully", () => {
   const fixture = new ExtensionFixture();
   fixture.ask("semaphore_register", { name: "s", max_leases: 3, lease_timeout: 30 });
   const acquire = (id: string) =>
@@ -140,12 +140,12 @@ Deno.test("Semaphores ends the leases and waits of a client that says goodbye, a
   for (const id of [`${ALICE}/1`, `${BOB}/1`, "python"]) acquire(id);
   const asks = [`${ALICE}/2`, "next"].map(acquire);
   const answers = () => asks.map((ask) => fixture.answers.get(ask));
-  fixture.handle({ op: "remove-client", client: BOB }); // it may still work under its lease
+  fixture.handle({ op: "remove-client", client: BOB }); // it may still be using its lease
   assertEquals(answers(), [undefined, undefined]);
   fixture.handle({ op: "remove-client", client: ALICE, saidGoodbye: true });
   assertEquals(answers(), [false, true]);
   fixture.ask("semaphore_release", { name: "s", lease_id: "next" });
-  // These were on their way.
+  // These requests were in flight.
   fixture.ask("semaphore_refresh_leases", { name: "s", lease_ids: [`${ALICE}/1`] });
   acquire(`${ALICE}/3`);
   assertEquals(fixture.answer("semaphore_value", { name: "s" }), 2);
@@ -164,7 +164,7 @@ function heartbeatOfAlice(fixture: ExtensionFixture): void {
   fixture.handle({ op: "client-messages", client: ALICE, messages: [{ op: "heartbeat-client" }] });
 }
 
-Deno.test("Semaphores leaves its lease to a client that computes, until that client is lost", () => {
+Deno.test("Semaphores keeps the lease of a busy client until that client is lost", () => {
   const { fixture, isFree } = lockOfAlice();
   for (let round = 0; round < 3; round++) {
     fixture.pass(5);
@@ -181,7 +181,7 @@ Deno.test("Semaphores leaves its lease to a client that computes, until that cli
   assertEquals(isFree(), true);
 });
 
-Deno.test("Semaphores ends a lease that its client has forgotten", () => {
+Deno.test("Semaphores expires a lease that its active client does not renew", () => {
   const { fixture, isFree } = lockOfAlice();
   for (let seconds = 0; seconds < 90; seconds += 5) {
     assertEquals(isFree(), false);
@@ -191,7 +191,7 @@ Deno.test("Semaphores ends a lease that its client has forgotten", () => {
   assertEquals(isFree(), true);
 });
 
-Deno.test("Locks of a client are not those of one whose name begins alike", () => {
+Deno.test("Locks of a client are not confused with those of a client with a similar name prefix", () => {
   const fixture = new ExtensionFixture();
   const nightly = `${ALICE}/nightly` as ClientId;
   fixture.handle({ op: "add-client", ask: 1000, client: nightly });
@@ -205,7 +205,7 @@ Deno.test("Locks of a client are not those of one whose name begins alike", () =
   assertEquals(take("next"), [false, false]);
 });
 
-Deno.test("Semaphores lets no client keep or end the lease of a lost one whose name it took", () => {
+Deno.test("Semaphores does not let a client keep or release the lease of a lost client with the same name", () => {
   for (const saysGoodbye of [false, true]) {
     const { fixture, isFree } = lockOfAlice();
     fixture.handle({ op: "remove-client", client: ALICE });
@@ -217,7 +217,7 @@ Deno.test("Semaphores lets no client keep or end the lease of a lost one whose n
   }
 });
 
-Deno.test("Semaphores tells monitors of a limited number: those that are held, then the newest", () => {
+Deno.test("Semaphores reports a limited number in metrics: held ones first, then the newest", () => {
   const fixture = new ExtensionFixture();
   for (let i = 0; i < 1500; i++) {
     fixture.ask("semaphore_register", { name: `s${i}`, max_leases: 1, lease_timeout: null });
@@ -228,8 +228,8 @@ Deno.test("Semaphores tells monitors of a limited number: those that are held, t
   assertEquals([names.length, names[0], names[1], names.at(-1)], [1000, "s7", "s1499", "s501"]);
 });
 
-Deno.test("Semaphores takes no renewal of a lease that was given back", () => {
-  for (const seconds of [0, 90]) { // in the latter time the lease ends
+Deno.test("Semaphores ignores the renewal of a released lease", () => {
+  for (const seconds of [0, 90]) { // after 90 s the lease has expired
     const { fixture } = lockOfAlice();
     for (let passed = 0; passed < seconds; passed += 5) {
       heartbeatOfAlice(fixture);
@@ -241,7 +241,7 @@ Deno.test("Semaphores takes no renewal of a lease that was given back", () => {
   }
 });
 
-Deno.test("Locks are not given to a request that its release has overtaken, or that waits at its release", () => {
+Deno.test("Locks are not granted to a request that was released while in flight or pending", () => {
   const fixture = new ExtensionFixture();
   fixture.ask("semaphore_register", { name: "s", max_leases: 1, lease_timeout: 30 });
   const take = (id: string) => [
@@ -262,14 +262,14 @@ Deno.test("Locks are not given to a request that its release has overtaken, or t
   assertEquals(take(`${BOB}/1`), [true, true]);
 });
 
-Deno.test("Semaphores leaves a lease for a whole term after the link of its client broke", () => {
+Deno.test("Semaphores keeps a lease for a full period after its client's connection breaks", () => {
   const fixture = new ExtensionFixture();
   const client = "away" as ClientId;
   const session = { proof: "p", owner: "o", host: "h", seconds: Infinity };
   fixture.handle({ op: "add-client", ask: 1000, client, session });
   fixture.ask("semaphore_register", { name: "s", max_leases: 1, lease_timeout: 30 });
   fixture.ask("semaphore_acquire", { name: "s", lease_id: `${client}/1`, timeout: null });
-  fixture.pass(29); // it computes
+  fixture.pass(29); // the client is busy
   fixture.handle({ op: "client-away", client });
   fixture.pass(29);
   assertEquals(fixture.answer("semaphore_value", { name: "s" }), 1);
@@ -277,7 +277,7 @@ Deno.test("Semaphores leaves a lease for a whole term after the link of its clie
   assertEquals(fixture.answer("semaphore_value", { name: "s" }), 0);
 });
 
-Deno.test("Semaphores tells when a lease comes back that another has got meanwhile", () => {
+Deno.test("Semaphores warns when an expired lease is renewed after another client took its place", () => {
   const fixture = new ExtensionFixture();
   fixture.ask("semaphore_register", { name: "s", max_leases: 1, lease_timeout: 30 });
   for (const id of [`${ALICE}/1`, `${BOB}/1`]) {
@@ -294,7 +294,7 @@ Deno.test("Semaphores tells when a lease comes back that another has got meanwhi
   assertEquals(renew(), []);
 });
 
-Deno.test("Semaphores tells the owner of a lease that it had ended, and Python nothing", () => {
+Deno.test("Semaphores tells a TypeScript client that its lease had expired, but not a Python client", () => {
   const fixture = new ExtensionFixture();
   const ids = [`${ALICE}/1`, "python"];
   fixture.ask("semaphore_register", { name: "s", max_leases: 2, lease_timeout: 30 });
@@ -311,7 +311,7 @@ Deno.test("Semaphores tells the owner of a lease that it had ended, and Python n
   assertEquals(renew(), [true, null]);
 });
 
-Deno.test("Semaphores tells who registers if leases end earlier than it asks for", () => {
+Deno.test("Semaphores tells a registering client if the lease timeout is shorter than it asked for", () => {
   const fixture = new ExtensionFixture();
   const register = (name: string) => (seconds: number | null) =>
     fixture.answer("semaphore_register", { name, max_leases: 1, lease_timeout: seconds });
@@ -319,7 +319,7 @@ Deno.test("Semaphores tells who registers if leases end earlier than it asks for
   assertEquals([null, 30].map(register("endless")), [null, null]);
 });
 
-Deno.test("Semaphores takes a lease time-out of 0 for none, as Dask does", () => {
+Deno.test("Semaphores treats a lease timeout of 0 as no timeout, as Dask does", () => {
   const fixture = new ExtensionFixture();
   const register = (seconds: number) =>
     fixture.answer("semaphore_register", { name: "s", max_leases: 2, lease_timeout: seconds });
@@ -330,7 +330,7 @@ Deno.test("Semaphores takes a lease time-out of 0 for none, as Dask does", () =>
   assert(fixture.machine.extensions.deadline > fixture.now, "a tick is always due");
 });
 
-Deno.test("MultiLocks keeps a lock for a request that gets it just when its time is over", () => {
+Deno.test("MultiLocks keeps a lock for a request that acquires it just as it times out", () => {
   const fixture = new ExtensionFixture();
   const acquire = (id: string, locks: string[], timeout: number | null) =>
     fixture.ask("multi_lock_acquire", { locks, id, num_locks: locks.length, timeout });
@@ -344,7 +344,7 @@ Deno.test("MultiLocks keeps a lock for a request that gets it just when its time
   assertEquals(fixture.answers.get(acquire("next", ["b"], 0)), false);
 });
 
-Deno.test("MultiLocks does not take a request for an earlier one with its id", () => {
+Deno.test("MultiLocks does not confuse a request with an earlier one that had the same id", () => {
   const fixture = new ExtensionFixture();
   const acquire = (id: string, lock: string, timeout: number | null) =>
     fixture.answer("multi_lock_acquire", { locks: [lock], id, num_locks: 1, timeout });

@@ -39,7 +39,7 @@ export class Metadata implements Extension {
       if (keys.length > NAMES_MAX) {
         throw new RequestError(
           "ValueError",
-          `Metadata can lie under at most ${NAMES_MAX} names, and here are ${keys.length}`,
+          `A metadata key path can have at most ${NAMES_MAX} keys, not ${keys.length}`,
         );
       }
       this.#keepAsLongAsTask(m, keys[0] as Key);
@@ -60,7 +60,7 @@ export class Metadata implements Extension {
           continue;
         }
         if (!(found instanceof Branch)) {
-          throw new RequestError("TypeError", `There is no ${shown(key)} in what is no map`);
+          throw new RequestError("TypeError", `Cannot look up ${shown(key)} in a metadata value that is not a map`);
         }
         if (isNone(fallback)) throw new RequestError("KeyError", shown(key));
         return boxed ? [fallback] : fallback;

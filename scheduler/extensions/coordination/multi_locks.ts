@@ -94,7 +94,7 @@ export class MultiLocks implements Extension {
     this.#byClient.delete(ownerOf(request.id), request);
     for (const lock of request.locks) {
       const queue = this.#queues.get(lock);
-      assert(queue !== undefined, () => `Lock "${lock}" has no queue, and ${request.id} stands in it`);
+      assert(queue !== undefined, () => `Lock "${lock}" has no queue, but ${request.id} is queued for it`);
       const [first] = queue;
       queue.delete(request);
       const [next] = queue;

@@ -131,7 +131,7 @@ export class Queues implements Extension {
       if (batch !== false && timeout !== null) {
         throw new RequestError(
           "ValueError",
-          "A queue can't give a batch of a fixed size within a time limit",
+          "Cannot get a fixed-size batch from a queue with a timeout",
         );
       }
       const getting: Getting = { queue, ask, taken: batch === false ? "one" : batch, token };

@@ -4,7 +4,7 @@ import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { A, ALICE } from "../../../tests/support/scheduler_fixture.ts";
 import { taskErred, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
-/** Alice submits tasks, has them run to their end, and releases them. */
+/** Alice submits tasks, marks them as fire-and-forget, and releases them. */
 function leave(fixture: ExtensionFixture, ...keys: string[]): void {
   const graph = updateGraph(keys.map((key) => [key]), { workers: [A] });
   fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
@@ -17,7 +17,7 @@ function leave(fixture: ExtensionFixture, ...keys: string[]): void {
 
 const runOf = (fixture: ExtensionFixture, key: string) => fixture.machine.tasks.get(key as Key)?.runId ?? -1;
 
-Deno.test("Unattended keeps tasks until they have ended, in success or failure", () => {
+Deno.test("Fire-and-forget tasks are kept until they finish or fail", () => {
   const fixture = new ExtensionFixture();
   leave(fixture, "a", "b");
   assertEquals([fixture.wanters("a"), fixture.wanters("b")], [["fire-and-forget"], ["fire-and-forget"]]);
@@ -26,7 +26,7 @@ Deno.test("Unattended keeps tasks until they have ended, in success or failure",
   assertEquals([fixture.machine.tasks.size, fixture.machine.watched.size], [0, 0]);
 });
 
-Deno.test("Unattended outlives the client, and keeps nothing that has ended or that nobody knows", () => {
+Deno.test("Fire-and-forget outlives the client, and keeps no finished or unknown task", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("done");
   fixture.say(ALICE, { op: "client-desires-keys", keys: ["done", "unknown"], client: "fire-and-forget" });

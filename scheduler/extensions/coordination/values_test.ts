@@ -7,7 +7,7 @@ import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 
 const name = "v";
 
-Deno.test("Variables gives its value to who asks, also to who asked before", () => {
+Deno.test("Variables returns its value to readers, including those that were already waiting", () => {
   const fixture = new ExtensionFixture();
   const early = fixture.ask("variable_get", { name, client: BOB, timeout: null });
   const hasty = fixture.ask("variable_get", { name, client: BOB, timeout: 1 });
@@ -18,7 +18,7 @@ Deno.test("Variables gives its value to who asks, also to who asked before", () 
   assertEquals(fixture.answer("variable_get", { name, client: BOB }), { type: "msgpack", value: { a: 1 } });
 });
 
-Deno.test("Variables keeps a task alive until its reader wants it, or is gone", () => {
+Deno.test("Variables keeps a task alive until its reader claims it or leaves", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("x", "y");
   fixture.ask("variable_set", { name, key: "x" });
@@ -26,7 +26,7 @@ Deno.test("Variables keeps a task alive until its reader wants it, or is gone", 
   assertEquals([fixture.wanters("x"), fixture.wanters("y")], [["variable-v"], []]);
   const read = fixture.answer("variable_get", { name, client: BOB }) as { token: string; state: string };
   assertEquals(read.state, "memory");
-  fixture.ask("variable_get", { name, client: ALICE }); // and never takes it
+  fixture.ask("variable_get", { name, client: ALICE }); // and never claims it
   fixture.ask("variable_set", { name, data: 1 });
   assertEquals(fixture.wanters("x"), ["variable-v"], "two readers have not taken it yet");
   fixture.say(BOB, { op: "variable-future-received-confirm", name, key: "x", token: read.token });
@@ -47,7 +47,7 @@ Deno.test("Variables keeps a task for its reader also if the variable is deleted
   assertEquals([...fixture.machine.clients.keys()], [ALICE, BOB]);
 });
 
-Deno.test("Variables keeps no task for a reader who gave up, whichever the scheduler hears first", () => {
+Deno.test("Variables keeps no task for a reader that cancelled, whichever message arrives first", () => {
   const fixture = new ExtensionFixture();
   const get = (token: string) => fixture.ask("variable_get", { name, client: BOB, token, timeout: null });
   const ended = (token: string) => fixture.say(BOB, { op: "variable-get-ended", name, token });
@@ -79,7 +79,7 @@ Deno.test("Variables waits for a task whose graph comes later", () => {
   assertEquals(fixture.machine.awaitedKeys.size, 0);
 });
 
-Deno.test("Queues gives items in order, and makes wait who finds none or no room", () => {
+Deno.test("Queues returns items in order, and blocks get when empty and put when full", () => {
   const fixture = new ExtensionFixture();
   const put = (data: unknown, timeout: number | null = null) =>
     fixture.ask("queue_put", { name, data, timeout });
@@ -107,7 +107,7 @@ Deno.test("Queues gives items in order, and makes wait who finds none or no room
   assertEquals((fixture.answer("queue_get", { name, batch: true }) as unknown[]).length, 1);
 });
 
-Deno.test("Queues keeps its tasks alive until they are taken out, and ends with its last user", () => {
+Deno.test("Queues keeps its tasks alive until they are taken out, and closes with its last user", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("x", "y");
   for (let i = 0; i < 2; i++) fixture.ask("queue_create", { name });
@@ -124,7 +124,7 @@ Deno.test("Queues keeps its tasks alive until they are taken out, and ends with 
   assertEquals(fixture.answers.get(waiting), "RuntimeError: Queue v was closed");
 });
 
-Deno.test("Queues puts items back that did not arrive, in their order", () => {
+Deno.test("Queues requeues undelivered items in their original order", () => {
   const fixture = new ExtensionFixture();
   fixture.ask("queue_create", { name });
   const get = (token?: string) => fixture.ask("queue_get", { name, ...token !== undefined && { token } });
@@ -135,14 +135,14 @@ Deno.test("Queues puts items back that did not arrive, in their order", () => {
   for (const data of [1, 2, 3, 4, 5]) fixture.ask("queue_put", { name, data });
   for (const token of [`${ALICE}/a`, `${ALICE}/b`, `${ALICE}/c`, `${BOB}/d`]) get(token);
   ended(`${ALICE}/b`, true);
-  ended(`${ALICE}/b`, false); // said twice
+  ended(`${ALICE}/b`, false); // sent twice
   ended(`${ALICE}/a`, false);
   ended(`${ALICE}/c`, false);
   fixture.handle({ op: "remove-client", client: BOB });
   assertEquals(values(get(), get(), get(), get()), [1, 3, 4, 5]);
 });
 
-Deno.test("Queues puts an item back without a look at those that came back before", () => {
+Deno.test("Queues requeues an item without scanning the items requeued earlier", () => {
   const fixture = new ExtensionFixture();
   fixture.ask("queue_create", { name });
   const numbers = Array.from({ length: 1000 }, (_, i) => i);
@@ -166,7 +166,7 @@ Deno.test("Queues puts an item back without a look at those that came back befor
   assertEquals(records.map(({ value }) => value), [...numbers, "fresh"]);
 });
 
-Deno.test("Queues gives nothing to requests that have ended, or whose client is gone", () => {
+Deno.test("Queues gives no item to a request that was cancelled, or whose client has left", () => {
   const fixture = new ExtensionFixture();
   fixture.ask("queue_create", { name });
   const get = (token: string) => fixture.ask("queue_get", { name, token });
@@ -182,7 +182,7 @@ Deno.test("Queues gives nothing to requests that have ended, or whose client is 
   assertEquals(fixture.answer("queue_qsize", { name }), 1);
 });
 
-Deno.test("Queues lets go of a task for which there was no room in time", () => {
+Deno.test("Queues releases a task whose put timed out", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("x");
   fixture.ask("queue_create", { name, maxsize: 1 });
@@ -193,7 +193,7 @@ Deno.test("Queues lets go of a task for which there was no room in time", () => 
   assertEquals(fixture.wanters("x"), [ALICE]);
 });
 
-Deno.test("Datasets are published when the graphs of their client have come", () => {
+Deno.test("Datasets are published after their client's graphs have arrived", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("x");
   const uid = Uint8Array.of(1);
@@ -217,7 +217,7 @@ Deno.test("Datasets are published when the graphs of their client have come", ()
   assertEquals(fixture.wanters("x"), ["published-d"]);
 });
 
-Deno.test("Datasets: clients of Dask 2025.4 wait by themselves, and name one at a time", () => {
+Deno.test("Datasets: clients of Dask 2025.4 wait with a separate request, and name one dataset at a time", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("x");
   const uid = Uint8Array.of(1);
@@ -241,7 +241,7 @@ Deno.test("Datasets: clients of Dask 2025.4 wait by themselves, and name one at 
   assertEquals(fixture.answer("publish_list"), []);
 });
 
-Deno.test("Metadata are found by the names that lead to them", () => {
+Deno.test("Metadata is looked up by key path", () => {
   const fixture = new ExtensionFixture();
   fixture.ask("set_metadata", { keys: ["a", "b"], value: { c: 1 } });
   fixture.ask("set_metadata", { keys: ["a", "d"], value: [2] });
@@ -250,7 +250,7 @@ Deno.test("Metadata are found by the names that lead to them", () => {
   assertEquals([get(["x"]), get(["a", "x"], { default: 5 })], ["KeyError: x", 5]);
   assertEquals(
     get(["a", "d", "e"], { default: 5 }),
-    "TypeError: There is no e in what is no map",
+    "TypeError: Cannot look up e in a metadata value that is not a map",
     "as in Python",
   );
   assertEquals(get(["x"]), "KeyError: x");
@@ -258,7 +258,7 @@ Deno.test("Metadata are found by the names that lead to them", () => {
   assertEquals(get(["x"], { default: none }), "KeyError: x");
 });
 
-Deno.test("Topics keeps a hundred subscriptions of a client, which may be one that only looks", () => {
+Deno.test("Topics allows 100 subscriptions per client, read-only clients included", () => {
   const fixture = new ExtensionFixture();
   const told = () => (fixture.reports.get(BOB) ?? []).filter(({ op }) => op === "event");
   const topics = Array.from({ length: 101 }, (_, i) => `t${i}`);
@@ -274,7 +274,7 @@ Deno.test("Topics keeps a hundred subscriptions of a client, which may be one th
   assertEquals(told().length, 2);
 });
 
-Deno.test("Topics tells each worker once that a client listens to what tasks print, and when none does", () => {
+Deno.test("Topics turns console forwarding on once per worker, and off when no subscriber is left", () => {
   const fixture = new ExtensionFixture();
   const told = () => fixture.commands.splice(0).filter((line) => line.includes("tell-console")).length;
   fixture.say(BOB, { op: "subscribe-topic", topic: "console" });
@@ -288,7 +288,7 @@ Deno.test("Topics tells each worker once that a client listens to what tasks pri
   assertEquals(told(), 2);
 });
 
-Deno.test("Metadata under the key of a task go with the task", () => {
+Deno.test("Metadata under a task's key is deleted with the task", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("x-1");
   fixture.ask("set_metadata", { keys: ["x-1"], value: 1 });
@@ -299,7 +299,7 @@ Deno.test("Metadata under the key of a task go with the task", () => {
   assertEquals(fixture.machine.watched.size, 0);
 });
 
-Deno.test("Datasets answers a request, however many ids of its client have overtaken it", () => {
+Deno.test("Datasets answers a request, however many flush ids have overtaken it", () => {
   const fixture = new ExtensionFixture();
   const uids = Array.from({ length: 2000 }, (_, i) => new TextEncoder().encode(`id-${i}`));
   fixture.say(ALICE, ...uids.map((uid) => ({ op: "publish_flush_batched_send", uid })));
@@ -309,7 +309,7 @@ Deno.test("Datasets answers a request, however many ids of its client have overt
   assertEquals(again, [undefined, null], "of those that were used, only the latest are kept");
 });
 
-Deno.test("Topics keeps events, and tells subscribers until they have enough", () => {
+Deno.test("Topics stores events, and sends them to subscribers until they unsubscribe", () => {
   const fixture = new ExtensionFixture();
   const heard = () => (fixture.reports.get(BOB) ?? []).filter(({ op }) => op === "event").length;
   fixture.say(BOB, { op: "subscribe-topic", topic: "t" });
@@ -328,7 +328,7 @@ Deno.test("Topics keeps events, and tells subscribers until they have enough", (
   ]);
 });
 
-Deno.test("A dataset, queue or variable that ends is no client that leaves", () => {
+Deno.test("Deleting a dataset, queue or variable is not reported as a client leaving", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("x");
   fixture.ask("log_event", { topic: "queue-v", msg: "of a program" });
@@ -347,7 +347,7 @@ Deno.test("A dataset, queue or variable that ends is no client that leaves", () 
   assertEquals(fixture.answer("events", { topic: "queue-v" }), [[1000, "of a program"]]);
 });
 
-Deno.test("Topics keeps so many bytes of events, and tells subscribers of larger ones all the same", () => {
+Deno.test("Topics limits the bytes that it stores, but still sends larger events to subscribers", () => {
   const fixture = new ExtensionFixture();
   const kept = (topic: string) => (fixture.answer("events", { topic }) as unknown[]).length;
   fixture.say(BOB, { op: "subscribe-topic", topic: "t" });
@@ -380,7 +380,7 @@ Deno.test("Topics forgets the events of clients and workers some time after they
   assertEquals([count(B), count(BOB), count(ALICE)], [3, 0, 1], "who is back keeps them");
 });
 
-Deno.test("Topics keeps a quiet topic while more clients come and go than there is room for", () => {
+Deno.test("Topics keeps a quiet topic while departed clients' topics overflow the log", () => {
   const fixture = new ExtensionFixture();
   fixture.ask("log_event", { topic: "quiet", msg: 1 });
   const stimuli = Array.from({ length: 10_001 }, (_, i) => `client-${i}` as ClientId).flatMap((client) => [
@@ -401,17 +401,17 @@ Deno.test("Queues refuses a task that becomes known after the queue was closed",
   assertEquals([fixture.answers.get(ask), fixture.machine.requests.size], ["KeyError: v", 0]);
 });
 
-Deno.test("Metadata refuses names that lead deeper than answers can be", () => {
+Deno.test("Metadata refuses key paths that are deeper than a reply can be", () => {
   const fixture = new ExtensionFixture();
   const keys = Array.from({ length: 100_000 }, () => "a");
   assertEquals(
     fixture.answer("set_metadata", { keys, value: 1 }),
-    "ValueError: Metadata can lie under at most 100 names, and here are 100000",
+    "ValueError: A metadata key path can have at most 100 keys, not 100000",
   );
   assertEquals(fixture.answer("get_metadata", { keys: ["a"], default: "none" }), "none");
 });
 
-Deno.test("Variables lets go of a task that nobody but a client that left was reading", () => {
+Deno.test("Variables releases a task whose only reader has left", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("x");
   fixture.ask("variable_set", { name, key: "x" });
@@ -423,7 +423,7 @@ Deno.test("Variables lets go of a task that nobody but a client that left was re
   assertEquals(fixture.machine.tasks.size, 0);
 });
 
-Deno.test("Queues may end although a client calls itself like one, and listens", () => {
+Deno.test("A queue can close although a subscribed client has the name of its pseudo-client", () => {
   const fixture = new ExtensionFixture();
   const client = "queue-v" as ClientId;
   fixture.handle({ op: "add-client", ask: 1000, client });
@@ -433,7 +433,7 @@ Deno.test("Queues may end although a client calls itself like one, and listens",
   assertEquals(fixture.answer("log_event", { topic: "t", msg: 1 }), null);
 });
 
-Deno.test("Topics repeats lost events once for each return of a client, whatever it asks for", () => {
+Deno.test("Topics replays lost events at most once per reconnect", () => {
   const fixture = new ExtensionFixture();
   const heard = () => (fixture.reports.get(BOB) ?? []).filter(({ op }) => op === "event").length;
   fixture.say(BOB, { op: "subscribe-topic", topic: "t" });
@@ -475,7 +475,7 @@ Deno.test("Variables keeps no task for a request that comes after its client has
   assertEquals(fixture.wanters("x"), [ALICE]);
 });
 
-Deno.test("Queues serves those behind a wait for a batch when that is given up", () => {
+Deno.test("Queues serves the requests behind a batch request when that one is cancelled", () => {
   const fixture = new ExtensionFixture();
   fixture.ask("queue_create", { name, maxsize: 0 });
   const [batch = -1, one = -1] = [2, false].map((batch) => fixture.ask("queue_get", { name, batch }));
@@ -484,7 +484,7 @@ Deno.test("Queues serves those behind a wait for a batch when that is given up",
   assertEquals(fixture.answers.get(one), { type: "msgpack", value: 1 });
 });
 
-Deno.test("A client with the name of a variable's holder is not waited for once it went with the variable", () => {
+Deno.test("A client with the name of a variable's pseudo-client is not waited for after the variable is deleted", () => {
   const fixture = new ExtensionFixture();
   const [reader, namesake] = ["reader", `variable-${name}`] as [ClientId, ClientId];
   for (const [seconds, client] of [[1, reader], [2, namesake]] as const) {

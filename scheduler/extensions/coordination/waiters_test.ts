@@ -1,7 +1,7 @@
 import { assertEquals, assertNotStrictEquals } from "@std/assert";
 import { kept } from "./waiters.ts";
 
-Deno.test("kept copies a value with all that is in it, so that it holds nothing else of its message", () => {
+Deno.test("kept copies nested byte arrays, so that a value does not retain its message", () => {
   const bytes = new Uint8Array(1000).fill(7).subarray(0, 3);
   const value = { n: 1, none: null, ["__proto__"]: { bytes }, list: [new Map([[1, { bytes }]])] };
   const copy = kept(value) as typeof value;

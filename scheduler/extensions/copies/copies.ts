@@ -237,7 +237,7 @@ export class Copies implements Extension {
   #end(m: SchedulerMachine, { ask, receivers, failed, patience, success }: Order): void {
     this.#forget(ask);
     const keys = [...failed.keys(), ...receivers.keys()].map(({ key }) => key);
-    const late = `no copy came within ${patience} s. See the logs of the workers, or try again`;
+    const late = `no replica arrived within ${patience} s. See the logs of the workers, or try again`;
     const [reason = late] = failed.values();
     m.reply(ask, keys.length === 0 ? success : { ...failure(keys), reason });
   }

@@ -9,7 +9,7 @@ import { COPIES_PER_RENEWAL } from "../../state/model/renewal.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 
 const LIMITS = { rebalance: { senderMin: 0, recipientMax: 1, gap: 0, measure: "optimistic" } } as const;
-const LATE = "no copy came within 30 s. See the logs of the workers, or try again";
+const LATE = "no replica arrived within 30 s. See the logs of the workers, or try again";
 const LOST = "they were lost with a worker, or released, before their copies were made";
 
 function holders(fixture: ExtensionFixture, key: string): string[] {
@@ -21,7 +21,7 @@ function fetched(fixture: ExtensionFixture, ...keys: string[]): void {
   fixture.handle({ op: "worker-messages", worker: B, messages: [message] });
 }
 
-Deno.test("Copies has more workers hold a result, and answers when they do", () => {
+Deno.test("replicate copies a result to more workers, and replies when they hold it", () => {
   const fixture = new ExtensionFixture({
     memoryManager: { start: false, interval: 2, reducesReplicas: true, emptied: [] },
   });
@@ -46,7 +46,7 @@ Deno.test("Copies has more workers hold a result, and answers when they do", () 
   assertEquals(holders(fixture, "x").length, 1);
 });
 
-Deno.test("A copy that was dropped while it was scattered there again is not believed in", () => {
+Deno.test("A replica that was dropped while being scattered to that worker again is not recorded", () => {
   const fixture = new ExtensionFixture({
     memoryManager: { start: true, interval: 2, reducesReplicas: true, emptied: [] },
   });
@@ -60,7 +60,7 @@ Deno.test("A copy that was dropped while it was scattered there again is not bel
   assertEquals([holders(fixture, "x").length, give(0), give(1)], [1, 1, 2]);
 });
 
-Deno.test("Copies chooses workers of the language that made a result, as long as there are some", () => {
+Deno.test("replicate prefers workers of the runtime that computed a result", () => {
   const fixture = new ExtensionFixture();
   const python = "tls://10.0.0.9:1" as Address;
   fixture.addWorker(python, { runtime: "python" });
@@ -73,7 +73,7 @@ Deno.test("Copies chooses workers of the language that made a result, as long as
   assertEquals(fixture.commands.at(-1), `${python} acquire-replicas x`);
 });
 
-Deno.test("Copies gives up what nobody fetches", () => {
+Deno.test("replicate fails for a result that no worker fetches", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("x");
   const ask = fixture.ask("replicate", { keys: ["x"] });
@@ -82,7 +82,7 @@ Deno.test("Copies gives up what nobody fetches", () => {
   assertEquals(fixture.machine.requests.size, 0);
 });
 
-Deno.test("Copies does not answer with success if a result is lost before it is copied", () => {
+Deno.test("replicate fails if a result is lost before it is copied", () => {
   const fixture = new ExtensionFixture();
   fixture.say(ALICE, { op: "update-data", who_has: { x: [A] }, nbytes: { x: 100 }, client: ALICE });
   const ask = fixture.ask("replicate", { keys: ["x"] });
@@ -91,7 +91,7 @@ Deno.test("Copies does not answer with success if a result is lost before it is 
   assertEquals(fixture.answers.get(ask), { status: "partial-fail", keys: ["x"], reason: LOST });
 });
 
-Deno.test("Copies does not mind if a result is released before it is moved", () => {
+Deno.test("rebalance succeeds if a result is released before it is moved", () => {
   const fixture = new ExtensionFixture(LIMITS);
   fixture.compute("a", "b");
   const ask = fixture.ask("rebalance");
@@ -100,7 +100,7 @@ Deno.test("Copies does not mind if a result is released before it is moved", () 
   assertEquals(fixture.answers.get(ask), { status: "OK" });
 });
 
-Deno.test("Copies waits for as long as copies come", () => {
+Deno.test("replicate does not time out while replicas keep arriving", () => {
   const fixture = new ExtensionFixture();
   const keys = ["x", "y", "z"];
   fixture.compute(...keys);
@@ -112,7 +112,7 @@ Deno.test("Copies waits for as long as copies come", () => {
   assertEquals(fixture.answers.get(ask), null);
 });
 
-Deno.test("Copies moves results from workers that hold much to those that hold little", () => {
+Deno.test("rebalance moves results from workers that hold much to those that hold little", () => {
   const fixture = new ExtensionFixture(LIMITS);
   fixture.compute("a", "b", "c", "d");
   assertEquals(fixture.answer("rebalance", { keys: ["gone"] }), { status: "partial-fail", keys: ["gone"] });
@@ -123,7 +123,7 @@ Deno.test("Copies moves results from workers that hold much to those that hold l
   assertEquals(fixture.answer("rebalance"), { status: "OK" });
 });
 
-Deno.test("Copies does not drop a result for its copy on a worker that has begun to leave", () => {
+Deno.test("rebalance does not drop a result whose other replica is on a departing worker", () => {
   const fixture = new ExtensionFixture(LIMITS);
   fixture.compute("a", "b");
   const ask = fixture.ask("rebalance");
@@ -132,7 +132,7 @@ Deno.test("Copies does not drop a result for its copy on a worker that has begun
   assertEquals([fixture.answers.get(ask), holders(fixture, "a")], [{ status: "OK" }, [A, B]]);
 });
 
-Deno.test("Copies leaves a result that can't be fetched where it is, moves the others, and says why", () => {
+Deno.test("rebalance leaves an unfetchable result in place, moves the others, and reports why", () => {
   const fixture = new ExtensionFixture(LIMITS);
   fixture.compute("a", "b", "c", "d");
   const ask = fixture.ask("rebalance");
@@ -145,7 +145,7 @@ Deno.test("Copies leaves a result that can't be fetched where it is, moves the o
   assertEquals([holders(fixture, "a"), holders(fixture, "b")], [[A], [B]]);
 });
 
-Deno.test("Copies does not give up a result because another one could not be fetched before", () => {
+Deno.test("Copying a result is not abandoned because another result could not be fetched", () => {
   const fixture = new ExtensionFixture(LIMITS);
   fixture.compute("big", "small");
   const says = (message: WorkerStreamMessage) =>
@@ -169,7 +169,7 @@ function report(fixture: ExtensionFixture, ...memory: readonly number[]): void {
   }
 }
 
-Deno.test("Copies compares workers by the measure of the configuration", () => {
+Deno.test("rebalance compares workers by the configured memory measure", () => {
   const moved = (measure: MemoryMeasure): number => {
     const fixture = new ExtensionFixture({ rebalance: { ...LIMITS.rebalance, measure } });
     fixture.compute("a", "b");
@@ -181,7 +181,7 @@ Deno.test("Copies compares workers by the measure of the configuration", () => {
   assertEquals((["managed", "process", "optimistic"] as const).map(moved), [1, 0, 0]);
 });
 
-Deno.test("MemoryManager drops the copy of the worker that uses most by the measure of the configuration", () => {
+Deno.test("MemoryManager drops the replica on the worker with the highest configured memory measure", () => {
   const left = (memoryMeasure: MemoryMeasure): string[] => {
     const fixture = new ExtensionFixture({ memoryMeasure });
     fixture.compute("x", "y");
@@ -228,7 +228,7 @@ Deno.test("MemoryManager drops copies of a value that was scattered to several w
   assertEquals(holders(fixture, "x").length, 1);
 });
 
-Deno.test("MemoryManager moves all results away from a worker that is to be emptied, and gives it no tasks", () => {
+Deno.test("MemoryManager moves all results off a worker that is to be drained, and gives it no tasks", () => {
   const memoryManager = { start: true, interval: 2, reducesReplicas: true, emptied: [A] };
   const fixture = new ExtensionFixture({ memoryManager });
   fixture.compute("x");
@@ -245,7 +245,7 @@ Deno.test("MemoryManager moves all results away from a worker that is to be empt
   assertEquals(holders(fixture, "x"), [B]);
 });
 
-Deno.test("MemoryManager keeps the only worker, also if it is to be emptied", () => {
+Deno.test("MemoryManager does not drain the only worker", () => {
   const memoryManager = { start: true, interval: 2, reducesReplicas: false, emptied: [A, B] };
   const fixture = new ExtensionFixture({ memoryManager });
   fixture.pass(2);
@@ -256,7 +256,7 @@ Deno.test("MemoryManager keeps the only worker, also if it is to be emptied", ()
   ]);
 });
 
-Deno.test("Copies waits no longer for a worker that was retired", () => {
+Deno.test("Copying stops waiting for a worker that was retired", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("x");
   const ask = fixture.ask("replicate", { keys: ["x"] });
@@ -266,7 +266,7 @@ Deno.test("Copies waits no longer for a worker that was retired", () => {
   assertEquals(fixture.answers.get(ask), null);
 });
 
-Deno.test("Copies gives up in time although the clock was set back", () => {
+Deno.test("Copying times out on time although the clock was set back", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("x");
   const ask = fixture.ask("replicate", { keys: ["x"] });
@@ -275,7 +275,7 @@ Deno.test("Copies gives up in time although the clock was set back", () => {
   assertEquals(fixture.answers.get(ask), { status: "partial-fail", keys: ["x"], reason: LATE });
 });
 
-Deno.test("Copies spreads copies evenly, and does not compare all workers for each", () => {
+Deno.test("replicate spreads replicas evenly, without comparing all workers for each", () => {
   const fixture = new ExtensionFixture();
   const keys = Array.from({ length: 50 }, (_, i) => `x${i}`);
   fixture.compute(...keys);
@@ -292,14 +292,14 @@ Deno.test("Copies spreads copies evenly, and does not compare all workers for ea
   assert(reads < 1000, `What workers hold was read ${reads} times`);
 });
 
-/** A holds so many values, and B is to have copies. Returns their keys and the number of the answer. */
+/** Worker A holds many values, which are to be copied to B. Returns their keys and the request id. */
 function replicateMany(fixture: ExtensionFixture, length: number): [string[], number] {
   const keys = Array.from({ length }, (_, i) => `x${i}`);
   hold(fixture, A, keys, 1);
   return [keys, fixture.ask("replicate", { keys })];
 }
 
-Deno.test("Copies and retirements ask less often for many copies", () => {
+Deno.test("Copying and retirement retry less often when many replicas are missing", () => {
   for (const isRetired of [false, true]) {
     const fixture = new ExtensionFixture();
     const [, ask] = replicateMany(fixture, COPIES_PER_RENEWAL + 1);
@@ -316,7 +316,7 @@ Deno.test("Copies and retirements ask less often for many copies", () => {
   }
 });
 
-Deno.test("Copies looks at those of many results whose copies have come, not at all", () => {
+Deno.test("Copying many results checks only those whose replicas have arrived", () => {
   const fixture = new ExtensionFixture();
   const [keys, ask] = replicateMany(fixture, 2000);
   let looks = 0;
@@ -332,7 +332,7 @@ Deno.test("Copies looks at those of many results whose copies have come, not at 
   assertEquals(fixture.answers.get(ask), null);
 });
 
-Deno.test("Copies does not look at all receivers for each copy that comes", () => {
+Deno.test("Copying does not scan all receivers for each replica that arrives", () => {
   const fixture = new ExtensionFixture();
   const workers = Array.from({ length: 100 }, (_, i) => `tls://10.0.1.${i}:1` as Address);
   for (const address of workers) fixture.addWorker(address);
@@ -345,7 +345,7 @@ Deno.test("Copies does not look at all receivers for each copy that comes", () =
   for (const address of workers) {
     Object.defineProperty(fixture.machine.workers.get(address), "address", { get: () => (looks++, address) });
   }
-  fixture.state.handle(reports.slice(0, 1), fixture.now); // without the validation, which looks at all
+  fixture.state.handle(reports.slice(0, 1), fixture.now); // skips validation, which scans everything
   assertEquals(looks, 0);
   fixture.handle(...reports.slice(1));
   assertEquals(fixture.answers.get(ask), null);
@@ -362,7 +362,7 @@ Deno.test("A retirement does not count released results among the copies that it
   assertEquals(fixture.commands, [`${B} acquire-replicas x0`]);
 });
 
-Deno.test("The memory manager leaves a copy on a worker that stays, whoever uses the result", () => {
+Deno.test("MemoryManager keeps a replica on a worker that stays, whichever workers use the result", () => {
   for (const isUsed of [true, false]) {
     const fixture = new ExtensionFixture();
     fixture.say(ALICE, { op: "update-data", who_has: { x: [A] }, nbytes: { x: 1 }, client: ALICE });
@@ -384,7 +384,7 @@ function hold(fixture: ExtensionFixture, worker: Address, keys: readonly string[
   fixture.say(ALICE, { op: "update-data", who_has: each([worker]), nbytes: each(nbytes), client: ALICE });
 }
 
-Deno.test("Copies relieves all full workers alike if there is not room for all that they could give", () => {
+Deno.test("rebalance relieves all full workers equally if the recipients lack room for everything", () => {
   const fixture = new ExtensionFixture({ rebalance: { ...LIMITS.rebalance, recipientMax: 0.1 } });
   const [taker, tooFull] = ["tls://10.0.1.1:1", "tls://10.0.1.2:1"] as [Address, Address];
   for (const address of [taker, tooFull]) fixture.addWorker(address);
@@ -396,7 +396,7 @@ Deno.test("Copies relieves all full workers alike if there is not room for all t
   assertEquals([A, B].map((worker) => moved.filter((key) => key.startsWith(worker)).length), [2, 2]);
 });
 
-Deno.test("Copies waits longer for a large result, which takes longer to come", () => {
+Deno.test("Copying has a longer timeout for a large result", () => {
   const fixture = new ExtensionFixture();
   hold(fixture, A, ["x", "y"], 100e6);
   const ask = fixture.ask("replicate", { keys: ["x", "y"] });
@@ -409,7 +409,7 @@ Deno.test("Copies waits longer for a large result, which takes longer to come", 
   assertEquals(fixture.answers.get(ask), { status: "partial-fail", keys: ["y"], reason });
 });
 
-Deno.test("Copies counts the copies that other requests wait for, until these end", () => {
+Deno.test("replicate counts the pending replicas of other requests until those requests end", () => {
   const fixture = new ExtensionFixture();
   const other = "tls://10.0.1.1:1" as Address;
   fixture.addWorker(other);
@@ -426,7 +426,7 @@ Deno.test("Copies counts the copies that other requests wait for, until these en
   assertEquals(receivers(), [B], "a copy that has come counts once");
 });
 
-Deno.test("Copies makes no more copies for equal requests at the same time than for one", () => {
+Deno.test("replicate makes no more replicas for identical concurrent requests than for one", () => {
   const fixture = new ExtensionFixture();
   fixture.addWorker("tls://10.0.1.1:1" as Address);
   hold(fixture, A, ["x"], 100);
@@ -436,7 +436,7 @@ Deno.test("Copies makes no more copies for equal requests at the same time than 
   assertEquals(asks.map((ask) => fixture.answers.get(ask)), [null, null, null]);
 });
 
-Deno.test("Copies does not take a result that only moves for a further copy", () => {
+Deno.test("replicate does not count a result that is only being moved as an additional replica", () => {
   const fixture = new ExtensionFixture(LIMITS);
   const other = "tls://10.0.1.1:1" as Address;
   fixture.addWorker(other);

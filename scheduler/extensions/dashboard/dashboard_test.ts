@@ -18,7 +18,7 @@ const picture = (fixture: ExtensionFixture) => {
   return fixture.askItself({ op: "picture", isWhole: true }) as Picture & { readonly present: Present };
 };
 
-/** Alice submits tasks for the first worker; those whose keys begin alike have the same function. */
+/** Alice submits tasks for the first worker. Keys with the same prefix share a function. */
 function submit(
   fixture: ExtensionFixture,
   ...rows: (readonly [key: string, dependencies?: string[]])[]
@@ -27,7 +27,7 @@ function submit(
   fixture.handle({ op: "client-messages", client: ALICE, messages: [updateGraph(graph, { workers: [A] })] });
 }
 
-/** The first worker ends a task, after some seconds of work. Its clock may be `ahead`. */
+/** The first worker finishes a task after some seconds of work. Its clock may be `ahead`. */
 function end(fixture: ExtensionFixture, key: string, seconds = 1, fails = false, ahead = 0): void {
   const runId = fixture.machine.tasks.get(key as Key)?.runId ?? -1;
   const message = fails ? taskErred(key, runId) : taskFinished(key, runId, 100);
@@ -36,7 +36,7 @@ function end(fixture: ExtensionFixture, key: string, seconds = 1, fails = false,
   fixture.handle({ op: "worker-messages", worker: A, messages: [{ ...message, startstops } as never] });
 }
 
-Deno.test("Dashboard notes what ran since the last picture, and only while somebody looks", () => {
+Deno.test("Dashboard records the runs since the last snapshot, and only while a page is open", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("before");
   const first = picture(fixture).moment;
@@ -55,7 +55,7 @@ Deno.test("Dashboard notes what ran since the last picture, and only while someb
   assertEquals(picture(fixture).moment.finished, 0, "nobody had looked for a while");
 });
 
-Deno.test("Dashboard shows runs where they are after a worker has set its times back", () => {
+Deno.test("Dashboard places runs correctly after a worker's clock was set back", () => {
   const fixture = new ExtensionFixture();
   picture(fixture);
   submit(fixture, ["load-1"], ["load-2"]);
@@ -64,7 +64,7 @@ Deno.test("Dashboard shows runs where they are after a worker has set its times 
   assertEquals(picture(fixture).moment.runs.start, [-1000, -1000]);
 });
 
-Deno.test("Dashboard shows short runs together, in the colour of the longest", () => {
+Deno.test("Dashboard merges short runs into one block, in the colour of the longest", () => {
   const fixture = new ExtensionFixture();
   picture(fixture);
   submit(fixture, ...Array.from({ length: 100 }, (_, i) => [`${i === 50 ? "long" : "short"}-${i}`] as const));
@@ -78,7 +78,7 @@ Deno.test("Dashboard shows short runs together, in the colour of the longest", (
   assert(runs.name.some((i) => runs.names[i] === "long"));
 });
 
-Deno.test("Dashboard tells how workers and tasks are now", () => {
+Deno.test("Dashboard reports the current state of workers and tasks", () => {
   const fixture = new ExtensionFixture();
   submit(fixture, ["load-1"], ["load-2"], ["sum-1", ["load-1", "load-2"]]);
   end(fixture, "load-1");
@@ -149,7 +149,7 @@ Deno.test("Dashboard draws the graph of tasks, or of their groups if there are t
   assertEquals(Object.fromEntries(keys.map((key, i) => [key, done[i]])), { load: 1, sum: 0, more: 1 });
 });
 
-Deno.test("Dashboard finds the page of a tuple by the text that its graph has", () => {
+Deno.test("Dashboard finds the page of a tuple key by its label in the graph", () => {
   const fixture = new ExtensionFixture();
   const tuple = canonicalKey(["x", 0]) as Key;
   const graph = updateGraph([[tuple], ["sum", [tuple]]], { workers: [A] });
@@ -162,7 +162,7 @@ Deno.test("Dashboard finds the page of a tuple by the text that its graph has", 
   assertEquals((fixture.askItself({ op: "task_error", key }) as RemoteErrorInfo | null)?.name, "Error");
 });
 
-Deno.test("Dashboard finds a task by its state behind all those whose keys it would read", () => {
+Deno.test("Dashboard finds a task by state beyond the limit on scanned keys", () => {
   const fixture = new ExtensionFixture({ validate: false });
   const rows = Array.from({ length: 100_001 }, (_, i) => [`load-${i}`] as const);
   for (const graph of [updateGraph(rows), updateGraph([["sum", ["load-0"]]])]) {

@@ -9,7 +9,7 @@ import { TaskState } from "../../state/model/task_state.ts";
 import type { ProgressReport } from "./progress.ts";
 import type { NewRuns } from "./task_stream.ts";
 
-/** The first worker ends tasks that it was given. */
+/** The first worker finishes tasks that were assigned to it. */
 function finish(fixture: ExtensionFixture, ...keys: string[]): void {
   for (const key of keys) {
     const runId = fixture.machine.tasks.get(key as Key)?.runId ?? -1;
@@ -27,7 +27,7 @@ function fail(fixture: ExtensionFixture, key: string): void {
   fixture.handle({ op: "worker-messages", worker: A, messages: [taskErred(key, runId)] });
 }
 
-Deno.test("TaskStream remembers runs from the first question on, the latest ones", () => {
+Deno.test("TaskStream keeps the latest runs, starting with the first request", () => {
   const fixture = new ExtensionFixture({ taskStreamLength: 3 });
   const stream = (fields = {}) => {
     return (fixture.answer("get_task_stream", fields) as TaskRecord[]).map(({ key }) => key);
@@ -43,7 +43,7 @@ Deno.test("TaskStream remembers runs from the first question on, the latest ones
   assertEquals([stream({ count: 2 }), stream({ start: 0, count: 2 })], [["c", "d"], ["b", "c"]]);
 });
 
-Deno.test("TaskStream tells a page what is new, and how much it left out", () => {
+Deno.test("TaskStream returns the new runs of a poll, and how many it left out", () => {
   const fixture = new ExtensionFixture({ taskStreamLength: 3 });
   const since = (from: number | null, most?: number) => {
     const request = { op: "runs_since", from, ...most !== undefined && { most } } as const;
@@ -59,7 +59,7 @@ Deno.test("TaskStream tells a page what is new, and how much it left out", () =>
   assertEquals([since(0), since(2)], [["b c d", 1, 4], ["c d", 0, 4]]);
 });
 
-Deno.test("TaskStream finds runs by time, and tells of errors", () => {
+Deno.test("TaskStream finds runs by time, and includes error messages", () => {
   const fixture = new ExtensionFixture();
   fixture.ask("get_task_stream_index");
   submit(fixture, ["a"], ["b"]);
@@ -77,7 +77,7 @@ Deno.test("TaskStream finds runs by time, and tells of errors", () => {
   assertEquals(stream({ start: 995, stop: 995, count: 1 }), []);
 });
 
-Deno.test("MetadataCollector collects what is submitted meanwhile, and how it ended", () => {
+Deno.test("MetadataCollector collects the tasks submitted while it is open, with their final states", () => {
   const fixture = new ExtensionFixture();
   submit(fixture, ["old"]);
   fixture.ask("start_task_metadata", { name: "m" });
@@ -92,11 +92,11 @@ Deno.test("MetadataCollector collects what is submitted meanwhile, and how it en
   assertEquals({ ...metadata }, { new: { x: 1 }, bad: null, after: null });
   assertEquals(
     fixture.answer("stop_task_metadata", { name: "m" }),
-    "ValueError: No collection of task metadata is called m",
+    'ValueError: No task metadata collection is named "m"',
   );
 });
 
-Deno.test("MemorySampler measures from time to time, as long as the client is there", () => {
+Deno.test("MemorySampler samples periodically until its client leaves", () => {
   const fixture = new ExtensionFixture();
   const start = (fields: object) =>
     fixture.answer("memory_sampler_start", { client: ALICE, ...fields }) as string;
@@ -116,7 +116,7 @@ Deno.test("MemorySampler measures from time to time, as long as the client is th
   fixture.handle({ op: "remove-client", client: BOB });
   assertEquals(fixture.answer("memory_sampler_stop", { key: left }), `KeyError: ${left}`);
   assertEquals(start({ client: BOB }), `ValueError: Client ${BOB} is not connected`);
-  // What results do not need counts as old when it was needed for a while.
+  // Unmanaged memory counts as old once it has been in use for a while.
   beat(2000);
   const [recent, old] = ["unmanaged_recent", "unmanaged_old"].map((measure) => start({ measure }));
   const samples = [recent, old].map((key) => fixture.answer("memory_sampler_stop", { key }));
@@ -154,7 +154,7 @@ Deno.test("Progress counts tasks until all are done", () => {
   assertEquals(fixture.askItself({ op: "progress_read", id: plain ?? -1 }), `KeyError: ${plain}`);
 });
 
-Deno.test("Progress counts by group as tasks end, and does not walk through them for a report", () => {
+Deno.test("Progress counts by group as tasks finish, without scanning them for a report", () => {
   const fixture = new ExtensionFixture();
   submit(fixture, ["x-1"], ["x-2"], ["y", ["x-1", "x-2"], "g"]);
   finish(fixture, "x-1");
@@ -216,7 +216,7 @@ Deno.test("SchedulerState.dump has the fields and descriptions of Dask's", () =>
   ]);
 });
 
-Deno.test("TaskStream takes nothing but text for the texts of a worker", () => {
+Deno.test("TaskStream accepts only strings in the string fields of a worker's report", () => {
   const fixture = new ExtensionFixture();
   fixture.answer("get_task_stream");
   submit(fixture, ["x"], ["y"]);

@@ -45,7 +45,7 @@ export class MetadataCollector implements Extension {
     stop_task_metadata: (m, { name }) => {
       const collection = this.#byName.get(name);
       if (collection === undefined) {
-        throw new RequestError("ValueError", `No collection of task metadata is called ${name || "so"}`);
+        throw new RequestError("ValueError", `No task metadata collection is named "${name}"`);
       }
       this.#byName.delete(name);
       // Add the tasks that never ran because a dependency failed.

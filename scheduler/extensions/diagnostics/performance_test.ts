@@ -14,7 +14,7 @@ function asked(fixture: ExtensionFixture): PerformanceFacts {
   return fixture.answer("performance") as PerformanceFacts;
 }
 
-Deno.test("Performance adds up what workers measure, and the time in which their threads did nothing", () => {
+Deno.test("Performance sums the workers' metrics, and the idle time of their threads", () => {
   const fixture = new ExtensionFixture();
   beat(fixture, []);
   fixture.pass(10);
@@ -35,7 +35,7 @@ Deno.test("Performance adds up what workers measure, and the time in which their
   assertEquals(fixture.machine.workers.has(B), true);
 });
 
-Deno.test("Performance has the times of tasks by their names, also of those that are forgotten", () => {
+Deno.test("Performance reports task durations by prefix, including those of forgotten tasks", () => {
   const fixture = new ExtensionFixture();
   assertEquals(asked(fixture).durations, {});
   fixture.compute("x-1", "x-2");

@@ -85,7 +85,7 @@ export class FunctionBodies implements Extension {
     const hash = ts.group.function;
     if (hash === null) return;
     const body = this.#bodies.get(hash);
-    assertTask(body !== undefined, ts, "is to run a function that has no body");
+    assertTask(body !== undefined, ts, "was assigned, but its function has no body");
     if (body.workers.has(ws)) return;
     body.workers.add(ws);
     addTo(this.#given, ws, body);
@@ -138,11 +138,11 @@ export class FunctionBodies implements Extension {
       const { hash, owners, workers } = body;
       check(owners.size > 0 || m.groups.hasFunction(hash), `function ${hash} should be forgotten`);
       for (const cs of owners) {
-        check(m.clients.get(cs.id) === cs, `function ${hash} is of a stranger`);
+        check(m.clients.get(cs.id) === cs, `function ${hash} is owned by an unknown client`);
         check(this.#owned.get(cs)?.has(body) ?? false, `${cs.id} does not own function ${hash}`);
       }
       for (const ws of workers) {
-        check(m.workers.get(ws.address) === ws, `function ${hash} was given to a stranger`);
+        check(m.workers.get(ws.address) === ws, `function ${hash} was sent to an unknown worker`);
         check(this.#given.get(ws)?.has(body) ?? false, `${ws.address} was not given function ${hash}`);
       }
     }

@@ -27,7 +27,7 @@ Deno.test("SchedulerState gives a function's body to a worker that takes over fr
   ]);
 });
 
-Deno.test("SchedulerState drops a function when no client may name it and no task does", () => {
+Deno.test("SchedulerState drops a function when no client owns it and no task uses it", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x", [], "f"]]));

@@ -43,7 +43,7 @@ export function explain(m: SchedulerMachine, keys: readonly Key[]): TaskExplanat
 function explainOne(m: SchedulerMachine, key: Key): TaskExplanation {
   const ts = m.tasks.get(key);
   if (ts === undefined) {
-    const reason = "the scheduler does not know it: it was not submitted here, or nobody wants it any more";
+    const reason = "the scheduler does not know this task: it was never submitted here, or has been released";
     return { key, state: null, reason, blockers: [], workers: {} };
   }
   const isReady = ts.state === State.NO_WORKER || ts.state === State.QUEUED;
@@ -82,7 +82,7 @@ function reasonFor(m: SchedulerMachine, ts: TaskState): string {
     case State.NO_WORKER:
       return reasonOf(m, ts);
     case State.QUEUED:
-      return `all workers are full; ${count(ts.pool?.queued.size ?? 0, "task")} wait for them`;
+      return `all workers are saturated, with ${count(ts.pool?.queued.size ?? 0, "task")} queued`;
     case State.PROCESSING:
       return processingReason(m, ts, ts.processingOn);
     case State.MEMORY:
@@ -90,48 +90,48 @@ function reasonFor(m: SchedulerMachine, ts: TaskState): string {
     case State.ERRED:
       return ts.failure === null || ts.failure.culprit === ts.key
         ? "it failed"
-        : `task "${keyText(ts.failure.culprit)}", which it needs, failed`;
+        : `its dependency "${keyText(ts.failure.culprit)}" failed`;
     default:
-      return m.clients.size === 0 ? "no client is there" : "nobody wants its result now";
+      return m.clients.size === 0 ? "no client is connected" : "no client or task needs its result";
   }
 }
 
 function processingReason(m: SchedulerMachine, ts: TaskState, ws: WorkerState | null): string {
-  if (ws === null) return "a worker has it";
+  if (ws === null) return "it is assigned to a worker";
   const where = `worker ${ws.label}`;
   const seconds = ws.executing[ts.key];
   if (typeof seconds === "number") {
-    const beside = ws.longRunning.has(ts) ? ", beside its threads" : "";
+    const beside = ws.longRunning.has(ts) ? " (seceded)" : "";
     return `${where} has run it for ${durationText(seconds + m.now - ws.reportedAt)}${beside}`;
   }
-  if (ws.longRunning.has(ts)) return `${where} runs it beside its threads`;
-  if (ws.nthreads === 0) return `${where} has it; cancelled tasks that do not end hold all its threads`;
-  if (ws.status !== "running") return `${where} has it, and begins no tasks: it is ${ws.status}`;
+  if (ws.longRunning.has(ts)) return `${where} is running it (seceded)`;
+  if (ws.nthreads === 0) return `it is assigned to ${where}, whose threads are all blocked by cancelled tasks`;
+  if (ws.status !== "running") return `it is assigned to ${where}, which starts no tasks while it is ${ws.status}`;
   const missing = ts.dependencies.values().take(LOOKED_AT).filter((dts) => !ws.hasWhat.has(dts));
   const needed = missing.reduce((sum) => sum + 1, 0);
-  if (needed > 0) return `${where} has it, and needs ${count(needed, "result")} from other workers first`;
+  if (needed > 0) return `${where} must first fetch ${count(needed, "input")} from other workers`;
   const others = ws.busy - 1;
   return others < ws.nthreads
-    ? `${where} has it, and is about to run it`
-    : `${where} has it, with ${count(others, "other task")} for ${count(ws.nthreads, "thread")}`;
+    ? `${where} is about to run it`
+    : `it is assigned to ${where}, with ${count(others, "other task")} for ${count(ws.nthreads, "thread")}`;
 }
 
 /** Describes whether a worker could run a ready task now, or lists all reasons why not. */
 function conditionsOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState): string {
   const { pool, restrictions, looseRestrictions, resources } = ts;
-  if (ws.pool !== pool) return `runs no tasks of ${pool?.runtime === "python" ? "Python" : "TypeScript"}`;
+  if (ws.pool !== pool) return `can't run ${pool?.runtime === "python" ? "Python" : "TypeScript"} tasks`;
   const found: string[] = [];
   const isNamed = restrictions === null || looseRestrictions ||
     restrictions.some((name) => m.workersByName.get(name)?.has(ws));
-  if (!isNamed) found.push("is none of the workers that the task may run on");
+  if (!isNamed) found.push("is excluded by the task's worker restrictions");
   if (resources !== null && !hasResources(ws, resources)) {
     found.push(
-      `lacks resources: it has ${JSON.stringify(ws.resources)}, and not ${JSON.stringify(resources)}`,
+      `lacks resources: it has ${JSON.stringify(ws.resources)}, but the task needs ${JSON.stringify(resources)}`,
     );
   }
-  if (ws.status !== "running") found.push(`takes no tasks: it is ${ws.status}`);
-  if (ws.nthreads === 0) found.push("has no free thread: cancelled tasks that do not end hold all");
-  else if (isWorkerFull(m, ws)) found.push(`is full, with ${count(ws.busy, "task")}`);
+  if (ws.status !== "running") found.push(`accepts no tasks while it is ${ws.status}`);
+  if (ws.nthreads === 0) found.push("has all its threads blocked by cancelled tasks");
+  else if (isWorkerFull(m, ws)) found.push(`is saturated, with ${count(ws.busy, "task")}`);
   return found.length === 0 ? "can run it" : found.join("; ");
 }
 

@@ -9,7 +9,7 @@ function explained(fixture: ExtensionFixture, key: string): TaskExplanation {
   return (fixture.answer("explain", { keys: [key] }) as TaskExplanation[])[0] as TaskExplanation;
 }
 
-Deno.test("explain follows what a task waits for to where it can be helped", () => {
+Deno.test("explain follows a task's dependencies to the tasks that block it", () => {
   const fixture = new ExtensionFixture();
   const graph = updateGraph([["x"], ["y", ["x"]], ["z", ["y"]]]);
   fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
@@ -19,12 +19,12 @@ Deno.test("explain follows what a task waits for to where it can be helped", () 
   assertEquals(blockers, [{
     key: "x" as Key,
     state: "processing",
-    reason: `worker ${where} has it, and is about to run it`,
+    reason: `worker ${where} is about to run it`,
   }]);
   assertEquals(workers, {});
 });
 
-Deno.test("explain tells what a worker does with a task: it runs it, fetches its inputs, or is busy", () => {
+Deno.test("explain reports whether a worker is running a task, fetching its inputs, or busy", () => {
   const fixture = new ExtensionFixture();
   const carol = "tls://10.0.0.3:1003" as Address;
   fixture.addWorker(carol, { name: "carol" });
@@ -43,10 +43,10 @@ Deno.test("explain tells what a worker does with a task: it runs it, fetches its
   only([["y", ["input-1"]]], [carol]);
   assertEquals(
     reasonOf("y"),
-    `worker carol (${carol}) has it, and needs 1 result from other workers first`,
+    `worker carol (${carol}) must first fetch 1 input from other workers`,
   );
   only([["z"]], [carol]);
-  assertEquals(reasonOf("z"), `worker carol (${carol}) has it, with 2 other tasks for 1 thread`);
+  assertEquals(reasonOf("z"), `it is assigned to worker carol (${carol}), with 2 other tasks for 1 thread`);
   const run_id = fixture.machine.tasks.get("x" as Key)?.runId ?? 0;
   const secedes = {
     op: "long-running",
@@ -57,21 +57,21 @@ Deno.test("explain tells what a worker does with a task: it runs it, fetches its
   } as const;
   fixture.handle({ op: "worker-messages", worker: carol, messages: [secedes] });
   fixture.now += 2;
-  assertEquals(reasonOf("x"), `worker carol (${carol}) has run it for 17.0 s, beside its threads`);
+  assertEquals(reasonOf("x"), `worker carol (${carol}) has run it for 17.0 s (seceded)`);
 });
 
-Deno.test("explain says of each worker what is in the way", () => {
+Deno.test("explain reports why each worker can't run a task", () => {
   const fixture = new ExtensionFixture();
   const graph = updateGraph([["x"]], { workers: [B], resources: { GPU: 1 } });
   fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
-  const lacks = 'lacks resources: it has {}, and not {"GPU":1}';
+  const lacks = 'lacks resources: it has {}, but the task needs {"GPU":1}';
   assertEquals({ ...explained(fixture, "x").workers }, {
-    [A]: `is none of the workers that the task may run on; ${lacks}`,
+    [A]: `is excluded by the task's worker restrictions; ${lacks}`,
     [B]: lacks,
   });
 });
 
-Deno.test("explain tells of tasks that are done, and of such that nobody knows", () => {
+Deno.test("explain handles finished and unknown tasks", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("x-1");
   const { state, reason } = explained(fixture, "x-1");

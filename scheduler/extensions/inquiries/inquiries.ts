@@ -74,7 +74,7 @@ export class Inquiries implements Extension {
       const spec = m.tasks.get(key)?.runSpec ?? null;
       if (spec === null) throw new RequestError("KeyError", keyText(key));
       if (!isNative(spec)) return spec;
-      throw new RequestError("ValueError", `Task ${keyText(key)} is none of Python`);
+      throw new RequestError("ValueError", `Task ${keyText(key)} is not a Python task`);
     },
     check_idle: (m) => m.isIdle ? m.idleSince ?? m.now : null,
     set_restrictions: (m, { worker: byKey }) => {

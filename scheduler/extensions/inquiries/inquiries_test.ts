@@ -5,14 +5,14 @@ import { A, ALICE, B } from "../../../tests/support/scheduler_fixture.ts";
 import { Entries } from "../../../protocol/framing/slices.ts";
 import { taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
-Deno.test("Inquiries tells of tasks and workers", () => {
+Deno.test("Introspection requests describe tasks and workers", () => {
   const fixture = new ExtensionFixture();
   fixture.compute("x-1", "x-2");
   assertEquals(fixture.answer("ncores_running"), { [A]: 1, [B]: 1 });
   assertEquals(fixture.answer("ncores_running", { workers: B }), { [B]: 1 });
   assertEquals({ ...fixture.answer("nbytes", { keys: ["x-1"], summary: false }) as object }, { "x-1": 100 });
   const all = fixture.answer("nbytes", { keys: null, summary: false });
-  assert(all instanceof Entries); // an object with as many names would take long to make
+  assert(all instanceof Entries); // an object with that many keys would be slow to build
   assertEquals(all.whole()["x-1"], 100);
   assertEquals(fixture.answer("nbytes", { keys: null, summary: true }), { x: 200 });
   assertEquals(fixture.answer("nbytes", { keys: ["gone"] }), "KeyError: gone");
@@ -20,7 +20,7 @@ Deno.test("Inquiries tells of tasks and workers", () => {
     { ...fixture.answer("get_task_status", { keys: ["x-1", "gone"] }) as object },
     { "x-1": "memory", gone: null },
   );
-  // Each entry comes once, in the order of events, however often and by whatever it is named.
+  // Each entry appears once, in event order, even if several keys or stimulus ids match it.
   const [, , , , stimulus] = (fixture.answer("get_story", { keys_or_stimuli: ["x-1"] }) as unknown[][])[0] ??
     [];
   const names = Array(50).fill(["x-1", stimulus]).flat();
@@ -38,11 +38,11 @@ Deno.test("Inquiries tells of tasks and workers", () => {
   ]);
   assertEquals(fixture.answer("check_idle"), 1000);
   assertEquals(fixture.answer("get_error_cause", { keys: ["x-1"] }), null);
-  assertEquals(fixture.answer("get_runspec", { key: "x-1" }), "ValueError: Task x-1 is none of Python");
+  assertEquals(fixture.answer("get_runspec", { key: "x-1" }), "ValueError: Task x-1 is not a Python task");
   assertEquals(fixture.answer("get_runspec", { key: "gone" }), "KeyError: gone");
 });
 
-Deno.test("Inquiries changes where tasks may run", () => {
+Deno.test("Introspection setters change where tasks may run", () => {
   const fixture = new ExtensionFixture();
   fixture.handle({
     op: "client-messages",
@@ -59,20 +59,20 @@ Deno.test("Inquiries changes where tasks may run", () => {
   assertEquals(fixture.answer("set_resources", { worker: "?", resources: {} }), "KeyError: ?");
 });
 
-Deno.test("Inquiries says how many workers the work needs, and which could go", () => {
+Deno.test("adaptive_target and workers_to_close report how many workers are needed, and which can go", () => {
   const fixture = new ExtensionFixture();
   assertEquals(fixture.answer("workers_to_close", { n: 1, attribute: "name" }), [A]);
   assertEquals(fixture.answer("adaptive_target"), 0);
   const rows = Array.from({ length: 40 }, (_, i) => [`x-${i}`] as const);
   fixture.handle({ op: "client-messages", client: ALICE, messages: [updateGraph(rows)] });
-  // Forty tasks of half a second each, as long as nobody knows better.
+  // Forty tasks with the default duration of 0.5 s.
   assertEquals([
     fixture.answer("adaptive_target"),
     fixture.answer("adaptive_target", { target_duration: "1s" }),
   ], [4, 20]);
 });
 
-Deno.test("Inquiries counts later steps of chains as work, but wants no more threads than chains", () => {
+Deno.test("adaptive_target counts later steps of chains as work, but wants no more threads than chains", () => {
   const fixture = new ExtensionFixture();
   const rows = Array.from({ length: 600 }, (_, i) => [`x-${i}`, i < 6 ? [] : [`x-${i - 6}`]] as const);
   fixture.handle({ op: "client-messages", client: ALICE, messages: [updateGraph(rows)] });
@@ -89,7 +89,7 @@ Deno.test("Inquiries counts later steps of chains as work, but wants no more thr
   assertEquals(fixture.answer("adaptive_target"), 8, "threads for these would not help the chains");
 });
 
-Deno.test("Inquiries notes the resources of a worker that takes no tasks at the moment", () => {
+Deno.test("set_resources works on a worker that currently accepts no tasks", () => {
   const fixture = new ExtensionFixture();
   const say = (status: "paused" | "running") =>
     fixture.handle({
@@ -103,7 +103,7 @@ Deno.test("Inquiries notes the resources of a worker that takes no tasks at the 
   assertEquals(fixture.machine.workers.get(B)?.resources, { GPU: 2 });
 });
 
-Deno.test("Inquiries wants a worker for a graph that has no tasks yet, as only Python can make them", () => {
+Deno.test("adaptive_target wants a worker for a Python graph that is not materialized yet", () => {
   const fixture = new ExtensionFixture({ idleTimeout: 60 });
   fixture.handle({ op: "graphs-wait", client: ALICE, count: 1 });
   assertEquals([fixture.answer("adaptive_target"), fixture.answer("check_idle")], [3, null]);
@@ -115,7 +115,7 @@ Deno.test("Inquiries wants a worker for a graph that has no tasks yet, as only P
   assertEquals([isEnded(), fixture.answer("adaptive_target")], [true, 0]);
 });
 
-Deno.test("Inquiries keeps a worker that makes the tasks of a graph, and counts that as work", () => {
+Deno.test("adaptive_target keeps a worker that is materializing a graph, and counts that as work", () => {
   const fixture = new ExtensionFixture({ idleTimeout: 60 });
   const answers = () => [
     fixture.answer("adaptive_target"),
@@ -132,10 +132,11 @@ Deno.test("Inquiries keeps a worker that makes the tasks of a graph, and counts 
   fixture.handle({ op: "making-graphs", worker: A, isMaking: true });
   fixture.handle({ op: "remove-worker", worker: A, stimulusId: "s" });
   assertEquals(answers(), [0, [B], [B], true]);
-  fixture.handle({ op: "making-graphs", worker: A, isMaking: false }); // its request ends after it
+  // its request ends after the worker has left
+  fixture.handle({ op: "making-graphs", worker: A, isMaking: false });
 });
 
-Deno.test("Inquiries counts each queued task with the duration of its own function", () => {
+Deno.test("adaptive_target counts each queued task with the duration of its own function", () => {
   const wanted = (...counts: readonly (readonly [name: string, count: number])[]) => {
     const fixture = new ExtensionFixture({ defaultTaskDurations: { long: 50, short: 0.125 } });
     for (const [name, length] of counts) {
@@ -148,7 +149,7 @@ Deno.test("Inquiries counts each queued task with the duration of its own functi
   assertEquals([wanted(["long", 20], ["short", 400]), wanted(["short", 400], ["long", 20])], [210, 210]);
 });
 
-Deno.test("Inquiries wants a finite number of workers if cancelled tasks hold all threads", () => {
+Deno.test("adaptive_target is finite if cancelled tasks hold all threads", () => {
   const fixture = new ExtensionFixture();
   const none = { op: "worker-threads", nthreads: 0, stimulus_id: "s" } as const;
   for (const worker of [A, B]) fixture.handle({ op: "worker-messages", worker, messages: [none] });

@@ -4,7 +4,7 @@ import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { A, ALICE, B, METRICS } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
-/** Alice has given each value, of 100 bytes, to all workers. */
+/** Alice has scattered each value, of 100 bytes, to all workers. */
 function broadcast(fixture: ExtensionFixture, keys: readonly string[]): void {
   const workers = [...fixture.machine.workers.keys()];
   const who_has = Object.fromEntries(keys.map((key) => [key, workers]));
@@ -12,7 +12,7 @@ function broadcast(fixture: ExtensionFixture, keys: readonly string[]): void {
   fixture.say(ALICE, { op: "update-data", who_has, nbytes, client: ALICE });
 }
 
-Deno.test("MemoryManager counts what it has dropped, so that no worker is left with all results", () => {
+Deno.test("MemoryManager counts its planned drops, so that no worker is left with all results", () => {
   for (const memoryMeasure of ["optimistic", "managed", "process"] as const) {
     const fixture = new ExtensionFixture({ memoryMeasure });
     broadcast(fixture, Array.from({ length: 10 }, (_, i) => `x-${i}`));
@@ -25,7 +25,7 @@ Deno.test("MemoryManager counts what it has dropped, so that no worker is left w
   }
 });
 
-/** Returns how often one look of the manager asks where a task that waits for "x" runs. */
+/** Returns how often one run of the manager reads the worker of a task that waits for "x". */
 function looksAtWaiters(fixture: ExtensionFixture): number {
   let count = 0;
   for (const ts of fixture.machine.tasks.get("x" as Key)?.waiters ?? []) {
@@ -37,7 +37,7 @@ function looksAtWaiters(fixture: ExtensionFixture): number {
   return count;
 }
 
-Deno.test("MemoryManager looks at the tasks that use a result once, however many copies it drops", () => {
+Deno.test("MemoryManager scans a result's dependents once, however many replicas it drops", () => {
   const fixture = new ExtensionFixture();
   for (let i = 0; i < 10; i++) fixture.addWorker(`tls://10.0.1.${i}:1000` as Address);
   broadcast(fixture, ["x"]);
@@ -47,7 +47,7 @@ Deno.test("MemoryManager looks at the tasks that use a result once, however many
   assertEquals(fixture.machine.tasks.get("x" as Key)?.whoHas.list.map(({ address }) => address), [A]);
 });
 
-Deno.test("MemoryManager looks at no more tasks when it has seen that all copies are needed", () => {
+Deno.test("MemoryManager stops scanning dependents once all replicas are known to be needed", () => {
   const fixture = new ExtensionFixture();
   broadcast(fixture, ["x"]);
   const rows = Array.from({ length: 100 }, (_, i) => [`y-${i}`, ["x", "first", "second"], "g"] as const);

@@ -74,7 +74,7 @@ export class Shuffles implements Extension {
       const run = this.#runs.get(id);
       const ts = m.tasks.get(key);
       if (run?.runId !== runId || ts === undefined || !ts.dependencies.has(run.barrier)) {
-        return inconsistent(`Run ${runId} of shuffle ${id} is over, or "${key}" is none of its outputs`);
+        return inconsistent(`Run ${runId} of shuffle ${id} is over, or "${key}" is not one of its outputs`);
       }
       // If the task is already recorded, another shuffle has restricted it; keep the original restrictions.
       if (!this.#originals.has(ts)) this.#originals.set(ts, ts.restrictions);

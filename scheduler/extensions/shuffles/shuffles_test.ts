@@ -50,7 +50,7 @@ class Fixture extends ExtensionFixture {
     this.handle({ op: "add-worker", ask: 1000, worker: { ...worker, runtime: "python" } });
   }
 
-  /** Returns the number and the workers of the run that a worker gets. */
+  /** Returns the id and the workers of the run that a worker receives. */
   join(id: string, worker: Address, key = `in-${id}-1`): readonly unknown[] {
     const { run_spec: spec } = this.answer("shuffle_get_or_create", { shuffle_id: id, key, worker }) as {
       readonly run_spec: Pickled;
@@ -105,7 +105,7 @@ Deno.test("Shuffles gives all workers of a run the same list, and its outputs to
   assertEquals(fixture.machine.watched.size, 0);
 });
 
-Deno.test("Shuffles begins anew when a worker of a run is lost, or an input is from an earlier run", () => {
+Deno.test("Shuffles restarts when a worker of a run is lost, or an input is from an earlier run", () => {
   const fixture = new Fixture("s");
   fixture.join("s", P);
   fixture.finish("in-s-1", "in-s-2");
@@ -135,7 +135,7 @@ Deno.test("Shuffles begins anew when a worker of a run is lost, or an input is f
   assertEquals(fixture.join("s", P)[0], 3);
 });
 
-Deno.test("Shuffles distributes both sides of a join alike", () => {
+Deno.test("Shuffles assigns the partitions of both sides of a join to the same workers", () => {
   const fixture = new Fixture("left", "right");
   assertEquals(fixture.join("left", P), [1, [Q, P], []]);
   assertEquals(fixture.join("right", P), [2, [P, Q], [1]], "the second knows the distribution of the first");
@@ -167,7 +167,7 @@ Deno.test("Shuffles with common outputs need little memory, and are refused when
   );
 });
 
-Deno.test("Shuffles frees outputs that came later, too, when their worker is lost", () => {
+Deno.test("Shuffles also releases outputs that were submitted later when their worker is lost", () => {
   const fixture = new Fixture("s");
   fixture.join("s", P);
   const row = { key: "later" as Key, order: 5, task: Uint8Array.of(1), annotations: null };
@@ -194,7 +194,7 @@ Deno.test("Shuffles frees outputs that came later, too, when their worker is los
   assertEquals(fixture.machine.tasks.get("later" as Key)?.restrictions, null);
 });
 
-/** A run of `P` and `Q`, and the worker `R`, which came after it began. */
+/** A run on the workers `P` and `Q`, and a worker `R` that joined after the run started. */
 function withLateWorker(): Fixture {
   const fixture = new Fixture("s");
   fixture.join("s", P);
@@ -202,7 +202,7 @@ function withLateWorker(): Fixture {
   return fixture;
 }
 
-Deno.test("Shuffles begins anew when its barrier is lost with a worker that took no part yet", () => {
+Deno.test("Shuffles restarts when its barrier is lost with a worker that was not a participant yet", () => {
   const fixture = withLateWorker();
   const setStatus = (status: "paused" | "running") => {
     const messages = [{ op: "worker-status-change", status, stimulus_id: "s" }] as const;
@@ -221,7 +221,7 @@ Deno.test("Shuffles begins anew when its barrier is lost with a worker that took
   assertEquals(fixture.join("s", P)[0], 2);
 });
 
-Deno.test("Shuffles keeps a cluster that shrinks from choosing the workers of a run", () => {
+Deno.test("Shuffles protects the workers of a run from downscaling", () => {
   const fixture = withLateWorker();
   const chosen = () => {
     const addresses = fixture.answer("workers_to_close", { target: 0 }) as Address[];
@@ -232,7 +232,7 @@ Deno.test("Shuffles keeps a cluster that shrinks from choosing the workers of a 
   assertEquals(chosen(), [P, Q, R]);
 });
 
-Deno.test("Shuffles gives no outputs to a worker that is to leave, unless the other side of a join did", () => {
+Deno.test("Shuffles assigns no outputs to a departing worker, unless the other side of a join did", () => {
   const options = { workers: [Q], remove: false };
   const alone = new Fixture("s");
   alone.handle({ op: "retire", ask: 1000, options, stimulusId: "s" });

@@ -575,7 +575,7 @@ function isRightError(definition: Definition, state: KeyState, setting: Setting)
     if ((kind === "fails" || kind === "flaky") && text === errorTextOf(key)) return true;
     const isKilled = setting.deaths > setting.profile.allowedFailures;
     if (isKilled && text.startsWith(`Attempted to run task "${key}"`)) return true;
-    const isUnmade = text.startsWith("No Python worker could make the tasks of this graph");
+    const isUnmade = text.startsWith("No Python worker could materialize this graph");
     const { graphFailures, churn } = setting.profile;
     if (isUnmade && (graphFailures > 0 || churn > 0 || setting.deaths > 0)) return true;
     if (isDivided && text.startsWith(`Cannot run task "${key}": its input `)) return true;
