@@ -43,12 +43,12 @@ import type { Security } from "../security/security.ts";
 import { meter } from "../runtime/telemetry/api.ts";
 import { ExportedNumbers } from "../runtime/telemetry/exported_numbers.ts";
 import { isOwnNanny } from "./streams/access.ts";
-import { Errands } from "./handlers/errands.ts";
+import { FanOutRequests } from "./handlers/errands.ts";
 import { announceAddress, logEvent } from "./streams/event_log.ts";
 import { Gatherer } from "./handlers/gather.ts";
 import { GraphSpans } from "./driver/graph_spans.ts";
 import { schedulerIdentity } from "./handlers/identity.ts";
-import { Attendance, metricsOf, type NumberedScheduler } from "./http/prometheus.ts";
+import { ConnectionCounters, type MetricsHost, metricsOf } from "./http/prometheus.ts";
 import { Observers } from "./handlers/observers.ts";
 import { schedulerOperations } from "./handlers/operations.ts";
 import { type SchedulerOptions, type SchedulerSettings, schedulerSettings } from "./driver/options.ts";
@@ -74,7 +74,7 @@ import type { WorkerFacts } from "./state/model/worker_state.ts";
 const logger = getLogger("distributed.scheduler");
 
 /** Timeout in milliseconds for closing the peers' streams gracefully. */
-const GOODBYE_MS = 2000;
+const CLOSE_TIMEOUT_MS = 2000;
 
 /** Dependencies of a shell that tests and simulations replace. */
 export interface SchedulerParts {
@@ -102,7 +102,7 @@ export class SchedulerShell {
   readonly #server: Server;
   readonly #pool: ConnectionPool;
   /** Aborted when the scheduler starts to close. */
-  readonly #ending = new AbortController();
+  readonly #stopping = new AbortController();
   readonly #gatherer: Gatherer;
   readonly #scatterRelay: ScatterRelay;
   readonly #graphs: GraphQueue;
@@ -110,7 +110,7 @@ export class SchedulerShell {
   readonly #credentials: Credentials;
   readonly #started: number;
   readonly #plugins: SchedulerPlugins;
-  readonly #errands: Errands;
+  readonly #errands: FanOutRequests;
   #listener: Listener | undefined;
   /** The advertised address, if it differs from the listener's. */
   #contact: Address | undefined;
@@ -118,7 +118,7 @@ export class SchedulerShell {
   #ticks: Ticks | undefined;
   readonly #exporting = new DisposableStack();
   #isStarted = false;
-  readonly #attendance = new Attendance();
+  readonly #attendance = new ConnectionCounters();
   #file: SchedulerFile | undefined;
   #journal: JournalFile | undefined;
   #closing: Promise<void> | undefined;
@@ -144,39 +144,39 @@ export class SchedulerShell {
       onFailure: (error) => this.#fail(error),
     });
     const { verifiesContact } = settings;
-    const [state, performer, peers, pool] = [this.#state, this.#performer, this.#peers, this.#pool];
+    const [state, driver, peers, pool] = [this.#state, this.#performer, this.#peers, this.#pool];
     this.#gatherer = new Gatherer({
       pool,
       state,
       holders: (keys) => state.whoHas(keys),
-      onLacking: (worker, keys) => performer.handle([{ op: "lacking", worker, keys }]),
+      onLacking: (worker, keys) => driver.handle([{ op: "lacking", worker, keys }]),
       onUnreachable: (worker, keys, reason) => {
         // If the scheduler is outside the workers' network, this is not the worker's fault.
-        if (verifiesContact) performer.handle([{ op: "unreachable", worker, keys, reason }]);
+        if (verifiesContact) driver.handle([{ op: "unreachable", worker, keys, reason }]);
       },
     }, platform);
     this.#graphs = new GraphQueue({
       chooseWorker: (tried) => state.leastBusy("python", tried, clock.time()),
       materialise: (graphs, worker, signal) =>
         materialise(graphs, worker, state.freeMemory(worker), pool, signal),
-      deliver: performer.clientSays,
-      onWait: (client, count) => performer.handle([{ op: "graphs-wait", client, count }]),
-      onMaking: (worker, isMaking) => performer.handle([{ op: "making-graphs", worker, isMaking }]),
+      deliver: driver.onClientMessages,
+      onWait: (client, count) => driver.handle([{ op: "graphs-wait", client, count }]),
+      onMaking: (worker, isMaking) => driver.handle([{ op: "making-graphs", worker, isMaking }]),
       noWorkersTimeout: settings.state.noWorkersTimeout ?? Infinity,
       clock,
     });
     this.#observers = new Observers({
       state,
       clock,
-      request: (request, signal) => performer.request(request, signal),
+      request: (request, signal) => driver.request(request, signal),
       identity: (nWorkers) => this.identity(nWorkers),
     });
     const log = PeerLog.warnings(logger, clock);
     const describe = this.#observers.describe.bind(this.#observers);
-    const errands = this.#errands = new Errands({ pool, state, performer, peers, log, clock, describe });
+    const fanOut = this.#errands = new FanOutRequests({ pool, state, driver, peers, log, clock, describe });
     const watch = new PeerWatch(pool.liveness, peers);
     const countRefusal = () => this.#credentials.countRefusal();
-    const shared = { state, performer, peers, graphs: this.#graphs, watch, countRefusal };
+    const shared = { state, driver, peers, graphs: this.#graphs, watch, countRefusal };
     const streams = new Streams({
       ...shared,
       backlogs: new Backlogs(settings.limits),
@@ -187,15 +187,15 @@ export class SchedulerShell {
       id: this.id,
       clientTtl: settings.clientTtl,
       address: () => this.#listener?.contactAddress ?? "" as Address,
-      workerPlugins: (runtime) => errands.plugins.forWorker(runtime),
+      workerPlugins: (runtime) => fanOut.plugins.forWorker(runtime),
     });
     this.#scatterRelay = new ScatterRelay({
       pool,
       state,
-      performer,
+      driver,
       peers,
       clock,
-      closing: this.#ending.signal,
+      closing: this.#stopping.signal,
     });
     const operations = schedulerOperations({
       ...shared,
@@ -205,7 +205,7 @@ export class SchedulerShell {
       gatherer: this.#gatherer,
       scatterRelay: this.#scatterRelay,
       observers: this.#observers,
-      errands,
+      fanOut,
       retire: (options, signal) => this.retireWorkers(options, signal),
       identity: (nWorkers) => this.identity(nWorkers),
       links: () => this.links(),
@@ -256,7 +256,7 @@ export class SchedulerShell {
         shell.#contact = advertisedAddress(settings.contactAddress, listener.listenAddress);
       }
       await shell.#openHttp(options, links, config);
-      shell.#exportNumbers();
+      shell.#exportMetrics();
       if (schedulerFile !== undefined) {
         shell.#file = await SchedulerFile.write(schedulerFile, shell.identity());
       }
@@ -297,14 +297,14 @@ export class SchedulerShell {
   }
 
   /** Exports the metrics of `/metrics` through OpenTelemetry, if that is enabled. */
-  #exportNumbers(): void {
+  #exportMetrics(): void {
     if (meter() === undefined) return;
     const ticks = this.#exporting.use(new Ticks(this.#platform.clock));
     const { signal } = new AbortController(); // never aborted: closing rejects pending requests
-    const scheduler: NumberedScheduler = {
+    const scheduler: MetricsHost = {
       ticks,
       state: this.#state,
-      attendance: this.#attendance,
+      connectionCounters: this.#attendance,
       identity: () => this.identity(),
       request: (request) => this.#performer.request(request, signal),
     };
@@ -316,15 +316,15 @@ export class SchedulerShell {
     const { schedulerRoutes } = await import("./http/web.ts");
     const { HttpSides } = await import("../comm/http/http_sides.ts");
     const { clock } = this.#platform;
-    const performer = this.#performer;
+    const driver = this.#performer;
     const ticks = this.#ticks = new Ticks(clock);
     const routes = schedulerRoutes({
       clock,
       ticks,
       state: this.#state,
-      attendance: this.#attendance,
+      connectionCounters: this.#attendance,
       identity: (nWorkers) => this.identity(nWorkers),
-      request: (request, signal) => performer.request(request, signal),
+      request: (request, signal) => driver.request(request, signal),
       callStacks: (keys, signal) => this.#errands.callStacks(keys, signal),
       workerLog: (worker, signal) => this.#errands.workerLog(worker, signal),
       id: this.id,
@@ -365,7 +365,7 @@ export class SchedulerShell {
 
   async #close(): Promise<void> {
     this.#performer.stop();
-    this.#ending.abort(closingError());
+    this.#stopping.abort(closingError());
     this.#file?.[Symbol.dispose](); // first, in case the process is killed during plugin teardown
     if (!this.#plugins.isEmpty) await this.#plugins.close();
     this.#ticks?.[Symbol.dispose]();
@@ -373,11 +373,11 @@ export class SchedulerShell {
     if (this.#listener !== undefined) logger.info("Scheduler closing");
     await Promise.all([this.#listener?.close(), this.#http?.close()]);
     using deadline = new Deadline(
-      { timeout: GOODBYE_MS },
+      { timeout: CLOSE_TIMEOUT_MS },
       () => new TimeoutError("Timed out flushing messages to peers"),
       this.#platform.clock,
     );
-    await this.#peers.sayGoodbye(deadline.signal);
+    await this.#peers.closeAll(deadline.signal);
     this.#graphs.close();
     await this.#server.close();
     this.#performer.rejectWaits();
@@ -433,7 +433,9 @@ function linksFrom(config: Config): ReturnType<typeof dashboardLinks> {
     return dashboardLinks(config);
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    logger.warning(`Ignoring the dashboard link template, and using the dashboard's own address: ${error.message}`);
+    logger.warning(
+      `Ignoring the dashboard link template, and using the dashboard's own address: ${error.message}`,
+    );
     return undefined;
   }
 }

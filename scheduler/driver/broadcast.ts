@@ -41,7 +41,7 @@ const NOTHING = Symbol("nothing");
  * Operations that a Python client can only use on Python workers: `run` carries a pickle, and `versions` is
  * compared with the client's Python packages.
  */
-const OF_PYTHON: ReadonlySet<string> = new Set(["run", "versions"]);
+const PYTHON_CLIENT_OPS: ReadonlySet<string> = new Set(["run", "versions"]);
 
 /** Sends requests to many workers concurrently. */
 export class Broadcast {
@@ -66,18 +66,20 @@ export class Broadcast {
    * workers that support the operation, so that a broadcast also works in a mixed cluster: Python-only
    * operations go to Python workers, and `run` goes to workers of the client's runtime.
    *
-   * @param asker Runtime of the requesting client.
+   * @param clientRuntime Runtime of the requesting client.
    */
   recipients(
     op: string,
     workers: readonly string[] | null,
     hosts: readonly string[] | null,
     isNanny: boolean,
-    asker: Runtime = "python",
+    clientRuntime: Runtime = "python",
   ): Recipient[] {
     const members = this.#host.state.members();
     if (workers === null && hosts === null) {
-      if (!hasOperation(op) || (asker === "python" && OF_PYTHON.has(op))) return this.python(isNanny);
+      if (!hasOperation(op) || (clientRuntime === "python" && PYTHON_CLIENT_OPS.has(op))) {
+        return this.python(isNanny);
+      }
       return recipientsOf(op === "run" ? this.#host.state.members("deno") : members, isNanny);
     }
     const chosen = (workers ?? []).map((name) => {

@@ -33,33 +33,33 @@ const CONNECT_MS = 8000;
 /**
  * Returns why a worker is unreachable at `address`; undefined if it is reachable.
  *
- * @param asks Certificate with which the worker registers.
- * @param link Rejects when the worker's registration connection closes, which cancels the check.
+ * @param registering Certificate with which the worker registers.
+ * @param registration Rejects when the worker's registration connection closes, which cancels the check.
  * @param signal Cancels the check.
  */
 export async function contactFailure(
   address: Address,
   worker: RegisterWorker,
-  asks: PeerCertificate | undefined,
+  registering: PeerCertificate | undefined,
   links: LinkOptions,
   { network, clock, ids }: Platform,
-  link: Promise<unknown>,
+  registration: Promise<unknown>,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const gone = new AbortController();
-  link.catch((error) => gone.abort(error));
+  const disconnected = new AbortController();
+  registration.catch((error) => disconnected.abort(error));
   const timeout = Math.min(timeoutMs(links.timeout), CONNECT_MS);
   using deadline = new Deadline(
-    { signal: AbortSignal.any([signal, gone.signal]), timeout: ANSWER_MS },
+    { signal: AbortSignal.any([signal, disconnected.signal]), timeout: ANSWER_MS },
     (ms) => new TimeoutError(`it accepted the connection, but did not answer within ${ms / 1000} s`),
     clock,
   );
   const options = { ...links, clock, random: () => ids.random(), signal: deadline.signal, timeout };
   try {
     await using comm = await network.connect(address, { ...options, expect: "worker" });
-    return otherOwner(comm, asks) ?? await strangerAt(comm, worker, deadline.signal);
+    return certificateMismatch(comm, registering) ?? await identityMismatch(comm, worker, deadline.signal);
   } catch (error) {
-    if (signal.aborted || gone.signal.aborted) throw error;
+    if (signal.aborted || disconnected.signal.aborted) throw error;
     if (!isRefusedByWorker(error)) return failure(address, messageOf(error));
     logger.warning(
       `Worker ${address} refuses this scheduler's certificate, so clients can't fetch its results through the ` +
@@ -74,17 +74,21 @@ export async function contactFailure(
  * The `identity` request is not enough: a worker that is still looking for its scheduler has no name yet, so
  * others could claim its address.
  */
-function otherOwner(comm: Comm, asks: PeerCertificate | undefined): string | undefined {
+function certificateMismatch(comm: Comm, registering: PeerCertificate | undefined): string | undefined {
   const answers = comm.tls?.peer;
-  if (asks?.grant?.role !== "worker" || answers === undefined || answers.identity === asks.identity) {
+  if (
+    registering?.grant?.role !== "worker" || answers === undefined ||
+    answers.identity === registering.identity
+  ) {
     return undefined;
   }
-  const reason = `another worker answers there, with the certificate "${answers.name}", not "${asks.name}"`;
+  const reason =
+    `another worker answers there, with the certificate "${answers.name}", not "${registering.name}"`;
   return failure(comm.peerAddress, reason);
 }
 
 /** Returns a failure message if the peer at the address identifies itself as another worker. */
-async function strangerAt(
+async function identityMismatch(
   comm: Comm,
   { name, server_id }: RegisterWorker,
   signal: AbortSignal | undefined,

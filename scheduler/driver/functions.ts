@@ -19,7 +19,9 @@ export function checkFunctions(messages: readonly ClientStreamMessage[]): void {
     if (message.op !== "update-graph") continue;
     for (const [hash, body] of message.functions) {
       if (createHash("sha256").update(body).digest("hex") === hash) continue;
-      throw new MessageError(`Cannot handle "update-graph": the body of function ${hash} does not match its hash`);
+      throw new MessageError(
+        `Cannot handle "update-graph": the body of function ${hash} does not match its hash`,
+      );
     }
   }
 }

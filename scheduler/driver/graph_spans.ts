@@ -40,7 +40,7 @@ export class GraphSpans {
   }
 
   /** Stamps graphs with their arrival time. Starts a trace for a graph that has none. */
-  came(client: ClientId, messages: readonly ClientMessage[]): readonly ClientMessage[] {
+  graphsArrived(client: ClientId, messages: readonly ClientMessage[]): readonly ClientMessage[] {
     return messages.map((message) => {
       if (message.op === "update-graph") {
         const { annotations, variants } = message;
@@ -84,7 +84,7 @@ export class GraphSpans {
   }
 
   /** Ends the spans of tasks that are sent to a worker, and makes them the parents of the worker's spans. */
-  placed(worker: Address, commands: readonly SchedulerCommand[]): readonly SchedulerCommand[] {
+  tasksAssigned(worker: Address, commands: readonly SchedulerCommand[]): readonly SchedulerCommand[] {
     return commands.map((command) => command.op === "compute-task" ? this.#place(worker, command) : command);
   }
 

@@ -24,14 +24,10 @@ import { BatchedSend, type Patience } from "../../comm/rpc/batched.ts";
 import type { Backlogs } from "../../comm/rpc/fairness/backlog.ts";
 import { patienceWith } from "../../comm/rpc/patience.ts";
 import { splitting } from "../../comm/rpc/splitting.ts";
+import { reportForPython, runtimeOfPeer } from "../python/peer_adapter.ts";
 import { ReportPatience } from "../python/report_patience.ts";
 
 const logger = getLogger("distributed.scheduler");
-
-/** Returns the runtime of a peer. */
-export function runtimeOfPeer({ peerInfo }: Pick<Comm, "peerInfo">): Runtime {
-  return isPython(peerInfo) ? "python" : "deno";
-}
 
 /** A registered peer, and the stream of `Message`s to it. */
 export interface Peer<Message> {
@@ -56,9 +52,9 @@ export interface ClientPeer extends Peer<ClientReport | StreamStart> {
    */
   pulse: Comm | undefined;
   /** Number of heartbeats received from the heartbeat thread. */
-  pulses: number;
+  threadHeartbeats: number;
   /** Whether the client may reconnect and resume its session if the connection breaks. */
-  readonly mayReturn: boolean;
+  readonly mayReconnect: boolean;
   /** Decides which reports are delayed for batching; only for Python clients. */
   readonly patience: ReportPatience | undefined;
 }
@@ -69,12 +65,12 @@ export function clientPeer(
   clock: Clock,
   backlogs: Backlogs,
   secret: string,
-  mayReturn: boolean,
+  mayReconnect: boolean,
 ): ClientPeer {
   const replace = splitting<ClientReport | StreamStart>(CLIENT_REPORTS, logLost);
   const patience = isPython(comm.peerInfo) ? new ReportPatience(clock) : undefined;
   const stream = new BatchedSend<ClientReport | StreamStart>(comm, { backlogs, replace, patience });
-  return { comm, stream, secret, pulse: undefined, pulses: 0, mayReturn, patience };
+  return { comm, stream, secret, pulse: undefined, threadHeartbeats: 0, mayReconnect, patience };
 }
 
 /**
@@ -125,7 +121,7 @@ export class Peers {
   readonly clients: Map<ClientId, ClientPeer> = new TextMap();
 
   /** Sends messages to a worker; ignored if it is not registered. */
-  tellWorker(address: Address, commands: readonly SchedulerCommand[]): void {
+  sendToWorker(address: Address, commands: readonly SchedulerCommand[]): void {
     sendAll(this.workers.get(address)?.stream, commands);
   }
 
@@ -147,15 +143,15 @@ export class Peers {
    * Sends messages to a client; ignored if it is not registered. If the client reads slowly, results are left
    * out of the reports; it can fetch them later.
    */
-  tellClient(client: ClientId, reports: readonly ClientReport[]): void {
+  sendToClient(client: ClientId, reports: readonly ClientReport[]): void {
     const peer = this.clients.get(client);
     const stream = peer?.stream;
-    const own = peer === undefined || isPython(peer.comm.peerInfo) ? reports.map(forPython) : reports;
+    const own = peer === undefined || isPython(peer.comm.peerInfo) ? reports.map(reportForPython) : reports;
     sendAll(stream, stream?.isBehind === true ? own.map(withoutResult) : own);
   }
 
   /** Closes the connection of a Deno worker, which then registers again. Returns false for other workers. */
-  cutOff(address: Address): boolean {
+  disconnect(address: Address): boolean {
     const peer = this.workers.get(address);
     if (peer === undefined || isPython(peer.comm.peerInfo)) return false;
     sendAll(peer.stream, [{ op: "close", reason: RESTART }]);
@@ -164,13 +160,13 @@ export class Peers {
   }
 
   /** Closes all peers' streams gracefully. Resolves when they are flushed, or when `signal` is aborted. */
-  async sayGoodbye(signal: AbortSignal | undefined): Promise<void> {
+  async closeAll(signal: AbortSignal | undefined): Promise<void> {
     for (const address of this.workers.keys()) {
-      this.tellWorker(address, [{ op: "close", reason: "scheduler-close" }]);
+      this.sendToWorker(address, [{ op: "close", reason: "scheduler-close" }]);
     }
     for (const [client, { comm }] of this.clients) {
       // After this message, a Python client would never try to reconnect to a restarted scheduler.
-      if (!isPython(comm.peerInfo)) this.tellClient(client, [{ op: "stream-closed" }]);
+      if (!isPython(comm.peerInfo)) this.sendToClient(client, [{ op: "stream-closed" }]);
     }
     const streams = [...this.workers.values(), ...this.clients.values()].map(({ stream }) => stream);
     await Promise.all(streams.map((stream) => stream.close(signal)));
@@ -184,22 +180,6 @@ function sendAll<Message>(stream: BatchedSend<Message> | undefined, messages: re
   } catch (error) {
     // the backlog overflowed; the peer was dropped and logged
     if (!(error instanceof CommClosed)) throw error;
-  }
-}
-
-/** Strips the fields that Dask lacks from a report: Python clients drop messages with unknown fields. */
-function forPython(report: ClientReport): ClientReport {
-  switch (report.op) {
-    case "key-in-memory": {
-      const { op, key, type } = report;
-      return type instanceof Uint8Array ? { op, key, type } : { op, key };
-    }
-    case "task-erred": {
-      const { blame: _, ...rest } = report;
-      return rest;
-    }
-    default:
-      return report;
   }
 }
 

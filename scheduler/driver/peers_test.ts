@@ -14,7 +14,7 @@ Deno.test("Python clients get no stream-closed message, so that they reconnect t
     };
     peers.clients.set(name as ClientId, { comm: { peerInfo }, stream } as unknown as ClientPeer);
   }
-  await peers.sayGoodbye(undefined);
+  await peers.closeAll(undefined);
   assertEquals(said, { python: ["end of the link"], typescript: ["stream-closed", "end of the link"] });
 });
 

@@ -21,13 +21,13 @@ import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { ClientMessage, SchedulerStimulus, WaitForWorkers } from "../state/model/stimulus.ts";
 
 /** Minimum seconds by which the wall clock must outrun the monotonic clock to count as a forward jump. */
-const STEP_SECONDS = 1;
+const CLOCK_JUMP_SECONDS = 1;
 
 /** Arguments of {@linkcode Performer.waitForWorkers}: how many workers, which ones, and for how long. */
 export type WorkersWanted = Omit<WaitForWorkers, "op" | "ask">;
 
 /** A stimulus that expects an answer, without its request id (`ask`). */
-type Question<Op extends Answer["op"]> = Omit<
+type MachineRequest<Op extends Answer["op"]> = Omit<
   Extract<SchedulerStimulus, { readonly op: Op; readonly ask: number }>,
   "ask"
 >;
@@ -39,7 +39,7 @@ export interface PerformerParts {
   /** Source of time and timers. */
   readonly clock: Clock;
   /** Sends messages to workers and clients. */
-  readonly peers: Pick<Peers, "tellWorker" | "tellClient">;
+  readonly peers: Pick<Peers, "sendToWorker" | "sendToClient">;
   /** Creates task spans; undefined if tracing is off. */
   readonly spans?: GraphSpans | undefined;
   /** Records all stimuli. */
@@ -55,11 +55,11 @@ export class Performer {
   readonly #parts: PerformerParts;
   /** Callers that wait for an answer, by request id. */
   readonly #waiting = new Map<number, PromiseWithResolvers<Answer>>();
-  #asks = 0;
+  #nextRequestId = 0;
   #deadline: number | null = null;
   #cancelTimer: (() => void) | undefined;
   /** Wall clock minus monotonic clock, in seconds, at the previous batch of stimuli. Detects clock jumps. */
-  #origin = Infinity;
+  #clockOffset = Infinity;
   #isStopped = false;
   #onTransition: ((entry: StoryEntry<string>) => void) | undefined;
 
@@ -79,13 +79,17 @@ export class Performer {
   }
 
   /** Passes a client's messages to the state machine. */
-  readonly clientSays = (client: ClientId, messages: readonly ClientMessage[]): void => {
+  readonly onClientMessages = (client: ClientId, messages: readonly ClientMessage[]): void => {
     const { spans } = this.#parts;
-    this.handle([{ op: "client-messages", client, messages: spans?.came(client, messages) ?? messages }]);
+    this.handle([{
+      op: "client-messages",
+      client,
+      messages: spans?.graphsArrived(client, messages) ?? messages,
+    }]);
   };
 
   /** Passes a worker's messages to the state machine. */
-  workerSays(worker: Address, messages: readonly WorkerStreamMessage[]): void {
+  onWorkerMessages(worker: Address, messages: readonly WorkerStreamMessage[]): void {
     this.handle([{ op: "worker-messages", worker, messages }]);
   }
 
@@ -96,14 +100,14 @@ export class Performer {
    * @throws {DistributedError} If the scheduler is closing.
    */
   ask<Op extends Answer["op"]>(
-    question: Question<Op>,
+    request: MachineRequest<Op>,
     onAnswer: (answer: AnswerTo<Op>) => void = () => {},
   ): AnswerTo<Op> {
-    const ask = this.#asks++;
-    const effects = this.#decide([{ ...question, ask } as unknown as SchedulerStimulus]);
+    const ask = this.#nextRequestId++;
+    const effects = this.#decide([{ ...request, ask } as unknown as SchedulerStimulus]);
     if (effects === undefined) throw closingError();
     const found = effects.answers.find(([number]) => number === ask);
-    assert(found !== undefined, () => `Request "${question.op}" was not answered`);
+    assert(found !== undefined, () => `Request "${request.op}" was not answered`);
     const answer = found[1] as AnswerTo<Op>;
     onAnswer(answer);
     this.#perform(effects);
@@ -112,12 +116,12 @@ export class Performer {
 
   /** Makes a request that the state machine may answer later. Stops waiting when `signal` is aborted. */
   async askLater<Op extends Answer["op"]>(
-    question: Question<Op>,
+    request: MachineRequest<Op>,
     signal?: AbortSignal,
   ): Promise<AnswerTo<Op>> {
     if (this.#isStopped) throw closingError();
     signal?.throwIfAborted();
-    const ask = this.#asks++;
+    const ask = this.#nextRequestId++;
     const waiting = Promise.withResolvers<Answer>();
     this.#waiting.set(ask, waiting);
     const onAbort = () => {
@@ -126,7 +130,7 @@ export class Performer {
       waiting.reject(signal?.reason);
     };
     signal?.addEventListener("abort", onAbort, { once: true });
-    this.handle([{ ...question, ask } as unknown as SchedulerStimulus]);
+    this.handle([{ ...request, ask } as unknown as SchedulerStimulus]);
     try {
       return await waiting.promise as AnswerTo<Op>;
     } finally {
@@ -136,8 +140,8 @@ export class Performer {
 
   /** Waits until enough workers run. Returns their addresses, or null after the time-out. */
   async waitForWorkers(wanted: WorkersWanted, signal: AbortSignal): Promise<readonly Address[] | null> {
-    const question = { op: "wait-for-workers", ...wanted } as const;
-    return (await this.askLater<"wait-for-workers">(question, signal)).workers;
+    const request = { op: "wait-for-workers", ...wanted } as const;
+    return (await this.askLater<"wait-for-workers">(request, signal)).workers;
   }
 
   /** Waits until a worker has confirmed that it freed `keys`, or until the wait times out. */
@@ -174,10 +178,12 @@ export class Performer {
     if (this.#isStopped) return undefined;
     const { state, clock, recorder, onFailure } = this.#parts;
     const now = clock.time();
-    const origin = now - clock.now() / 1000;
-    const seconds = origin - this.#origin;
-    this.#origin = origin;
-    const stimuli = seconds < STEP_SECONDS ? given : [{ op: "clock-ahead", seconds } as const, ...given];
+    const offset = now - clock.now() / 1000;
+    const seconds = offset - this.#clockOffset;
+    this.#clockOffset = offset;
+    const stimuli = seconds < CLOCK_JUMP_SECONDS
+      ? given
+      : [{ op: "clock-ahead", seconds } as const, ...given];
     try {
       recorder?.record(stimuli, now, state);
       return state.handle(stimuli, now);
@@ -194,9 +200,9 @@ export class Performer {
       this.#waiting.delete(ask);
     }
     for (const [address, commands] of toWorker) {
-      peers.tellWorker(address, spans?.placed(address, commands) ?? commands);
+      peers.sendToWorker(address, spans?.tasksAssigned(address, commands) ?? commands);
     }
-    for (const [client, reports] of toClient) peers.tellClient(client, reports);
+    for (const [client, reports] of toClient) peers.sendToClient(client, reports);
     for (const event of events) onEvent(event);
     if (this.#onTransition !== undefined) this.#parts.state.takeNews().forEach(this.#onTransition);
     this.#setTimer(nextDeadline);

@@ -15,17 +15,17 @@ class SetClock extends ManualClock {
 Deno.test("Performer does not count a forward clock jump as elapsed time", () => {
   const clock = new SetClock();
   const events: unknown[] = [];
-  const performer = new Performer({
+  const driver = new Performer({
     state: new SchedulerState({ idleTimeout: 60 }, []),
     clock,
-    peers: { tellWorker() {}, tellClient() {} },
+    peers: { sendToWorker() {}, sendToClient() {} },
     recorder: undefined,
     onEvent: ({ event }) => events.push(event),
     onFailure: (error) => events.push(error),
   });
   const tickAt = (seconds: number) => {
     clock.milliseconds = 1000 * seconds;
-    performer.handle([{ op: "tick" }]);
+    driver.handle([{ op: "tick" }]);
   };
   tickAt(0);
   clock.ahead = 3600;

@@ -40,7 +40,7 @@ export function memoryPolicies(config: Config): MemoryPolicies {
       throw refuse("must give RetireWorker the address of a worker, and nothing else");
     } else {
       throw refuse(
-        `has "${name}", but this scheduler can't run custom Python policies; it supports ${MODULE}ReduceReplicas and ` +
+        `has "${name}", but this scheduler cannot run custom Python policies; it supports ${MODULE}ReduceReplicas and ` +
           `${MODULE}RetireWorker`,
       );
     }

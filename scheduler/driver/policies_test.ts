@@ -26,7 +26,7 @@ Deno.test("memoryPolicies accepts Dask's built-in policies by their class names"
 Deno.test("memoryPolicies refuses unknown policies and wrong arguments", () => {
   for (
     const [policies, message] of [
-      [[{ class: "mine.Policy" }], 'has "mine.Policy", but this scheduler can't run custom Python policies'],
+      [[{ class: "mine.Policy" }], 'has "mine.Policy", but this scheduler cannot run custom Python policies'],
       [[{ class: "ReduceReplicas" }], 'has "ReduceReplicas"'],
       [[{ class: `${MODULE}.ReduceReplicas`, n: 2 }], "which takes none"],
       [[{ class: `${MODULE}.RetireWorker` }], "must give RetireWorker the address of a worker"],

@@ -43,15 +43,15 @@ function withoutBigInts(_name: string, value: unknown): unknown {
 /** Encodes stimuli as lines of text. */
 export class Recorder {
   /** The header line; undefined once it is written. */
-  #head: JournalEntry | undefined;
+  #header: JournalEntry | undefined;
   readonly #write: (line: string) => void;
   #count = 0;
   #nextDigest = DIGEST_EVERY;
-  #isOver = false;
+  #hasFailed = false;
 
   /** @param write Called with each line, without a line break. Not called until the first stimulus. */
   constructor(options: RecordedOptions, write: (line: string) => void) {
-    this.#head = { journal: JOURNAL_VERSION, version: VERSION, options };
+    this.#header = { journal: JOURNAL_VERSION, version: VERSION, options };
     this.#write = write;
   }
 
@@ -61,18 +61,18 @@ export class Recorder {
    * stops and an error is logged.
    */
   record(stimuli: readonly SchedulerStimulus[], now: number, machine: Recorded): void {
-    if (this.#isOver) return;
+    if (this.#hasFailed) return;
     try {
       this.#record(stimuli, now, machine);
     } catch (error) {
-      this.#isOver = true;
+      this.#hasFailed = true;
       logger.error(`Cannot record any longer: ${messageOf(error)}`);
     }
   }
 
   #record(stimuli: readonly SchedulerStimulus[], now: number, machine: Recorded): void {
-    if (this.#head !== undefined) this.#put(this.#head);
-    this.#head = undefined;
+    if (this.#header !== undefined) this.#put(this.#header);
+    this.#header = undefined;
     if (this.#count >= this.#nextDigest) {
       const snapshot = machine.snapshot();
       this.#put({ digest: digestOf(snapshot) });
@@ -95,7 +95,7 @@ export class JournalFile implements Disposable {
   readonly #path: string;
   readonly #encoder = new TextEncoder();
   #file: Deno.FsFile | null;
-  #isBegun = false;
+  #isTruncated = false;
 
   private constructor(path: string, file: Deno.FsFile) {
     this.#path = path;
@@ -135,8 +135,8 @@ export class JournalFile implements Disposable {
     const file = this.#file;
     if (file === null) return;
     try {
-      if (!this.#isBegun) file.truncateSync();
-      this.#isBegun = true;
+      if (!this.#isTruncated) file.truncateSync();
+      this.#isTruncated = true;
       for (let rest = this.#encoder.encode(`${line}\n`); rest.length > 0;) {
         rest = rest.subarray(file.writeSync(rest));
       }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { Copies } from "../extensions/copies/copies.ts";
+import { Replication } from "../extensions/copies/copies.ts";
 import type { RebalanceLimits } from "../extensions/copies/rebalance.ts";
 import { Datasets } from "../extensions/coordination/datasets.ts";
 import { Events } from "../extensions/coordination/events.ts";
@@ -13,7 +13,7 @@ import { MultiLocks } from "../extensions/coordination/multi_locks.ts";
 import { Queues } from "../extensions/coordination/queues.ts";
 import { Semaphores } from "../extensions/coordination/semaphores.ts";
 import { Topics } from "../extensions/coordination/topics.ts";
-import { Unattended } from "../extensions/coordination/unattended.ts";
+import { FireAndForget } from "../extensions/coordination/unattended.ts";
 import { Variables } from "../extensions/coordination/variables.ts";
 import { Dashboard } from "../extensions/dashboard/dashboard.ts";
 import { MemorySampler } from "../extensions/diagnostics/memory_sampler.ts";
@@ -25,7 +25,7 @@ import { TaskStream } from "../extensions/diagnostics/task_stream.ts";
 import { FunctionBodies } from "../extensions/functions/function_bodies.ts";
 import { NoWorkers } from "../extensions/no_workers/no_workers.ts";
 import { Shuffles } from "../extensions/shuffles/shuffles.ts";
-import { Inquiries } from "../extensions/inquiries/inquiries.ts";
+import { Introspection } from "../extensions/inquiries/inquiries.ts";
 import { MemoryManager, type MemoryManagerOptions } from "../extensions/memory_manager/memory_manager.ts";
 import type { Extension } from "../state/model/extension.ts";
 import type { SchedulerStateOptions } from "../state/model/machine.ts";
@@ -87,10 +87,10 @@ export function standardExtensions(options: StandardOptions, functions = new Fun
     new Datasets(),
     new Metadata(),
     new Topics(options.eventsCleanupDelay),
-    new Unattended(),
-    new Copies(options.rebalance ?? REBALANCE),
+    new FireAndForget(),
+    new Replication(options.rebalance ?? REBALANCE),
     new MemoryManager(options.memoryManager ?? MEMORY_MANAGER),
-    new Inquiries(),
+    new Introspection(),
     new Dashboard(options.graphItems),
     new TaskStream(options.taskStreamLength ?? TASK_STREAM_LENGTH),
     new RunTotals(),

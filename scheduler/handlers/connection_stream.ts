@@ -14,15 +14,15 @@ import { parseWorkerStreamMessage } from "../../protocol/messages/streams/worker
 import { handleStream } from "../../comm/rpc/stream.ts";
 import { checkFunctions } from "../driver/functions.ts";
 import type { OperationHost } from "./operations.ts";
-import { tellSkipped } from "../streams/stream_log.ts";
+import { unsupportedOpLogger } from "../streams/stream_log.ts";
 
 const peers = PeerLog.warnings(getLogger("distributed.scheduler"));
 
-type StreamReceiver = Pick<OperationHost, "graphs" | "performer">;
+type StreamReceiver = Pick<OperationHost, "graphs" | "driver">;
 
 /** Forwards messages to the state machine until the connection closes. */
 export async function serveConnectionStream(comm: Comm, receiver: StreamReceiver): Promise<void> {
-  const onSkipped = tellSkipped(peers, comm, comm.peerAddress);
+  const onSkipped = unsupportedOpLogger(peers, comm, comm.peerAddress);
   await handleStream(comm, (batch) => {
     for (const message of batch) if (!passOn(message, receiver)) onSkipped(String(message["op"]));
   });
@@ -40,6 +40,6 @@ function passOn(message: RawMessage, receiver: StreamReceiver): boolean {
   }
   if (typeof worker !== "string") return false;
   const parsed = parseWorkerStreamMessage(message);
-  if (parsed !== undefined) receiver.performer.workerSays(worker as Address, [parsed]);
+  if (parsed !== undefined) receiver.driver.onWorkerMessages(worker as Address, [parsed]);
   return parsed !== undefined;
 }

@@ -13,28 +13,28 @@ import type { Handlers } from "../../comm/rpc/handlers.ts";
 import { Broadcast, type BroadcastHost } from "../driver/broadcast.ts";
 import { writeDump } from "./cluster_dump.ts";
 import { Measurements } from "./measurements.ts";
-import { runtimeOfPeer } from "../driver/peers.ts";
+import { runtimeOfPeer } from "../python/peer_adapter.ts";
 import { ShippedPlugins } from "../streams/shipped_plugins.ts";
 import { type RestartHost, restartWorkers } from "./restart.ts";
 
 /** What fan-out requests need from the scheduler. */
-export interface ErrandHost extends BroadcastHost, RestartHost {
+export interface FanOutHost extends BroadcastHost, RestartHost {
   /** Returns the scheduler's whole state, without the fields named in `exclude`. */
   describe(exclude: readonly string[], signal: AbortSignal): Promise<unknown>;
 }
 
 /** Serves fan-out requests. */
-export class Errands {
+export class FanOutRequests {
   /** Sends requests to workers. */
   readonly broadcast: Broadcast;
   /** Plugins of workers and nannies. */
   readonly plugins: ShippedPlugins;
   /** Handlers of requests, by operation. */
   readonly handlers: Handlers<Named<typeof ERRANDS>>;
-  readonly #host: ErrandHost;
+  readonly #host: FanOutHost;
   readonly #measurements: Measurements;
 
-  constructor(host: ErrandHost) {
+  constructor(host: FanOutHost) {
     this.#host = host;
     const broadcast = this.broadcast = new Broadcast(host);
     this.plugins = new ShippedPlugins(broadcast);
@@ -98,10 +98,10 @@ export class Errands {
   async #versions(packages: readonly string[], signal: AbortSignal): Promise<unknown> {
     const [known] = this.#host.state.versionsOf("python");
     const first = this.broadcast.python(false).slice(0, 1);
-    const told = packages.length === 0
+    const replies = packages.length === 0
       ? {}
       : await this.broadcast.askAll({ op: "versions", packages }, first, "ignore", signal);
-    return Object.values(told)[0] ?? known ?? { host: {}, packages: {} };
+    return Object.values(replies)[0] ?? known ?? { host: {}, packages: {} };
   }
 
   /** Returns the state of the scheduler and its workers, for debugging. */

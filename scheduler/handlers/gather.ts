@@ -27,7 +27,7 @@ const logger = getLogger("distributed.scheduler");
  */
 const UNREACHABLE = [CommClosed, CommAuthError, TimeoutError, SecurityError];
 /** Shorter dial limits for a worker that was unreachable before, because clients retry their requests. */
-const AGAIN: DialLimits = { timeout: 2000, tries: 1 };
+const RETRY_DIAL: DialLimits = { timeout: 2000, tries: 1 };
 /** Maximum number of keys in a log line. */
 const KEYS_LOGGED = 10;
 
@@ -112,7 +112,7 @@ export class Gatherer {
   ): Promise<Results | undefined> {
     const { keys } = request;
     try {
-      const dial = this.#unreachable.has(worker) ? AGAIN : undefined;
+      const dial = this.#unreachable.has(worker) ? RETRY_DIAL : undefined;
       const ask = (some: readonly Key[]) =>
         this.#host.pool.call(worker, WORKER_OPERATIONS.get_data, { ...request, keys: some }, signal, dial);
       const got = await untilFree(keys, ask, this.#platform, signal, () => this.#unreachable.get(worker));

@@ -14,7 +14,7 @@ import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { WorkerFacts } from "../state/model/worker_state.ts";
 
 /** The parts of a scheduler's identity that its state machine does not hold. */
-export interface SchedulerFacts {
+export interface SchedulerInfo {
   /** Id of the scheduler: `Scheduler-<uuid>`. */
   readonly id: string;
   /** Contact address. */
@@ -32,7 +32,7 @@ export interface SchedulerFacts {
 /** Returns the answer to `identity`. `nWorkers`: maximum number of workers in it; -1 for all. */
 export function schedulerIdentity(
   state: SchedulerState,
-  facts: SchedulerFacts,
+  facts: SchedulerInfo,
   nWorkers: number,
 ): SchedulerIdentity {
   const workers: Record<string, WorkerIdentity> = {};

@@ -12,7 +12,7 @@ import { mergeProfiles, NO_PROFILE, type Profile } from "../../protocol/messages
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { Broadcast, Recipient } from "../driver/broadcast.ts";
-import { checkTasks } from "../python/unknown.ts";
+import { checkTasks } from "../python/peer_adapter.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
 /** What {@linkcode Measurements} need from their scheduler. */
@@ -46,14 +46,14 @@ export class Measurements {
     benchmark_hardware: (_request, _comm, signal) => this.#benchmark(signal),
   };
 
-  #able(op: string): Recipient[] {
+  #supporting(op: string): Recipient[] {
     return this.#host.broadcast.recipients(op, null, null, false);
   }
 
   /** Returns the call stacks of running tasks, by worker and key. With null keys, those of all tasks. */
   async callStack(keys: readonly Key[] | null, signal: AbortSignal): Promise<ByWorker> {
-    const able = new Set(this.#able("call_stack").map(({ worker }) => worker));
-    const running = [...this.#host.state.runningFor(keys)].filter(([address]) => able.has(address));
+    const supporting = new Set(this.#supporting("call_stack").map(({ worker }) => worker));
+    const running = [...this.#host.state.runningFor(keys)].filter(([address]) => supporting.has(address));
     const stacks = await Promise.all(running.map(([address, own]) => {
       return this.#host.pool.call(address, untyped("call_stack"), { keys: own }, signal);
     }));
@@ -80,7 +80,7 @@ export class Measurements {
 
   /** Runs the disk, memory and network benchmarks. Returns the mean over all workers, by payload size. */
   async #benchmark(signal: AbortSignal): Promise<unknown> {
-    const workers = this.#able("benchmark_disk");
+    const workers = this.#supporting("benchmark_disk");
     const disk = await this.#host.broadcast.askAll({ op: "benchmark_disk" }, workers, "raise", signal);
     const memory = await this.#host.broadcast.askAll({ op: "benchmark_memory" }, workers, "raise", signal);
     const network: unknown[] = [];

@@ -8,7 +8,7 @@ import type { Comm } from "../../comm/core/comm.ts";
 import type { SchedulerIdentity } from "../../protocol/messages/types/facts.ts";
 import type { Feed } from "../../protocol/messages/requests/feed.ts";
 import { type FeedHost, serveFeed } from "./feeds.ts";
-import { forPython } from "../python/identity.ts";
+import { identityForPython } from "../python/peer_adapter.ts";
 import type { SchedulerEvent } from "../state/model/effects.ts";
 import { WorkerStatusStreams } from "../streams/worker_status.ts";
 
@@ -25,7 +25,7 @@ export class Observers {
 
   constructor(host: ObserverHost) {
     this.#host = host;
-    this.#workerStatus = new WorkerStatusStreams(() => forPython(host.identity(-1), host.state));
+    this.#workerStatus = new WorkerStatusStreams(() => identityForPython(host.identity(-1), host.state));
   }
 
   /** Sends a periodic feed until the connection closes. */
@@ -34,7 +34,7 @@ export class Observers {
   }
 
   /** Reports workers that join and leave, until the connection closes. */
-  tellWorkerStatus(comm: Comm, signal: AbortSignal): Promise<void> {
+  serveWorkerStatus(comm: Comm, signal: AbortSignal): Promise<void> {
     return this.#workerStatus.serve(comm, signal);
   }
 

@@ -5,7 +5,6 @@
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
-import { isPython } from "../../comm/core/handshake.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { UpdateData } from "../../protocol/messages/types/update_data.ts";
 import { type Address, type Key, MessageError } from "../../protocol/messages/types/common.ts";
@@ -32,18 +31,23 @@ import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { checkMayList, checkMayLog, checkSpeaksFor } from "../streams/access.ts";
 import { relayCalls } from "./actor_relay.ts";
 import { serveConnectionStream } from "./connection_stream.ts";
-import type { Errands } from "./errands.ts";
+import type { FanOutRequests } from "./errands.ts";
 import { barrierOf } from "../extensions/shuffles/shuffles.ts";
 import { identities } from "./identity.ts";
 import type { Gatherer } from "./gather.ts";
 import { eventsFor, runsFor } from "../driver/onlookers.ts";
 import type { Observers } from "./observers.ts";
 import type { PeerWatch } from "../streams/peer_watch.ts";
-import { type Peers, runtimeOfPeer } from "../driver/peers.ts";
+import type { Peers } from "../driver/peers.ts";
 import type { Performer } from "../driver/performer.ts";
 import type { GraphQueue } from "../python/graph_queue.ts";
-import { forPython } from "../python/identity.ts";
-import { checkTasks, checkWorkers } from "../python/unknown.ts";
+import {
+  checkTasks,
+  checkWorkers,
+  identityFor,
+  runtimeOfPeer,
+  serializersFor,
+} from "../python/peer_adapter.ts";
 import { restart } from "./restart.ts";
 import type { ScatterRelay } from "./scatter.ts";
 import type { ShippedPlugins } from "../streams/shipped_plugins.ts";
@@ -54,15 +58,12 @@ import type { RetireOptions } from "../state/model/retirement.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { WorkerFacts } from "../state/model/worker_state.ts";
 
-/** Serializers that Python clients can read, by Dask's names (`distributed/protocol/serialize.py`). */
-const PYTHON_SERIALIZERS: readonly string[] = ["dask", "pickle"];
-
 /** What the handlers need from their scheduler. */
 export interface OperationHost {
   /** The state machine; handlers only read it. */
   readonly state: SchedulerState;
   /** Runs the state machine. */
-  readonly performer: Performer;
+  readonly driver: Performer;
   /** Registered peers. */
   readonly peers: Peers;
   /** Connections to nannies and workers. */
@@ -82,7 +83,7 @@ export interface OperationHost {
   /** Serves feeds, worker status subscriptions and state dumps. */
   readonly observers: Observers;
   /** Serves the requests that fan out to workers. */
-  readonly errands: Errands;
+  readonly fanOut: FanOutRequests;
   /**
    * Moves the results of workers to other workers, then removes the workers. Returns info on the workers that
    * were drained.
@@ -102,13 +103,10 @@ export interface OperationHost {
 
 /** Returns the handlers by operation. */
 export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDULER_OPERATIONS> {
-  const { state, performer, observers } = host;
+  const { state, driver, observers } = host;
   return {
     close: () => "OK",
-    identity: ({ n_workers: nWorkers }, comm) => {
-      const identity = host.identity(nWorkers ?? -1);
-      return isPython(comm.peerInfo) ? forPython(identity, state) : identity;
-    },
+    identity: ({ n_workers: nWorkers }, comm) => identityFor(comm, host.identity(nWorkers ?? -1), state),
     echo: ({ data }) => data,
     links: () => host.links(),
     ncores: ({ workers }) => Object.fromEntries(state.ncores(workers)),
@@ -130,8 +128,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
       return Object.fromEntries(state.processing(workers));
     },
     get_task_prefix_states: () => state.prefixStates(),
-    gather: ({ keys }, { peerInfo }, signal) =>
-      host.gatherer.gather(keys, isPython(peerInfo) ? PYTHON_SERIALIZERS : null, signal),
+    gather: ({ keys }, comm, signal) => host.gatherer.gather(keys, serializersFor(comm), signal),
     scatter: async (request, _comm, signal) => {
       const keys = await host.scatterRelay.scatter(request, signal);
       host.graphs.dropReleasesOf(request.client, keys);
@@ -141,11 +138,11 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     update_data: (message) => updateData(host, message),
     retry: ({ keys }, comm) => {
       checkTasks(comm, keys, state);
-      return [...performer.ask<"retry">({ op: "retry", keys }).keys];
+      return [...driver.ask<"retry">({ op: "retry", keys }).keys];
     },
     wait_for_workers: ({ n, workers, timeout, typescript = false }, _comm, signal) => {
       const runtime = typescript ? "deno" : undefined;
-      return performer.waitForWorkers({ count: n, among: workers, timeout, runtime }, signal);
+      return driver.waitForWorkers({ count: n, among: workers, timeout, runtime }, signal);
     },
     "register-client": (request, comm) => host.streams.serveClient(request, comm),
     client_pulse: (request, comm) => {
@@ -153,7 +150,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
       return null;
     },
     "register-worker": (request, comm, signal) => host.streams.serveWorker(request, comm, signal),
-    register_nanny: (_request, comm) => serveNanny(comm, host.errands.plugins),
+    register_nanny: (_request, comm) => serveNanny(comm, host.fanOut.plugins),
     heartbeat_worker: (request, comm) => heartbeatWorker(host, request, comm),
     unregister: (request, comm) => unregister(host, request, comm),
     retire_workers: (request, comm, signal) => retireWorkers(host, request, comm, signal),
@@ -167,49 +164,53 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     },
     add_keys: ({ worker, keys }, comm) => {
       speaksFor(host, comm, "add_keys", worker);
-      performer.workerSays(worker, [{ op: "add-keys", keys, stimulus_id: `add-keys-${host.clock.time()}` }]);
+      driver.onWorkerMessages(worker, [{
+        op: "add-keys",
+        keys,
+        stimulus_id: `add-keys-${host.clock.time()}`,
+      }]);
       return state.hasWorker(worker) ? "OK" : "not found";
     },
     dump_state: ({ exclude }, _comm, signal) => observers.describe(exclude, signal),
     feed: (request, comm, signal) => observers.feed(request, comm, signal),
-    subscribe_worker_status: (_request, comm, signal) => observers.tellWorkerStatus(comm, signal),
+    subscribe_worker_status: (_request, comm, signal) => observers.serveWorkerStatus(comm, signal),
     connection_stream: (_request, comm) => serveConnectionStream(comm, host),
-    run_function: runsNoPython,
-    performance_report: runsNoPython,
-    ...host.errands.handlers,
+    run_function: refusePythonCode,
+    performance_report: refusePythonCode,
+    ...host.fanOut.handlers,
     ...forwarded(host),
     replicate: async (request, comm, signal) => {
       checkTasks(comm, request.keys, state);
-      return await performer.request(request, signal) as CopyReply | null;
+      return await driver.request(request, signal) as CopyReply | null;
     },
     log_event: async (request, comm, signal) => {
       checkMayLog(comm, request.topic, host.countRefusal);
-      await performer.request(request, signal);
+      await driver.request(request, signal);
       return null;
     },
     events: async (request, comm, signal) => {
       return eventsFor(
         comm,
         request.topic,
-        await performer.request(request, signal),
+        await driver.request(request, signal),
       ) as readonly TopicEvent[];
     },
     get_task_stream: async (request, comm, signal) => {
-      return runsFor(comm, await performer.request(request, signal) as readonly TaskRecord[]);
+      return runsFor(comm, await driver.request(request, signal) as readonly TaskRecord[]);
     },
-    ...ofWorkers(host),
+    ...workerScopedHandlers(host),
     shuffle_barrier: async (request, comm, signal) => {
       checkRuns(host, comm, request.op, barrierOf(request.id));
-      const workers = await performer.request(request, signal) as readonly Address[];
+      const workers = await driver.request(request, signal) as readonly Address[];
       const run = { shuffle_id: request.id, run_id: request.run_id };
-      await endInputs(run, workers, signal, { ...host, broadcast: host.errands.broadcast });
+      await endInputs(run, workers, signal, { ...host, broadcast: host.fanOut.broadcast });
       return null;
     },
   };
 }
 
 /** Refuses `run_function` and `performance_report`, which both run Python code on the scheduler. */
-function runsNoPython(): never {
+function refusePythonCode(): never {
   const text =
     "This scheduler runs no Python, so run_on_scheduler and performance_report can't work. client.run runs " +
     "functions on workers; client.get_task_stream(), client.profile() and client.dump_cluster_state() have the data " +
@@ -220,7 +221,7 @@ function runsNoPython(): never {
 /** Passes requests on to the extensions, which are part of the state machine. */
 function forwarded(host: OperationHost): Handlers<Named<typeof COORDINATION>> {
   const forward = (request: CoordinationRequest, _comm: Comm, signal: AbortSignal) =>
-    host.performer.request(request, signal);
+    host.driver.request(request, signal);
   const handlers = Object.keys(COORDINATION).map((op) => [op, forward]);
   return Object.fromEntries(handlers) as Handlers<Named<typeof COORDINATION>>;
 }
@@ -229,7 +230,7 @@ function forwarded(host: OperationHost): Handlers<Named<typeof COORDINATION>> {
  * Returns the handlers of operations that a worker may use only for itself: its own resources, the shuffles
  * that it joins, and the tasks that it runs.
  */
-function ofWorkers(
+function workerScopedHandlers(
   host: OperationHost,
 ): Pick<
   Handlers<Named<typeof COORDINATION>>,
@@ -241,7 +242,7 @@ function ofWorkers(
     signal: AbortSignal,
   ) => {
     speaksFor(host, comm, request.op, request.worker);
-    return host.performer.request(request, signal);
+    return host.driver.request(request, signal);
   };
   return {
     set_resources: async (request, comm, signal) => String(await forward(request, comm, signal)),
@@ -249,7 +250,7 @@ function ofWorkers(
     shuffle_get_or_create: forward,
     shuffle_restrict_task: (request, comm, signal) => {
       checkRuns(host, comm, request.op, request.key);
-      return host.performer.request(request, signal);
+      return host.driver.request(request, signal);
     },
   };
 }
@@ -280,10 +281,12 @@ async function serveNanny(comm: Comm, plugins: ShippedPlugins): Promise<void> {
 
 function updateData(host: OperationHost, message: UpdateData): null {
   if (!host.state.hasClient(message.client)) {
-    throw new MessageError(`Cannot store scattered values for client "${message.client}": it is not connected`);
+    throw new MessageError(
+      `Cannot store scattered values for client "${message.client}": it is not connected`,
+    );
   }
   const { number: _, ...values } = message; // sequence numbers apply only to the client's own stream
-  host.performer.clientSays(message.client, [values]);
+  host.driver.onClientMessages(message.client, [values]);
   host.graphs.dropReleasesOf(message.client, Object.keys(values.who_has) as Key[]);
   return null;
 }
@@ -295,14 +298,14 @@ function heartbeatWorker(
 ): HeartbeatWorkerReply {
   speaksFor(host, comm, "heartbeat_worker", address);
   const heartbeat = { op: "heartbeat", worker: address, metrics, executing, digests } as const;
-  return host.watch.heartbeat(address, host.performer.ask<"heartbeat">(heartbeat).reply, host.clock.time());
+  return host.watch.heartbeat(address, host.driver.ask<"heartbeat">(heartbeat).reply, host.clock.time());
 }
 
 /** Handles a worker's graceful close; its stream ends right after. */
 function unregister(host: OperationHost, { address, stimulus_id }: Unregister, comm: Comm): null {
   speaksFor(host, comm, "unregister", address);
   const stimulusId = stimulus_id ?? `unregister-${host.clock.time()}`;
-  host.performer.handle([{ op: "remove-worker", worker: address, stimulusId, expected: true }]);
+  host.driver.handle([{ op: "remove-worker", worker: address, stimulusId, expected: true }]);
   return null;
 }
 

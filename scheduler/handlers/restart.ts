@@ -34,9 +34,9 @@ export interface RestartHost {
   /** The state machine, for reading only. */
   readonly state: SchedulerState;
   /** Runs the state machine. */
-  readonly performer: Performer;
+  readonly driver: Performer;
   /** Registered peers. */
-  readonly peers: Pick<Peers, "cutOff">;
+  readonly peers: Pick<Peers, "disconnect">;
   /** Source of time and timers. */
   readonly clock: Clock;
 }
@@ -48,7 +48,7 @@ export interface ClusterRestartHost extends RestartHost {
 }
 
 /** The deadline of a restart. It covers both the requests to nannies and the wait for the new workers. */
-class Patience extends Deadline {
+class RestartDeadline extends Deadline {
   readonly #clock: Clock;
   readonly #end: number;
 
@@ -72,24 +72,24 @@ export async function restart(
   signal: AbortSignal,
   host: ClusterRestartHost,
 ): Promise<null> {
-  using patience = new Patience(timeout, signal, host.clock);
-  const { count, nannies, closed } = begin(host, `restart-${host.clock.time()}`, timeout);
+  using deadline = new RestartDeadline(timeout, signal, host.clock);
+  const { count, nannies, closed } = startRestart(host, `restart-${host.clock.time()}`, timeout);
   if (!isWaiting) return null;
-  const wanted = { count, among: null, timeout: patience.left };
-  if (await host.performer.waitForWorkers(wanted, signal) !== null) {
+  const wanted = { count, among: null, timeout: deadline.left };
+  if (await host.driver.waitForWorkers(wanted, signal) !== null) {
     // Nannies learn of their new workers after the scheduler does. The restart has succeeded even if one
     // never replies.
-    await orAborted(nannies, patience.signal).catch(() => signal.throwIfAborted());
+    await orAborted(nannies, deadline.signal).catch(() => signal.throwIfAborted());
     return null;
   }
   throw new TimeoutError(
     `Waited for ${count} workers to reconnect after restarting; but after ${timeout} s, only ` +
-      `${host.state.workerCount} have returned${lossOf(closed)}`,
+      `${host.state.workerCount} have returned${closedWorkersNote(closed)}`,
   );
 }
 
 /** Returns the part of an error message that lists the workers that were closed for lack of a nanny. */
-function lossOf(closed: readonly string[]): string {
+function closedWorkersNote(closed: readonly string[]): string {
   if (closed.length === 0) return "";
   const shown = closed.slice(0, NAMES_SHOWN).map((name) => `"${name}"`).join(", ");
   const more = closed.length > NAMES_SHOWN ? `, … ${closed.length} in all` : "";
@@ -101,7 +101,7 @@ function lossOf(closed: readonly string[]): string {
  * those that nobody restarts, whose names are in `closed`. `nannies` resolves when every nanny has started
  * its new worker, or has failed.
  */
-function begin(
+function startRestart(
   host: ClusterRestartHost,
   stimulusId: string,
   seconds: number | null,
@@ -110,11 +110,11 @@ function begin(
   const closed: string[] = [];
   const workers = host.state.members();
   logger.info(`Restarting ${workers.length} workers and releasing all keys (stimulus_id='${stimulusId}')`);
-  host.performer.handle([{ op: "cancel-all", stimulusId }]);
+  host.driver.handle([{ op: "cancel-all", stimulusId }]);
   const removal = { op: "remove-worker", expected: true, announce: false, stimulusId } as const;
   for (const { address, name, nanny } of workers) {
-    const close = nanny === null && !host.peers.cutOff(address);
-    host.performer.handle([{ ...removal, worker: address, close }]);
+    const close = nanny === null && !host.peers.disconnect(address);
+    host.driver.handle([{ ...removal, worker: address, close }]);
     if (close) {
       closed.push(name);
       logger.warning(`Worker ${address} has no nanny to restart it, so it is closed`);
@@ -153,7 +153,7 @@ export async function restartWorkers(
     typeof ERRANDS.restart_workers.request
   >,
   signal: AbortSignal,
-  { pool, state, performer, clock, peers }: RestartHost,
+  { pool, state, driver, clock, peers }: RestartHost,
 ): Promise<ByWorker<string>> {
   const stimulusId = `restart-workers-${clock.time()}`;
   const members = state.members();
@@ -161,24 +161,24 @@ export async function restartWorkers(
     ? members
     : members.filter(({ address, name }) => workers.includes(address) || workers.includes(name));
   logger.info(`Restarting ${chosen.length} workers (stimulus_id='${stimulusId}')`);
-  using patience = new Patience(timeout, signal, clock);
+  using deadline = new RestartDeadline(timeout, signal, clock);
   const outcomes = await Promise.all(chosen.map(async ({ address, nanny }) => {
     if (nanny !== null) {
       const request = { timeout, reason: stimulusId };
       const { restart: row } = NANNY_OPERATIONS;
-      const outcome = await pool.call(nanny, row, request, patience.signal).catch(messageOf);
+      const outcome = await pool.call(nanny, row, request, deadline.signal).catch(messageOf);
       if (outcome === "OK") return [address, "OK"] as const;
       logger.error(`Nanny ${nanny} did not restart its worker within ${timeout} s: ${outcome}`);
     }
-    const comesBack = nanny === null && peers.cutOff(address);
-    performer.handle([{
+    const reconnects = nanny === null && peers.disconnect(address);
+    driver.handle([{
       op: "remove-worker",
       worker: address,
       stimulusId,
       expected: true,
-      close: !comesBack,
+      close: !reconnects,
     }]);
-    return [address, comesBack ? "OK" : nanny === null ? "removed" : "timed out"] as const;
+    return [address, reconnects ? "OK" : nanny === null ? "removed" : "timed out"] as const;
   }));
   const failed = outcomes.filter(([, outcome]) => outcome === "timed out");
   if (failed.length > 0 && onError === "raise") {
@@ -187,9 +187,9 @@ export async function restartWorkers(
     );
   }
   const removed = outcomes.filter(([, outcome]) => outcome === "removed");
-  const wanted = { count: members.length - removed.length, among: null, timeout: patience.left };
+  const wanted = { count: members.length - removed.length, among: null, timeout: deadline.left };
   const byWorker: Record<string, string> = Object.fromEntries(outcomes);
-  if (!isWaiting || await performer.waitForWorkers(wanted, signal) !== null) return byWorker;
+  if (!isWaiting || await driver.waitForWorkers(wanted, signal) !== null) return byWorker;
   if (onError === "raise") {
     throw new TimeoutError(
       `Waited for ${chosen.length} worker(s) to reconnect after restarting but, after ${timeout}s, not all have ` +

@@ -34,9 +34,9 @@ function host(delay: number) {
   const made = {
     clock,
     state: { members: () => [worker], workerCount: 1 },
-    peers: { cutOff: () => true },
+    peers: { disconnect: () => true },
     watch: { leaveToNanny: (_worker: Address, restarted: Promise<void>) => restarted },
-    performer: {
+    driver: {
       handle: () => {},
       waitForWorkers: (wanted: WorkersWanted) => {
         waits.push(wanted);
@@ -105,7 +105,7 @@ Deno.test("restartWorkers reports which workers did not return in time", async (
   const slow = {
     ...scheduler,
     state: { members: () => members },
-    performer: { handle: () => {}, waitForWorkers },
+    driver: { handle: () => {}, waitForWorkers },
   } as unknown as ClusterRestartHost;
   assertEquals<unknown>(await restartWorkers({ ...chosen, timeout: 10 }, signal, slow), {
     "tcp://a:1": "OK",
@@ -130,8 +130,8 @@ Deno.test("restart does not announce each removed worker to the remaining ones",
   const fixture = new SchedulerFixture();
   for (const address of [A, B]) fixture.addWorker(address);
   const { state } = fixture;
-  const performer = { handle: (stimuli: SchedulerStimulus[]) => state.handle(stimuli, fixture.now) };
-  const scheduler = { ...host(0).scheduler, state, performer } as unknown as ClusterRestartHost;
+  const driver = { handle: (stimuli: SchedulerStimulus[]) => state.handle(stimuli, fixture.now) };
+  const scheduler = { ...host(0).scheduler, state, driver } as unknown as ClusterRestartHost;
   await restart({ op: "restart", timeout: 10, wait_for_workers: false }, signal, scheduler);
   assertEquals([state.workerCount, fixture.flush()], [0, ["alice restart", "bob restart"]]);
 });
@@ -143,8 +143,8 @@ Deno.test("restart names the workers that were closed for lack of a nanny", asyn
   const lossy = {
     ...scheduler,
     state: { members: () => workers, workerCount: 0 },
-    peers: { cutOff: () => false },
-    performer: { handle: () => {}, waitForWorkers: () => Promise.resolve(null) },
+    peers: { disconnect: () => false },
+    driver: { handle: () => {}, waitForWorkers: () => Promise.resolve(null) },
   } as unknown as ClusterRestartHost;
   const { message } = await assertRejects(
     () => restart({ op: "restart", timeout: 10, wait_for_workers: true }, signal, lossy),

@@ -60,7 +60,7 @@ export interface ScatterHost {
   /** The state machine, for reading only. */
   readonly state: SchedulerState;
   /** Runs the state machine. */
-  readonly performer: Performer;
+  readonly driver: Performer;
   /** Registered workers and clients. */
   readonly peers: Pick<Peers, "hurry" | "isPythonClient">;
 }
@@ -69,7 +69,7 @@ export interface ScatterHost {
 export class ScatterRelay {
   readonly #host: ScatterHost;
   /** Round-robin counter: the number of values scattered so far. */
-  #turn = 0;
+  #roundRobin = 0;
   /** The transfers in progress, and whether their worker has retired meanwhile. */
   readonly #giving = new Set<{ readonly worker: Address; isRetired: boolean }>();
 
@@ -94,7 +94,7 @@ export class ScatterRelay {
    */
   async scatter(request: Scatter, signal: AbortSignal): Promise<Key[]> {
     const { client, data, broadcast, workers, timeout, typescript } = request;
-    const { performer, state, peers, clock } = this.#host;
+    const { driver, state, peers, clock } = this.#host;
     const keys = Object.keys(data) as Key[];
     // The request may have overtaken a release of the same key, which would then free the new value.
     if (peers.isPythonClient(client) && keys.some((key) => state.isWanted(key, client))) {
@@ -104,11 +104,11 @@ export class ScatterRelay {
     if (isAnywhere && keys.some((key) => this.#isHeld(key))) {
       return await this.#scatterWithHeld(request, signal);
     }
-    const turn = this.#turn;
-    this.#turn += keys.length;
+    const turn = this.#roundRobin;
+    this.#roundRobin += keys.length;
     const runtime = typescript ? "deno" : undefined;
     const wanted = { count: 1, among: workers, timeout: Math.min(timeout, WAIT_MAX), runtime } as const;
-    const running = await performer.waitForWorkers(wanted, signal);
+    const running = await driver.waitForWorkers(wanted, signal);
     if (running === null) {
       if (typescript) return [];
       const which = workers === null
@@ -142,7 +142,7 @@ export class ScatterRelay {
     // While one worker stored its values, another may have left, or been told to free the same key. `#give`
     // can't see that, so retry here. Its own retries come first, so that a worker that fails them is skipped.
     for (let tries = 1; tries <= TRIES; tries++) {
-      const passOn = this.#passingOn(data, running, copies, give, atEnd);
+      const passOn = this.#withPeerFetches(data, running, copies, give, atEnd);
       await scatterToWorkers(data, running, copies, turn, passOn);
       if (!this.#dropFreed(holders) || failure !== undefined) break;
     }
@@ -155,10 +155,10 @@ export class ScatterRelay {
       this.#checkClient(client);
       if (failure !== undefined && !isEnough) throw failure;
     } catch (error) {
-      performer.handle([{ op: "unwanted-data", ...stored }]);
+      driver.handle([{ op: "unwanted-data", ...stored }]);
       throw error;
     }
-    performer.clientSays(client, [{ op: "update-data", client, ...stored }]);
+    driver.onClientMessages(client, [{ op: "update-data", client, ...stored }]);
     return keys;
   }
 
@@ -173,13 +173,13 @@ export class ScatterRelay {
     const held = keys.filter((key) => this.#isHeld(key));
     const others = Object.entries(data).filter(([key]) => !this.#isHeld(key as Key));
     this.#checkClient(client);
-    this.#host.performer.clientSays(client, [{ op: "client-desires-keys", keys: held }]);
+    this.#host.driver.onClientMessages(client, [{ op: "client-desires-keys", keys: held }]);
     if (others.length === 0) return held;
     return held.concat(await this.scatter({ ...request, data: Object.fromEntries(others) }, signal));
   }
 
   /** Wraps `give` so that Python workers fetch a large broadcast from each other. */
-  #passingOn(
+  #withPeerFetches(
     data: Values,
     running: readonly Address[],
     copies: number,
@@ -211,7 +211,7 @@ export class ScatterRelay {
    * @param atEnd Disposed of after the scheduler's state machine has learned which workers hold the values.
    */
   async #fetch(worker: Address, values: Values, source: Address, atEnd: DisposableStack): Promise<boolean> {
-    const { pool, clock, closing, performer } = this.#host;
+    const { pool, clock, closing, driver } = this.#host;
     const keys = Object.keys(values) as Key[];
     const whoHas = Object.fromEntries(keys.map((key) => [key, [source]]));
     using limit = timeToTake(worker, values, closing, pool, clock);
@@ -224,7 +224,7 @@ export class ScatterRelay {
       // The fetch can't be cancelled, and a value that arrives after its release would leak. The fetch may
       // also fail, so the worker is not recorded as a holder; check its data when the fetch finishes.
       const check = { op: "check-data", keys, stimulus_id: `late-gather-${clock.now()}` } as const;
-      atEnd.defer(() => void fetching.then(() => performer.workerSays(worker, [check]), () => {}));
+      atEnd.defer(() => void fetching.then(() => driver.onWorkerMessages(worker, [check]), () => {}));
       return false;
     }
   }
@@ -259,14 +259,14 @@ export class ScatterRelay {
     worker: Address,
     values: Values,
     onTaken: (frees: number) => void,
-    isImpatient: boolean,
+    hasTimeout: boolean,
     fetch: (() => Promise<boolean>) | undefined,
   ): Promise<boolean> {
     const { pool, state, clock, closing } = this.#host;
-    using limit = isImpatient ? timeToTake(worker, values, closing, pool, clock) : undefined;
+    using limit = hasTimeout ? timeToTake(worker, values, closing, pool, clock) : undefined;
     const [signal, dial] = limit === undefined ? [closing] : [limit.signal ?? closing, SCATTER_DIAL];
     for (let tries = 1; tries <= TRIES; tries++) {
-      await this.#settle(worker, values, tries > 1, signal);
+      await this.#awaitPendingFrees(worker, values, tries > 1, signal);
       if (!state.takesValues(worker)) return false; // dialling a departed worker would take long
       const before = state.freesOf(worker);
       const taken = await fetch?.()
@@ -284,12 +284,17 @@ export class ScatterRelay {
    * always waited for, because it does not report how many `free-keys` it has processed. A Deno worker does,
    * so it is waited for only after a failed attempt (`isAgain`).
    */
-  async #settle(worker: Address, values: Values, isAgain: boolean, signal: AbortSignal): Promise<void> {
-    const { performer, state, peers } = this.#host;
+  async #awaitPendingFrees(
+    worker: Address,
+    values: Values,
+    isAgain: boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { driver, state, peers } = this.#host;
     const keys = Object.keys(values) as Key[];
     if (!keys.some((key) => state.wasToldToFree(worker, key))) return;
     const isPython = peers.hurry(worker);
-    if (isPython) await performer.waitUntilFreed(worker, keys, signal);
+    if (isPython) await driver.waitUntilFreed(worker, keys, signal);
     else if (isAgain) await this.#catchUp(worker, signal);
   }
 
@@ -299,10 +304,15 @@ export class ScatterRelay {
    */
   async #catchUp(worker: Address, signal: AbortSignal): Promise<void> {
     const { pool, state, clock } = this.#host;
-    const orders = state.freesOf(worker);
+    const sentFrees = state.freesOf(worker);
     for (let pause = PAUSE_MS.first; pause <= PAUSE_MS.last && state.takesValues(worker); pause *= 2) {
-      const { frees = orders } = await pool.call(worker, WORKER_OPERATIONS.update_data, { data: {} }, signal);
-      if (frees >= orders) return;
+      const { frees = sentFrees } = await pool.call(
+        worker,
+        WORKER_OPERATIONS.update_data,
+        { data: {} },
+        signal,
+      );
+      if (frees >= sentFrees) return;
       await clock.sleep(pause, signal);
     }
   }

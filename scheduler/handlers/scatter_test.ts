@@ -33,13 +33,13 @@ async function asked(
       wasToldToFree: () => wasFreed,
       willFree: (_worker: Address, _key: Key, frees: number) => wasFreed && frees < 3,
     },
-    performer: {
+    driver: {
       waitForWorkers: () => Promise.resolve([WORKER]),
       waitUntilFreed: () => {
         operations.push("wait");
         return Promise.resolve();
       },
-      clientSays: () => {},
+      onClientMessages: () => {},
     },
     clock: { sleep: () => Promise.resolve(void operations.push("sleep")) },
     peers: { hurry: () => isPython, isPythonClient: () => isOfPython },
@@ -99,10 +99,11 @@ Deno.test("ScatterRelay resends a value that was freed while another worker was 
       wasToldToFree: (worker: Address) => worker === WORKER && orders > 0,
       willFree: (worker: Address, _key: Key, frees: number) => worker === WORKER && orders > frees,
     },
-    performer: {
+    driver: {
       waitForWorkers: () => Promise.resolve([WORKER, slow]),
       waitUntilFreed: () => Promise.resolve(),
-      clientSays: (_client: ClientId, [message]: { frees: object }[]) => said.push({ ...message?.frees }),
+      onClientMessages: (_client: ClientId, [message]: { frees: object }[]) =>
+        said.push({ ...message?.frees }),
     },
     peers: { hurry: () => false, isPythonClient: () => false },
   } as unknown as ScatterHost;
@@ -138,9 +139,9 @@ class TwoWorkers {
         willFree: (worker: Address, key: Key, frees: number) =>
           worker === WORKER && this.freed.includes(key, frees),
       },
-      performer: {
+      driver: {
         waitForWorkers: () => Promise.resolve([WORKER, OTHER]),
-        clientSays: (_client: ClientId, [message]: UpdateData[]) => this.#said = message,
+        onClientMessages: (_client: ClientId, [message]: UpdateData[]) => this.#said = message,
         handle: () => {},
       },
       peers: { isPythonClient: () => false },
@@ -229,11 +230,12 @@ async function slowBroadcast() {
       wasToldToFree: () => false,
       willFree: () => false,
     },
-    performer: {
+    driver: {
       waitForWorkers: () => Promise.resolve(workers),
-      clientSays: (_client: ClientId, [{ op, who_has }]: [UpdateData]) =>
+      onClientMessages: (_client: ClientId, [{ op, who_has }]: [UpdateData]) =>
         told.push(`${op} ${Object.values(who_has).flat().length}`),
-      workerSays: (worker: Address, [{ op, keys }]: [CheckData]) => told.push(`${op} ${keys} ${worker}`),
+      onWorkerMessages: (worker: Address, [{ op, keys }]: [CheckData]) =>
+        told.push(`${op} ${keys} ${worker}`),
       handle: ([{ op }]: [{ readonly op: string }]) => told.push(op),
     },
     peers: { isPythonClient: () => false },

@@ -46,7 +46,9 @@ export async function endInputs(
     if (first === undefined) return;
     if (tries === 1) {
       throw new Error(
-        `Worker ${first.worker} failed to acknowledge that a shuffle's inputs are complete: ${answers[first.worker]}`,
+        `Worker ${first.worker} failed to acknowledge that a shuffle's inputs are complete: ${
+          answers[first.worker]
+        }`,
       );
     }
     await clock.sleep(INPUTS_PAUSE, signal);

@@ -12,7 +12,7 @@ import { latest } from "../../internal/async/latest.ts";
 import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import type { LinkFacts, SchedulerIdentity } from "../../protocol/messages/types/facts.ts";
 import { isOfTasks } from "../../protocol/messages/streams/scheduler_worker.ts";
-import { Pictures, type PictureSource } from "./pictures.ts";
+import { DashboardSnapshots, type SnapshotSource } from "./pictures.ts";
 import type { ExtensionRequest } from "../state/model/requests.ts";
 
 /** Milliseconds for which the task graph is cached, because it can have thousands of tasks. */
@@ -21,7 +21,7 @@ const GRAPH_MS = 1500;
 const LINES = 500;
 
 /** What the dashboard needs from the scheduler. */
-export interface PicturedScheduler extends PictureSource {
+export interface DashboardHost extends SnapshotSource {
   /** Describes the scheduler and at most `nWorkers` workers; -1 for all. */
   identity(nWorkers: number): SchedulerIdentity;
   /** Lists the open connections. */
@@ -36,8 +36,8 @@ export interface PicturedScheduler extends PictureSource {
 const SEARCH_COST = 40;
 
 /** Returns the HTTP routes by path. */
-export function dashboardRoutes(scheduler: PicturedScheduler): Routes {
-  const pictures = new Pictures(scheduler);
+export function dashboardRoutes(scheduler: DashboardHost): Routes {
+  const pictures = new DashboardSnapshots(scheduler);
   const graph = latest(scheduler.clock, GRAPH_MS, async (signal) => {
     return JSON.stringify(await scheduler.request({ op: "task_graph" }, signal));
   });
@@ -125,14 +125,14 @@ function keyIn(query: URLSearchParams): Key {
  * Streams updates as server-sent events until the page closes. A page that reconnects gets those it missed.
  */
 function stream(
-  scheduler: PicturedScheduler,
-  pictures: Pictures,
-  heard: string,
+  scheduler: DashboardHost,
+  pictures: DashboardSnapshots,
+  lastEventId: string,
   signal: AbortSignal,
 ): Response {
   const { id, address, started } = scheduler.identity(0);
   const events = async function* () {
-    const [of, number] = heard.split("/");
+    const [of, number] = lastEventId.split("/");
     let last = of === id ? Number(number) : 0;
     yield pictures.event("scheduler", { id, address, started });
     while (!signal.aborted) {

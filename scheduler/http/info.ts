@@ -140,7 +140,11 @@ function workersPage({ identity, clock }: InfoScheduler): Response {
     markup`<nav>${links.map(([path, text]) => markup`<a href="${ROOT}${path}">${text}</a>`)}</nav>
 <h2>Workers</h2>
 ${workerTable(Object.entries(workers), clock.time())}${more}
-${waiting.map(({ tasks, graphs, reason }) => markup`<p>Unrunnable tasks (${tasks + graphs}): ${reason}.</p>`)}`,
+${
+      waiting.map(({ tasks, graphs, reason }) =>
+        markup`<p>Unrunnable tasks (${tasks + graphs}): ${reason}.</p>`
+      )
+    }`,
   );
 }
 

@@ -12,14 +12,14 @@ import { healthRoutes } from "../../comm/http/http_sides.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { latest } from "../../internal/async/latest.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
-import { metricsOf, type NumberedScheduler, wantedWorkers } from "./prometheus.ts";
+import { type MetricsHost, metricsOf, wantedWorkers } from "./prometheus.ts";
 import type { RetireOptions } from "../state/model/retirement.ts";
 
 /** Milliseconds for which counts and metrics are cached, because collecting them scans every task. */
-const FRESH_MS = 1000;
+const CACHE_MS = 1000;
 
 /** What the monitoring routes need from the scheduler. */
-export interface MonitoredScheduler extends NumberedScheduler {
+export interface MonitoredScheduler extends MetricsHost {
   /** Source of time and timers. */
   readonly clock: Clock;
   /** Prefix of metric names; see `comm/http/settings.ts`. */
@@ -34,8 +34,8 @@ export interface MonitoredScheduler extends NumberedScheduler {
 export function monitoringRoutes(scheduler: MonitoredScheduler): Routes {
   const { clock } = scheduler;
   void scheduler.request({ op: "run_totals" }, new AbortController().signal); // starts the counting
-  const numbers = latest(clock, FRESH_MS, (signal) => counts(scheduler, signal));
-  const metrics = latest(clock, FRESH_MS, (signal) => metricsText(scheduler, signal));
+  const numbers = latest(clock, CACHE_MS, (signal) => counts(scheduler, signal));
+  const metrics = latest(clock, CACHE_MS, (signal) => metricsText(scheduler, signal));
   return {
     ...healthRoutes(() => scheduler.whyNotReady()),
     "/metrics": {

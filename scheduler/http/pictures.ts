@@ -23,7 +23,7 @@ const KEPT_SECONDS = 120;
 const KEPT_BYTES = 2_000_000;
 
 /** What snapshots need from the scheduler. */
-export interface PictureSource {
+export interface SnapshotSource {
   /** Source of time and timers. */
   readonly clock: Clock;
   /** Id of the scheduler. */
@@ -40,8 +40,8 @@ interface KeptMoment {
 }
 
 /** The latest snapshots, encoded as server-sent events. */
-export class Pictures {
-  readonly #source: PictureSource;
+export class DashboardSnapshots {
+  readonly #source: SnapshotSource;
   readonly #encoder = new TextEncoder();
   #moments: KeptMoment[] = [];
   /** The latest tables, and the number of the sample with which they were taken. */
@@ -54,7 +54,7 @@ export class Pictures {
   #taking: Promise<void> | undefined;
 
   /** No snapshot is taken until a page asks for one. */
-  constructor(source: PictureSource) {
+  constructor(source: SnapshotSource) {
     this.#source = source;
   }
 

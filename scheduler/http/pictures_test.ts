@@ -1,11 +1,11 @@
 import { assertEquals } from "@std/assert";
 import { systemClock } from "../../internal/async/clock.ts";
-import { Pictures } from "./pictures.ts";
+import { DashboardSnapshots } from "./pictures.ts";
 
 /** Returns the dashboard snapshots of a fake scheduler, and their clock. */
 function start(present: unknown = {}) {
   const time = { now: 0, taken: 0, whole: 0 };
-  const pictures = new Pictures({
+  const pictures = new DashboardSnapshots({
     clock: { ...systemClock, now: () => time.now },
     id: "S",
     request: (request) => {

@@ -8,7 +8,7 @@
 import { type Metric, metricsWith, samplesBy } from "../../comm/http/exposition.ts";
 import { processMetrics, securityMetrics, type Ticks } from "../../comm/http/process_metrics.ts";
 import type { SchedulerIdentity } from "../../protocol/messages/types/facts.ts";
-import type { SemaphoreFacts } from "../extensions/coordination/semaphores.ts";
+import type { SemaphoreStats } from "../extensions/coordination/semaphores.ts";
 import type { RunTotal } from "../extensions/diagnostics/run_totals.ts";
 import type { SchedulerEvent } from "../state/model/effects.ts";
 import type { ExtensionRequest } from "../state/model/requests.ts";
@@ -17,14 +17,14 @@ import { COST_MULTIPLIERS, type MoveTotals } from "../state/model/moving_costs.t
 import type { SchedulerTally } from "../state/views/tally.ts";
 
 /** What collecting metrics needs from the scheduler. */
-export interface NumberedScheduler {
+export interface MetricsHost {
   /** The state machine, for reading only. */
   readonly state: Pick<
     SchedulerState,
     "tally" | "prefixStates" | "clientCount" | "isIdle" | "transitionCount"
   >;
   /** Counts of clients and workers that connected and left. */
-  readonly attendance: Attendance;
+  readonly connectionCounters: ConnectionCounters;
   /** Measures the event-loop delay. */
   readonly ticks: Ticks;
   /** Answer to `identity`, with at most `nWorkers` workers; -1 for all. */
@@ -34,7 +34,7 @@ export interface NumberedScheduler {
 }
 
 /** Counts the clients and workers that connect and leave. */
-export class Attendance {
+export class ConnectionCounters {
   #clientsAdded = 0;
   #clientsRemoved = 0;
   #workersAdded = 0;
@@ -75,13 +75,13 @@ export interface Measured {
   /** Total run times and run counts, by task prefix. */
   readonly runTotals: ReadonlyMap<string, Readonly<RunTotal>>;
   /** Locks and semaphores. */
-  readonly semaphores: readonly SemaphoreFacts[];
+  readonly semaphores: readonly SemaphoreStats[];
   /** Number of clients. */
   readonly clientCount: number;
   /** Number of workers that the tasks could use. */
   readonly wantedWorkers: number;
   /** Counts of clients and workers that connected and left. */
-  readonly attendance: Attendance;
+  readonly connectionCounters: ConnectionCounters;
   /** Measures the event-loop delay. */
   readonly ticks: Ticks;
 }
@@ -99,7 +99,7 @@ function schedulerMetrics(measured: Measured): Metric[] {
     gauge("clients", "Number of clients connected", clientCount),
     gauge("desired_workers", "Number of workers scheduler needs for task graph", wantedWorkers),
     gauge("workers", "Number of workers known by scheduler", samplesBy("state", { ...tally.workers })),
-    ...measured.attendance.metrics(),
+    ...measured.connectionCounters.metrics(),
     gauge("tasks", "Number of tasks known by scheduler", samplesBy("state", stateTotals(prefixStates))),
     gauge("task_groups", "Number of task groups known by scheduler", tally.taskGroups),
     counter("tasks_forgotten", "Number of tasks that were forgotten", tally.forgotten),
@@ -139,7 +139,7 @@ function stealingMetrics({ counts, seconds }: MoveTotals): Metric[] {
   ];
 }
 
-function semaphoreMetrics(semaphores: readonly SemaphoreFacts[]): Metric[] {
+function semaphoreMetrics(semaphores: readonly SemaphoreStats[]): Metric[] {
   const { gauge, counter } = metricsWith("dask_semaphore");
   const by = (of: "most" | "active" | "pending" | "acquired" | "released" | "averageWait") =>
     semaphores.map((one) => ({ labels: { name: one.name }, value: one[of] }));
@@ -185,16 +185,16 @@ function stateTotals(
 
 /** Collects the current values of all metrics. */
 export async function metricsOf(
-  scheduler: NumberedScheduler,
+  scheduler: MetricsHost,
   signal: AbortSignal,
 ): Promise<Metric[]> {
-  const { state, attendance, ticks } = scheduler;
+  const { state, connectionCounters, ticks } = scheduler;
   const runTotals = await scheduler.request({ op: "run_totals" }, signal) as ReadonlyMap<string, RunTotal>;
   return schedulerMetrics({
-    attendance,
+    connectionCounters,
     ticks,
     runTotals,
-    semaphores: await scheduler.request({ op: "semaphore_facts" }, signal) as readonly SemaphoreFacts[],
+    semaphores: await scheduler.request({ op: "semaphore_facts" }, signal) as readonly SemaphoreStats[],
     identity: scheduler.identity(),
     tally: state.tally(),
     prefixStates: state.prefixStates(),
@@ -205,7 +205,7 @@ export async function metricsOf(
 
 /** Returns how many workers the scheduler could use. */
 export async function wantedWorkers(
-  scheduler: Pick<NumberedScheduler, "request">,
+  scheduler: Pick<MetricsHost, "request">,
   signal: AbortSignal,
 ): Promise<number> {
   return Number(await scheduler.request({ op: "adaptive_target", target_duration: null }, signal));

@@ -5,14 +5,14 @@
  */
 
 import type { Routes } from "../../comm/http/http_side.ts";
-import { dashboardRoutes, type PicturedScheduler } from "./dashboard.ts";
+import { type DashboardHost, dashboardRoutes } from "./dashboard.ts";
 import { infoRoutes, type InfoScheduler } from "./info.ts";
 import { type MonitoredScheduler, monitoringRoutes } from "./monitoring.ts";
 
 /** What the HTTP routes need from the scheduler. */
-export type ShownScheduler = InfoScheduler & MonitoredScheduler & PicturedScheduler;
+export type HttpHost = InfoScheduler & MonitoredScheduler & DashboardHost;
 
 /** Returns the HTTP routes by path. */
-export function schedulerRoutes(scheduler: ShownScheduler): Routes {
+export function schedulerRoutes(scheduler: HttpHost): Routes {
   return { ...dashboardRoutes(scheduler), ...monitoringRoutes(scheduler), ...infoRoutes(scheduler) };
 }

@@ -9,7 +9,7 @@ import { TextMap, TextSet } from "../../internal/collections/text_map.ts";
 import type { ClientId, Key } from "../../protocol/messages/types/common.ts";
 import type { PickledGraph, PythonGraph } from "../../protocol/messages/types/python_graph.ts";
 
-interface Coming {
+interface PendingGraph {
   readonly client: ClientId;
   /** Arrival number. Graphs wait only for earlier graphs, so they can't deadlock. */
   readonly number: number;
@@ -17,26 +17,26 @@ interface Coming {
 }
 
 /** The graphs that have arrived, but were neither delivered to the state machine nor dropped. */
-export class ComingGraphs {
-  readonly #graphs = new Map<PickledGraph, Coming>();
+export class PendingGraphs {
+  readonly #graphs = new Map<PickledGraph, PendingGraph>();
   /** For each output key, the first pending graph that has it. */
-  readonly #byKey = new TextMap<Key, Coming>();
+  readonly #byKey = new TextMap<Key, PendingGraph>();
   #count = 0;
 
   /** Adds a graph that has arrived. */
   add(client: ClientId, graph: PickledGraph): void {
-    const coming = { client, number: this.#count++, end: Promise.withResolvers<void>() };
-    this.#graphs.set(graph, coming);
-    for (const key of graph.keys) if (!this.#byKey.has(key)) this.#byKey.set(key, coming);
+    const pending = { client, number: this.#count++, end: Promise.withResolvers<void>() };
+    this.#graphs.set(graph, pending);
+    for (const key of graph.keys) if (!this.#byKey.has(key)) this.#byKey.set(key, pending);
   }
 
   /** Removes a graph that was delivered or dropped. Idempotent. */
   delete(graph: PickledGraph): void {
-    const coming = this.#graphs.get(graph);
-    if (coming === undefined) return;
+    const pending = this.#graphs.get(graph);
+    if (pending === undefined) return;
     this.#graphs.delete(graph);
-    for (const key of graph.keys) if (this.#byKey.get(key) === coming) this.#byKey.delete(key);
-    coming.end.resolve();
+    for (const key of graph.keys) if (this.#byKey.get(key) === pending) this.#byKey.delete(key);
+    pending.end.resolve();
   }
 
   /**
@@ -46,15 +46,15 @@ export class ComingGraphs {
   neededBy(graph: PickledGraph, made: PythonGraph): Promise<void>[] {
     const own = this.#graphs.get(graph);
     if (own === undefined || this.#graphs.size === 1) return [];
-    const needed = new Set<Coming>();
-    let brought: TextSet<Key> | undefined;
-    const look = (key: Key) => {
+    const needed = new Set<PendingGraph>();
+    let defined: TextSet<Key> | undefined;
+    const check = (key: Key) => {
       const other = this.#byKey.get(key);
       if (other === undefined || other.client === own.client || other.number > own.number) return;
-      if (!(brought ??= new TextSet(made.rows.map(({ key }) => key))).has(key)) needed.add(other);
+      if (!(defined ??= new TextSet(made.rows.map(({ key }) => key))).has(key)) needed.add(other);
     };
-    made.keys.forEach(look);
-    for (const { dependencies } of made.rows) dependencies.forEach(look);
+    made.keys.forEach(check);
+    for (const { dependencies } of made.rows) dependencies.forEach(check);
     return Array.from(needed, ({ end }) => end.promise);
   }
 }

@@ -18,13 +18,13 @@ import { TextSet } from "../../internal/collections/text_map.ts";
 import { pickleError } from "../../protocol/values/remote_error.ts";
 import { NoWorkerError } from "../state/model/errors.ts";
 import type { ClientMessage } from "../state/model/stimulus.ts";
-import { ComingGraphs } from "./coming_graphs.ts";
+import { PendingGraphs } from "./coming_graphs.ts";
 
 /** Maximum number of attempts to materialize a graph before it fails. */
 const TRIES = 3;
 
 /** Seconds to wait before retrying a worker that closed the connection but is still registered. */
-const LOST_LINK_SECONDS = 1;
+const RETRY_DELAY_SECONDS = 1;
 
 /** Seconds without a reply after which a small graph is also sent to a second worker. */
 const SLOW_SECONDS = 1;
@@ -33,7 +33,7 @@ const SLOW_SECONDS = 1;
 const BATCH_BYTES = 16 * 2 ** 20;
 
 /** Maximum size of graphs that may be sent to two workers at once. */
-const FEW = { calls: 1000, bytes: 2 ** 20 };
+const SMALL_GRAPH = { calls: 1000, bytes: 2 ** 20 };
 
 /** What a {@linkcode GraphQueue} needs from its scheduler. */
 export interface GraphQueueHost {
@@ -89,7 +89,7 @@ export class GraphQueue {
   readonly #host: GraphQueueHost;
   readonly #mailboxes = new Map<ClientId, Mailbox>();
   readonly #requests = new Set<GraphRequest>();
-  readonly #coming = new ComingGraphs();
+  readonly #pending = new PendingGraphs();
   #arrival = Promise.withResolvers<void>();
 
   constructor(host: GraphQueueHost) {
@@ -99,14 +99,14 @@ export class GraphQueue {
   /** Receives a client's messages. They are delivered at once if no pickled graph precedes them. */
   receive(client: ClientId, messages: readonly ClientStreamMessage[]): void {
     const mailbox = this.#mailboxes.get(client);
-    for (const message of messages) if (isPickled(message)) this.#coming.add(client, message);
+    for (const message of messages) if (isPickled(message)) this.#pending.add(client, message);
     if (mailbox !== undefined) {
       for (const message of messages) mailbox.messages.push(message);
     } else if (messages.some(isPickled)) {
       const end = Promise.withResolvers<void>();
       const opened = { taken: [], messages: [...messages], gone: new AbortController(), end };
       this.#mailboxes.set(client, opened);
-      void this.#empty(client, opened);
+      void this.#drain(client, opened);
     } else {
       this.#host.deliver(client, messages as readonly ClientMessage[]);
     }
@@ -127,7 +127,7 @@ export class GraphQueue {
    * If the client has a pending `fire-and-forget`, returns a promise that resolves when all its messages are
    * delivered or dropped. Otherwise returns undefined.
    */
-  whenFiredAreDelivered(client: ClientId): Promise<void> | undefined {
+  whenFireAndForgetDelivered(client: ClientId): Promise<void> | undefined {
     const mailbox = this.#mailboxes.get(client);
     if (mailbox === undefined) return undefined;
     const isFired = [...mailbox.taken, ...mailbox.messages].some(({ op }) => op === "fire-and-forget");
@@ -155,7 +155,9 @@ export class GraphQueue {
     if (mailbox === undefined) return;
     mailbox.gone.abort();
     mailbox.end.resolve();
-    for (const graph of [...mailbox.taken, ...mailbox.messages].filter(isPickled)) this.#coming.delete(graph);
+    for (const graph of [...mailbox.taken, ...mailbox.messages].filter(isPickled)) {
+      this.#pending.delete(graph);
+    }
     this.#mailboxes.delete(client);
   }
 
@@ -164,7 +166,7 @@ export class GraphQueue {
     for (const client of [...this.#mailboxes.keys()]) this.forget(client);
   }
 
-  async #empty(client: ClientId, mailbox: Mailbox): Promise<void> {
+  async #drain(client: ClientId, mailbox: Mailbox): Promise<void> {
     const { gone: { signal } } = mailbox;
     while (mailbox.messages.length > 0) {
       mailbox.taken = mailbox.messages.splice(0, batchLength(mailbox.messages));
@@ -194,13 +196,13 @@ export class GraphQueue {
     let needed: readonly Promise<void>[] = [];
     for (const message of mailbox.taken) {
       const graph = isPickled(message) ? made.get(message) : undefined;
-      if (isPickled(message) && graph?.op === "python-graph") needed = this.#coming.neededBy(message, graph);
+      if (isPickled(message) && graph?.op === "python-graph") needed = this.#pending.neededBy(message, graph);
       if (needed.length > 0) break;
       ready.push(graph ?? message as ClientMessage);
     }
     const delivered = mailbox.taken.splice(0, ready.length);
     if (ready.length > 0) this.#host.deliver(client, ready);
-    for (const graph of delivered.filter(isPickled)) this.#coming.delete(graph);
+    for (const graph of delivered.filter(isPickled)) this.#pending.delete(graph);
     return needed;
   }
 
@@ -216,7 +218,7 @@ export class GraphQueue {
     if (graphs.length === 0) return [];
     let tries = Math.min(tried.size, 1);
     let refusal: string | undefined;
-    let hasEndedTwo = false;
+    let hasCrashedTwo = false;
     const ask: Ask = async (worker, isSuspect, signal) => {
       const request = { worker, isRetired: false, isSuspect, end: Promise.withResolvers<void>() };
       tried.add(worker);
@@ -227,13 +229,13 @@ export class GraphQueue {
       } catch (error) {
         if (!(error instanceof CommClosed)) refusal = messageOf(error);
         else if (request.isRetired) tries--;
-        else hasEndedTwo = graphs.length > 1 && tries > 1;
+        else hasCrashedTwo = graphs.length > 1 && tries > 1;
         throw error;
       } finally {
         this.#end(request);
       }
     };
-    while (tries < TRIES && !hasEndedTwo && !signal.aborted) {
+    while (tries < TRIES && !hasCrashedTwo && !signal.aborted) {
       // Never retry two suspect batches on the same worker, so that a crash identifies the culprit.
       const suspects = tries === 0 ? [] : [...this.#requests].filter(({ isSuspect }) => isSuspect);
       const worker = this.#host.chooseWorker(new Set([...tried, ...suspects.map(({ worker }) => worker)]));
@@ -244,24 +246,24 @@ export class GraphQueue {
         }
         if (refusal !== undefined) break;
         if (tried.size > 0) {
-          await this.#isLate(LOST_LINK_SECONDS, signal);
+          await this.#waitForWorker(RETRY_DELAY_SECONDS, signal);
           tried.clear(); // a worker that was started again may have its old address
           continue;
         }
         this.#host.onWait(client, graphs.length);
-        const isLate = await this.#isLate(this.#host.noWorkersTimeout, signal);
+        const timedOut = await this.#waitForWorker(this.#host.noWorkersTimeout, signal);
         this.#host.onWait(client, 0);
-        if (isLate) return graphs.map((graph) => this.#nobodyCame(graph));
+        if (timedOut) return graphs.map((graph) => this.#noWorkerFailure(graph));
         continue;
       }
       try {
-        if (tries === 0 && areFewCalls(graphs)) return await this.#askTwoIfSlow(worker, tried, ask, signal);
+        if (tries === 0 && areSmall(graphs)) return await this.#askTwoIfSlow(worker, tried, ask, signal);
         return await ask(worker, tries > 0, signal);
       } catch {
         // `ask` has recorded the reason.
       }
     }
-    if (hasEndedTwo) return await this.#oneByOne(client, graphs, signal, tried);
+    if (hasCrashedTwo) return await this.#oneByOne(client, graphs, signal, tried);
     const exception = `No Python worker could materialize this graph (${tries} tried): ${
       refusal ?? "each worker died or lost its connection"
     }`;
@@ -303,7 +305,7 @@ export class GraphQueue {
   }
 
   /** Waits until a Python worker joins, or the signal is aborted. Returns whether the wait timed out. */
-  async #isLate(seconds: number, signal: AbortSignal): Promise<boolean> {
+  async #waitForWorker(seconds: number, signal: AbortSignal): Promise<boolean> {
     const late = new AbortController();
     const stop = seconds === Infinity ? () => {} : this.#host.clock.timer(seconds * 1000, () => late.abort());
     await orAborted(this.#arrival.promise, AbortSignal.any([signal, late.signal])).catch(() => {});
@@ -311,7 +313,7 @@ export class GraphQueue {
     return late.signal.aborted;
   }
 
-  #nobodyCame({ keys }: PickledGraph): FailedGraph {
+  #noWorkerFailure({ keys }: PickledGraph): FailedGraph {
     const error = new NoWorkerError(keys[0] ?? "" as Key, this.#host.noWorkersTimeout, null, null, "python");
     return { op: "failed-graph", keys, exception: pickleError(error), traceback: null };
   }
@@ -337,10 +339,10 @@ function isPickled(message: ClientStreamMessage): message is PickledGraph {
  * Whether graphs are certainly small. Only graphs from `submit` and `map` have an `order`, and have one task
  * per key. A collection of a few bytes can expand to millions of tasks.
  */
-function areFewCalls(graphs: readonly PickledGraph[]): boolean {
+function areSmall(graphs: readonly PickledGraph[]): boolean {
   return graphs.every(({ order }) => order !== null) &&
-    sum(graphs, ({ keys }) => keys.length) <= FEW.calls &&
-    sum(graphs, ({ expression }) => expression.nbytes) <= FEW.bytes;
+    sum(graphs, ({ keys }) => keys.length) <= SMALL_GRAPH.calls &&
+    sum(graphs, ({ expression }) => expression.nbytes) <= SMALL_GRAPH.bytes;
 }
 
 /** Returns the number of leading messages that form the next batch; at least one. */

@@ -259,21 +259,21 @@ Deno.test("GraphQueue reports a worker as materializing until its last request h
   await host.until(() => host.making.size === 0);
 });
 
-Deno.test("GraphQueue.whenFiredAreDelivered waits for all messages if a fire-and-forget is pending", async () => {
+Deno.test("GraphQueue.whenFireAndForgetDelivered waits for all messages if a fire-and-forget is pending", async () => {
   const host = new HeldHost();
   const { queue, requests } = host;
   queue.receive(ALICE, [graphOf("x")]);
-  assertEquals([queue.whenFiredAreDelivered(ALICE), queue.whenFiredAreDelivered(BOB)], [
+  assertEquals([queue.whenFireAndForgetDelivered(ALICE), queue.whenFireAndForgetDelivered(BOB)], [
     undefined,
     undefined,
   ]);
   queue.receive(ALICE, [graphOf("y"), { op: "fire-and-forget", keys: ["y" as Key] }]);
-  const delivered = queue.whenFiredAreDelivered(ALICE)?.then(() => [...host.delivered]);
+  const delivered = queue.whenFireAndForgetDelivered(ALICE)?.then(() => [...host.delivered]);
   requests[0]?.answer();
   await host.until(() => requests.length === 2);
   requests[1]?.answer();
   assertEquals(await delivered, ["python-graph", "python-graph", "fire-and-forget"]);
-  assertEquals(queue.whenFiredAreDelivered(ALICE), undefined);
+  assertEquals(queue.whenFireAndForgetDelivered(ALICE), undefined);
 });
 
 /** A graph as `submit` sends it. */
@@ -361,7 +361,7 @@ Deno.test("GraphQueue can queue more messages than the argument limit of a call"
   queue.receive(ALICE, [graphOf("one")]);
   const releases = new Array(200_000).fill({ op: "client-releases-keys", keys: ["x"] });
   queue.receive(ALICE, [...releases, { op: "fire-and-forget", keys: ["one"] }]);
-  assert(queue.whenFiredAreDelivered(ALICE) !== undefined);
+  assert(queue.whenFireAndForgetDelivered(ALICE) !== undefined);
   queue.close();
 });
 

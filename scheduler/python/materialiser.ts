@@ -76,10 +76,10 @@ export async function materialise(
     );
   }
   const given: Uint8Array[] = [];
-  const questions = encodeMsgpack(graphs.map((graph) => encodeMsgpack(questionOf(graph, given))));
+  const entries = encodeMsgpack(graphs.map((graph) => encodeMsgpack(requestEntryOf(graph, given))));
   const request = {
     function: FUNCTION,
-    args: asOneBuffer(pickleBytesTuple([questions, ...given])),
+    args: asOneBuffer(pickleBytesTuple([entries, ...given])),
     kwargs: null,
     wait: true,
   };
@@ -94,7 +94,9 @@ export async function materialise(
   const bytesOf = (piece: Piece) => {
     if (typeof piece !== "number") return piece.slice();
     const bytes = large[piece];
-    if (bytes === undefined) throw new Error(`Worker ${worker} refers to frame ${piece}, which does not exist`);
+    if (bytes === undefined) {
+      throw new Error(`Worker ${worker} refers to frame ${piece}, which does not exist`);
+    }
     return large[piece] = ownBytes(bytes);
   };
   return graphs.map((graph, i) => resultOf(graph, answers[i] ?? {}, bytesOf));
@@ -107,7 +109,7 @@ function asOneBuffer(parts: readonly Uint8Array[]): Serialized {
 }
 
 /** Returns the request entry for a graph, and appends its large frames to `given`. */
-function questionOf(
+function requestEntryOf(
   { expression, keys, order, annotations, metadata }: PickledGraph,
   given: Uint8Array[],
 ): unknown {

@@ -20,12 +20,12 @@ export const SHUFFLE_PLUGIN: Uint8Array = encodePickle(
  * Dask scheduler plugins that are no-ops here. `upload_file` gives Dask's scheduler a file that it needs to
  * unpickle graphs; here a worker unpickles them, and workers receive the file anyway.
  */
-const NEEDLESS = new Set(["distributed.diagnostics.plugin.SchedulerUploadFile"]);
+const NO_OP_PLUGINS = new Set(["distributed.diagnostics.plugin.SchedulerUploadFile"]);
 
 /** Whether a pickled scheduler plugin can be ignored. */
-export function isNeedless(pickle: Uint8Array): boolean {
+export function isNoOpPlugin(pickle: Uint8Array): boolean {
   try {
-    return NEEDLESS.has(pythonNameOf(decodePickle(pickle, [])));
+    return NO_OP_PLUGINS.has(pythonNameOf(decodePickle(pickle, [])));
   } catch {
     return false;
   }

@@ -40,7 +40,7 @@ export class ReportPatience implements Patience<{ readonly op: string }> {
   /**
    * Resets the burst when the client sends new work, because it may wait for each result before it continues.
    */
-  hear(messages: readonly Pick<ClientStreamMessage, "op">[]): void {
+  onClientMessages(messages: readonly Pick<ClientStreamMessage, "op">[]): void {
     if (messages.some(({ op }) => op !== "client-releases-keys" && op !== "heartbeat-client")) {
       this.#batches = 0;
     }

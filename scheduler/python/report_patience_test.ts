@@ -15,7 +15,7 @@ function flooded() {
 
 Deno.test("ReportPatience delays results during a burst, but not errors", () => {
   const { patience } = flooded();
-  patience.hear([{ op: "client-releases-keys" }, { op: "heartbeat-client" }]);
+  patience.onClientMessages([{ op: "client-releases-keys" }, { op: "heartbeat-client" }]);
   assertEquals([RESULT, { op: "task-erred" }].map((report) => patience.isPatient(report)), [true, false]);
 });
 
@@ -27,6 +27,6 @@ Deno.test("ReportPatience stops delaying after a pause between results", () => {
 
 Deno.test("ReportPatience stops delaying when the client submits", () => {
   const { patience } = flooded();
-  patience.hear([{ op: "pickled-graph" }]);
+  patience.onClientMessages([{ op: "pickled-graph" }]);
   assertEquals(patience.isPatient(RESULT), false);
 });

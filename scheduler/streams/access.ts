@@ -63,12 +63,12 @@ export function checkSpeaksFor(
   registered: Comm | undefined,
   count: () => void,
 ): void {
-  const [asks, is] = [comm.tls?.peer, registered?.tls?.peer];
-  if (asks?.grant?.role !== "worker" || is === undefined) return;
-  if (asks.identity === is.identity) return;
+  const [caller, owner] = [comm.tls?.peer, registered?.tls?.peer];
+  if (caller?.grant?.role !== "worker" || owner === undefined) return;
+  if (caller.identity === owner.identity) return;
   const reason =
-    `the certificate "${asks.name}" can't speak for the worker "${address}", which is "${is.name}"` +
-    (asks.name === is.name ? " with another subject or other alternative names" : "");
+    `the certificate "${caller.name}" can't speak for the worker "${address}", which is "${owner.name}"` +
+    (caller.name === owner.name ? " with another subject or other alternative names" : "");
   throw refusal(comm, op, reason, count);
 }
 

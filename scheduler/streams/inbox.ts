@@ -5,7 +5,6 @@
  * @module
  */
 
-import { isPython } from "../../comm/core/handshake.ts";
 import type { Platform } from "../../comm/core/platform.ts";
 import type { PeerLog } from "../../comm/core/peer_log.ts";
 import {
@@ -17,14 +16,15 @@ import {
 } from "../../protocol/messages/streams/client_scheduler.ts";
 import type { Address, ClientId, MessageError, RawMessage } from "../../protocol/messages/types/common.ts";
 import { mayUse, whyDenied } from "../../protocol/messages/types/operations.ts";
-import { isOfTasks, PYTHON_TOPICS } from "../../protocol/messages/streams/scheduler_worker.ts";
+import { isOfTasks } from "../../protocol/messages/streams/scheduler_worker.ts";
 import { parseWorkerStreamMessage } from "../../protocol/messages/streams/worker_scheduler.ts";
 import { type OnMessages, parseBatch } from "../../comm/rpc/stream.ts";
 import { checkFunctions } from "../driver/functions.ts";
 import type { ClientPeer, Peers, WorkerPeer } from "../driver/peers.ts";
 import type { Performer } from "../driver/performer.ts";
 import type { GraphQueue } from "../python/graph_queue.ts";
-import { tellSkipped } from "./stream_log.ts";
+import { extraFieldsFor, isAutomaticSubscription } from "../python/peer_adapter.ts";
+import { unsupportedOpLogger } from "./stream_log.ts";
 
 /** A worker's batch with more messages than this yields to the event loop before it is handled. */
 const QUICK_MESSAGES = 32;
@@ -40,7 +40,7 @@ export interface InboxHost {
   /** Receives clients' messages. */
   readonly graphs: GraphQueue;
   /** Receives workers' messages. */
-  readonly performer: Performer;
+  readonly driver: Performer;
   /** Provides the clock. */
   readonly platform: Pick<Platform, "clock">;
 }
@@ -50,28 +50,28 @@ export function clientInbox(
   client: ClientId,
   peer: ClientPeer,
   host: InboxHost,
-  onGoodbye: () => Promise<void>,
+  onClose: () => Promise<void>,
 ): OnMessages {
-  const onSkipped = tellSkipped(host.log, peer.comm, `client ${client}`);
+  const onSkipped = unsupportedOpLogger(host.log, peer.comm, `client ${client}`);
   const onInvalid = (raw: RawMessage, error: MessageError) => answerInvalid(raw, error, peer, host.log);
   return (batch) => {
     const parsed = parseBatch(batch, parseClientStreamMessage, onSkipped, onInvalid);
     const messages = permitted(parsed, peer, host);
     checkFunctions(messages);
     if (host.peers.clients.get(client) !== peer) return undefined;
-    peer.patience?.hear(messages);
-    const goodbye = messages.findIndex(({ op }) => op === "close-client");
-    host.graphs.receive(client, goodbye < 0 ? messages : messages.slice(0, goodbye));
-    return goodbye < 0 ? undefined : onGoodbye();
+    peer.patience?.onClientMessages(messages);
+    const closeIndex = messages.findIndex(({ op }) => op === "close-client");
+    host.graphs.receive(client, closeIndex < 0 ? messages : messages.slice(0, closeIndex));
+    return closeIndex < 0 ? undefined : onClose();
   };
 }
 
 /** Returns the handler of a worker's batches. */
 export function workerInbox(address: Address, peer: WorkerPeer, host: InboxHost): OnMessages {
-  const onSkipped = tellSkipped(host.log, peer.comm, `worker ${address}`);
+  const onSkipped = unsupportedOpLogger(host.log, peer.comm, `worker ${address}`);
   const handle = (batch: readonly RawMessage[]) => {
     const messages = parseBatch(batch, parseWorkerStreamMessage, onSkipped);
-    if (host.peers.workers.get(address) === peer) host.performer.workerSays(address, messages);
+    if (host.peers.workers.get(address) === peer) host.driver.onWorkerMessages(address, messages);
   };
   return (batch) => {
     // In a busy scheduler, heartbeats and requests would wait behind the batches of all workers.
@@ -115,9 +115,8 @@ function permitted(
   return messages.filter((message) => {
     const op = ruleFor(message);
     if (mayUse(CLIENT_STREAM[op].access, grant)) return true;
-    // Python clients subscribe to these topics automatically, so deny them silently.
-    const isUnasked = message.op === "subscribe-topic" && PYTHON_TOPICS.includes(message.topic);
-    if (isUnasked && isPython(comm.peerInfo)) return false;
+    // The user did not ask for these topics, so deny them silently.
+    if (message.op === "subscribe-topic" && isAutomaticSubscription(comm, message.topic)) return false;
     countRefusal();
     const reason = whyDenied(CLIENT_STREAM[op].access, peer.name, grant);
     log.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${reason}`);
@@ -127,7 +126,7 @@ function permitted(
         op: "event",
         topic: message.topic,
         event,
-        ...!isPython(comm.peerInfo) && { refused: true },
+        ...extraFieldsFor(comm, { refused: true } as const),
       });
     }
     confirm(message, stream);

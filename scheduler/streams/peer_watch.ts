@@ -49,14 +49,14 @@ export class PeerWatch {
   addWorker(address: Address, peer: WorkerPeer, isReachable: boolean): void {
     this.#lost.delete(address);
     const { comm } = peer;
-    const isOurs = !isPython(comm.peerInfo);
+    const isDeno = !isPython(comm.peerInfo);
     this.#liveness.watch({
       comm,
       address: isReachable ? address : undefined,
-      isRegular: () => isOurs,
+      isRegular: () => isDeno,
       patience: () => Infinity,
       // Python workers send little on their stream, so count their heartbeats, too.
-      signs: () => (comm.receivedBytes ?? 0) + (isOurs ? 0 : peer.heartbeats),
+      signs: () => (comm.receivedBytes ?? 0) + (isDeno ? 0 : peer.heartbeats),
       onGone: (reason) => {
         logger.warning(`${reason.message}. Removing worker ${address}; its tasks will run elsewhere`);
         this.#lost.add(address);
@@ -103,9 +103,9 @@ export class PeerWatch {
     this.#liveness.watch({
       comm,
       isRegular: () => true,
-      patience: () => this.#patienceWith(peer),
-      signs: () => peer.pulses + (comm.receivedBytes ?? 0),
-      onGone: (reason) => this.#giveUp(client, peer, reason),
+      patience: () => this.#allowedSilence(peer),
+      signs: () => peer.threadHeartbeats + (comm.receivedBytes ?? 0),
+      onGone: (reason) => this.#dropClient(client, peer, reason),
     });
     return isPython(comm.peerInfo) ? {} : { pulse: peer.secret };
   }
@@ -133,15 +133,15 @@ export class PeerWatch {
   pulse({ client, secret, ends }: ClientPulse, comm: Comm): void {
     const peer = this.#peers.clients.get(client);
     if (peer?.secret !== secret) throw new MessageError(`Client "${client}" is not registered`);
-    if (peer.pulses === 0 && !ends) {
+    if (peer.threadHeartbeats === 0 && !ends) {
       logger.debug(`Client ${client} sends heartbeats from a separate thread`);
     }
     peer.pulse = comm;
-    peer.pulses = ends ? 0 : peer.pulses + 1;
+    peer.threadHeartbeats = ends ? 0 : peer.threadHeartbeats + 1;
   }
 
-  #giveUp(client: ClientId, { comm, pulse, mayReturn }: ClientPeer, reason: CommClosed): void {
-    const end = mayReturn ? "may still reconnect" : "is removed, and its keys are released";
+  #dropClient(client: ClientId, { comm, pulse, mayReconnect }: ClientPeer, reason: CommClosed): void {
+    const end = mayReconnect ? "may still reconnect" : "is removed, and its keys are released";
     logger.warning(`${reason.message}. Client ${client} ${end}`);
     comm.abort(reason);
     pulse?.abort(reason);
@@ -151,8 +151,8 @@ export class PeerWatch {
    * Returns the allowed silence, as a multiple of the timeout. Without a heartbeat thread, a busy client is
    * silent.
    */
-  #patienceWith({ pulses }: ClientPeer): number {
-    if (pulses === 0) return Infinity;
-    return pulses === 1 ? THREAD_START_MS / this.#liveness.silenceTimeout : 1;
+  #allowedSilence({ threadHeartbeats }: ClientPeer): number {
+    if (threadHeartbeats === 0) return Infinity;
+    return threadHeartbeats === 1 ? THREAD_START_MS / this.#liveness.silenceTimeout : 1;
   }
 }

@@ -12,7 +12,7 @@ import type { Named } from "../../protocol/messages/types/operations.ts";
 import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { Broadcast } from "../driver/broadcast.ts";
-import { isNeedless, SHUFFLE_PLUGIN } from "../python/plugins.ts";
+import { isNoOpPlugin, SHUFFLE_PLUGIN } from "../python/plugins.ts";
 
 type PluginOperation =
   | "register_worker_plugin"
@@ -120,7 +120,7 @@ export class ShippedPlugins {
       return await this.#ask({ op: "plugin_remove", name }, runtime, true, signal);
     },
     register_scheduler_plugin: ({ plugin, name }) => {
-      if (isNeedless(plugin)) return null;
+      if (isNoOpPlugin(plugin)) return null;
       throw Object.assign(
         new Error(`Scheduler plugin "${name}" can't be used: this scheduler runs no Python`),
         { name: "NotImplementedError" },

@@ -10,21 +10,21 @@ import { faultOf } from "../../comm/rpc/breaks.ts";
 import type { StreamEnd } from "../../comm/rpc/stream.ts";
 
 /** Maximum number of unknown operations that are logged for each stream. */
-const SKIPPED_TOLD = 10;
+const SKIPPED_LOGGED_MAX = 10;
 
 /** Returns a function that logs each unsupported operation on a stream once. */
-export function tellSkipped(log: PeerLog, comm: Comm, who: string): (op: string) => void {
-  const told = new Set<string>();
+export function unsupportedOpLogger(log: PeerLog, comm: Comm, who: string): (op: string) => void {
+  const logged = new Set<string>();
   return (op) => {
-    if (told.has(op) || told.size === SKIPPED_TOLD) return;
-    told.add(op);
+    if (logged.has(op) || logged.size === SKIPPED_LOGGED_MAX) return;
+    logged.add(op);
     const text = `Ignored "${op}" from ${who}: this scheduler does not support that operation`;
     log.about(comm.peerAddress, text);
   };
 }
 
 /** Logs why a stream ended, if the cause was an invalid message from the peer. */
-export function tellUnreadable(log: PeerLog, { error }: StreamEnd, comm: Comm, who: string): void {
+export function logInvalidMessage(log: PeerLog, { error }: StreamEnd, comm: Comm, who: string): void {
   const cause = faultOf(error);
   if (cause === undefined) return;
   log.about(

@@ -7,7 +7,6 @@
 import { createHash } from "node:crypto";
 import { addressHost } from "../../comm/core/address.ts";
 import type { Comm } from "../../comm/core/comm.ts";
-import { isPython } from "../../comm/core/handshake.ts";
 import { hostGroup } from "../../comm/core/limits/admission.ts";
 import { resolveAddress } from "../../comm/core/host.ts";
 import type { LinkOptions } from "../../comm/core/link_options.ts";
@@ -33,11 +32,12 @@ import { contactFailure } from "../driver/contact.ts";
 import { clientInbox, type InboxHost, workerInbox } from "./inbox.ts";
 import { mayOnlyLook } from "../driver/onlookers.ts";
 import type { PeerWatch } from "./peer_watch.ts";
-import { type ClientPeer, clientPeer, runtimeOfPeer, type WorkerPeer, workerPeer } from "../driver/peers.ts";
+import { type ClientPeer, clientPeer, type WorkerPeer, workerPeer } from "../driver/peers.ts";
+import { extraFieldsFor, runtimeOfPeer } from "../python/peer_adapter.ts";
 import { mismatchedVersions, tooOld } from "../python/versions.ts";
 import type { PluginBytes } from "./shipped_plugins.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
-import { tellUnreadable } from "./stream_log.ts";
+import { logInvalidMessage } from "./stream_log.ts";
 
 /** What streams need from their scheduler. */
 export interface StreamsHost extends InboxHost {
@@ -96,8 +96,8 @@ export class Streams {
       await departed.removed;
     }
     const seconds = Math.min(request.reconnect ?? 0, this.#host.clientTtl);
-    const mayReturn = seconds > 0 && comm.receivedBytes !== undefined; // in-process connections can't break
-    const peer = clientPeer(comm, clock, backlogs, ids.uuid(), mayReturn);
+    const mayReconnect = seconds > 0 && comm.receivedBytes !== undefined; // in-process connections can't break
+    const peer = clientPeer(comm, clock, backlogs, ids.uuid(), mayReconnect);
     let [isRegistered, isBroken] = [false, false];
     try {
       const refusal = request.session === undefined
@@ -108,10 +108,10 @@ export class Streams {
       const inbox = clientInbox(client, peer, this.#host, () => this.#removeClient(client, comm, true));
       const end = await handleStream(comm, inbox, clientStreamParts);
       isBroken = isBreak(end.error);
-      tellUnreadable(log, end, comm, `client ${client}`);
+      logInvalidMessage(log, end, comm, `client ${client}`);
     } finally {
       if (peers.clients.get(client) === peer) {
-        if (isBroken && mayReturn) this.#suspendClient(client);
+        if (isBroken && mayReconnect) this.#suspendClient(client);
         else await this.#removeClient(client, comm);
       }
       if (isRegistered) await Promise.all([peer.stream.close(), this.#departed.get(client)?.removed]);
@@ -124,7 +124,7 @@ export class Streams {
     peer: ClientPeer,
     seconds: number,
   ): string | undefined {
-    const { performer, platform: { ids } } = this.#host;
+    const { driver, platform: { ids } } = this.#host;
     const secret = ids.uuid();
     const session = {
       proof: proofOf(secret),
@@ -135,13 +135,16 @@ export class Streams {
     const question = {
       op: "add-client",
       client,
-      ...peer.mayReturn && { session },
+      ...peer.mayReconnect && { session },
       ...task !== undefined && { task },
       ...mayOnlyLook(peer.comm) && { mayOnlyLook: true },
     } as const;
-    return performer.ask<"add-client">(question, ({ refusal }) => {
+    return driver.ask<"add-client">(question, ({ refusal }) => {
       if (refusal === undefined) {
-        this.#welcomeClient(client, versions, peer, { heard: 0, ...peer.mayReturn && { session: secret } });
+        this.#welcomeClient(client, versions, peer, {
+          heard: 0,
+          ...peer.mayReconnect && { session: secret },
+        });
       }
     }).refusal;
   }
@@ -155,14 +158,14 @@ export class Streams {
     secret: string,
     peer: ClientPeer,
   ): string | undefined {
-    const { performer, peers } = this.#host;
+    const { driver, peers } = this.#host;
     const question = {
       client,
       proof: proofOf(secret),
       owner: ownerOf(peer.comm),
       ...mayOnlyLook(peer.comm) && { mayOnlyLook: true },
     };
-    return performer.ask<"resume-client">({ op: "resume-client", ...question }, ({ refusal, heard }) => {
+    return driver.ask<"resume-client">({ op: "resume-client", ...question }, ({ refusal, heard }) => {
       if (refusal !== undefined) return;
       const before = peers.clients.get(client);
       this.#welcomeClient(client, versions, peer, { heard });
@@ -182,7 +185,7 @@ export class Streams {
     const warning = mismatchedVersions(versions, "Client", state.versionsOf("python"));
     const start = { op: "stream-start", warning, error: "" } as const;
     const more = { id, relays: verifiesContact, ...terms, ...watch.addClient(client, peer) };
-    peer.stream.send(isPython(peer.comm.peerInfo) ? start : { ...start, ...more });
+    peer.stream.send({ ...start, ...extraFieldsFor(peer.comm, more) });
   }
 
   /** Sends a refusal. It includes the scheduler's id, so that the client can detect a restarted scheduler. */
@@ -196,9 +199,9 @@ export class Streams {
    * released only after these are delivered. Its connection closes without waiting for that.
    */
   async #removeClient(client: ClientId, comm: Comm, saidGoodbye = false): Promise<void> {
-    const { peers, graphs, performer } = this.#host;
+    const { peers, graphs, driver } = this.#host;
     peers.clients.delete(client);
-    const delivered = performer.isStopped ? undefined : graphs.whenFiredAreDelivered(client);
+    const delivered = driver.isStopped ? undefined : graphs.whenFireAndForgetDelivered(client);
     if (delivered === undefined) return await this.#releaseClient(client, comm, saidGoodbye);
     const removed = delivered.then(async () => {
       await this.#releaseClient(client, comm, saidGoodbye);
@@ -209,26 +212,26 @@ export class Streams {
 
   /** Releases a client's keys, in chunks if there are many, then removes it from the state machine. */
   async #releaseClient(client: ClientId, comm: Comm, saidGoodbye: boolean): Promise<void> {
-    const { graphs, performer, state } = this.#host;
+    const { graphs, driver, state } = this.#host;
     graphs.forget(client);
-    const wanted = () => performer.isStopped ? [] : state.wantedBy(client, PART_SIZE);
+    const wanted = () => driver.isStopped ? [] : state.wantedBy(client, PART_SIZE);
     for (let keys = wanted(); keys.length === PART_SIZE; keys = wanted()) {
-      performer.clientSays(client, [{ op: "client-releases-keys", keys }]);
+      driver.onClientMessages(client, [{ op: "client-releases-keys", keys }]);
       await comm.pause();
     }
-    performer.handle([{ op: "remove-client", client, saidGoodbye }]);
+    driver.handle([{ op: "remove-client", client, saidGoodbye }]);
   }
 
   /** Marks a client as disconnected; it may still reconnect. */
   #suspendClient(client: ClientId): void {
-    const { peers, performer } = this.#host;
+    const { peers, driver } = this.#host;
     peers.clients.delete(client);
-    performer.handle([{ op: "client-away", client }]);
+    driver.handle([{ op: "client-away", client }]);
   }
 
   /** Registers a worker, and serves its stream until it ends. */
   async serveWorker(registration: RegisterWorker, comm: Comm, signal: AbortSignal): Promise<void> {
-    const { performer, peers, log, platform: { clock } } = this.#host;
+    const { driver, peers, log, platform: { clock } } = this.#host;
     const address = await resolveAddress(registration.address);
     const first = comm.read(); // detects a disconnect during the reachability check
     first.catch(() => {}); // the check or the stream handles the rejection
@@ -237,14 +240,14 @@ export class Streams {
       await this.#contactFailure(address, registration, comm, first, signal);
     if (unfit !== undefined) return await this.#refuseWorker(address, comm, unfit);
     const peer = workerPeer(comm, clock, ({ key, run_id: runId }, reason) => {
-      performer.handle([{ op: "unsendable", worker: address, key, runId, reason }]);
+      driver.handle([{ op: "unsendable", worker: address, key, runId, reason }]);
     });
     const name = registration.name === registration.address ? address : registration.name;
     const runtime = runtimeOfPeer(comm);
     const worker = { ...registration, address, name, runtime, owner: ownerOf(comm) } as const;
     let reply: Promise<unknown> | undefined;
     try {
-      const { refusal } = performer.ask<"add-worker">({ op: "add-worker", worker }, (answer) => {
+      const { refusal } = driver.ask<"add-worker">({ op: "add-worker", worker }, (answer) => {
         // The reply is a single message and must be sent first; the stream begins after it.
         if (answer.refusal === undefined) reply = this.#welcome(worker, peer);
       });
@@ -252,12 +255,12 @@ export class Streams {
       await reply;
       const inbox = workerInbox(address, peer, this.#host);
       const end = await handleStream(comm, inbox, workerStreamParts, first);
-      tellUnreadable(log, end, comm, `worker ${address}`);
+      logInvalidMessage(log, end, comm, `worker ${address}`);
     } finally {
       // Another worker may have registered with the same address by now.
       if (peers.workers.get(address) === peer) {
         const stimulusId = `handle-worker-cleanup-${clock.time()}`;
-        performer.handle([{ op: "remove-worker", worker: address, stimulusId }]);
+        driver.handle([{ op: "remove-worker", worker: address, stimulusId }]);
         peers.workers.delete(address);
       }
       if (reply !== undefined) await peer.stream.close();

@@ -51,16 +51,16 @@ export class WorkerStatusStreams {
     if (this.#streams.size === 0) return;
     const { [worker]: description } = this.#describe().workers;
     if (description !== undefined) {
-      this.#tell(["add", { workers: withoutMetrics({ [worker]: description }) }]);
+      this.#notify(["add", { workers: withoutMetrics({ [worker]: description }) }]);
     }
   }
 
   /** Notifies subscribers that a worker left. */
   left(worker: Address): void {
-    this.#tell(["remove", worker]);
+    this.#notify(["remove", worker]);
   }
 
-  #tell(change: Change): void {
+  #notify(change: Change): void {
     for (const stream of this.#streams) if (!stream.closed) stream.send(change);
   }
 }

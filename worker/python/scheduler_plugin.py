@@ -54,7 +54,7 @@ def packed(ts):
         return task.args[0]  # already packed by a TypeScript client
     try:
         if ts.actor:
-            raise TypeError("only programs in TypeScript can have actors of TypeScript")
+            raise TypeError("only TypeScript clients can create TypeScript actors")
         return msgpack.dumps(deno_task(task))
     except Exception as error:  # the worker reports it; raising here would fail the whole graph
         return msgpack.dumps({"error": str(error), "references": []})

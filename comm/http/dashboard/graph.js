@@ -1,34 +1,32 @@
 /** The graph view: draws tasks as nodes, each to the right of its dependencies. */
 
-import { ask, colourOf, counted, number, the, themed, write } from "./tools.js";
+import { colourOf, counted, fetchJson, number, select, setText, themed } from "./tools.js";
 
 /** @typedef {import("../../../protocol/messages/types/picture.ts").TaskGraph} TaskGraph */
 
-const canvas = /** @type {HTMLCanvasElement} */ (the("#graph canvas"));
-const note = the("#graph .note");
+const canvas = /** @type {HTMLCanvasElement} */ (select("#graph canvas"));
+const note = select("#graph .note");
 
 /** @type {TaskGraph | undefined} */
 let graph;
 /** @type {(readonly [x: number, y: number])[]} */
-let places = [];
+let positions = [];
 let radius = 0;
 let text = "";
 
 /** Fetches the graph and draws it. */
 export async function showGraph() {
-  graph = /** @type {TaskGraph} */ (await ask("graph"));
+  graph = /** @type {TaskGraph} */ (await fetchJson("graph"));
   const { nodes, total, nodeCount, keys, edges } = graph;
   const part = keys.length < nodeCount ? `the first ${number(keys.length)} of ` : "";
-  places = placed(keys.length, edges);
+  positions = layOut(keys.length, edges);
   text = total === 0
     ? "No tasks. They appear as soon as a client submits some"
     : nodes === "tasks"
     ? `${counted(total, "task")}. Filled: done. Ringed: running. Empty: pending. Red: failed`
-    : `${number(total)} tasks are too many to draw. Showing ${part}their ${
-      counted(nodeCount, "group")
-    }, ` +
+    : `${number(total)} tasks are too many to draw. Showing ${part}their ${counted(nodeCount, "group")}, ` +
       "filled by the share of finished tasks. Ringed: some are running. Red: some failed";
-  write(note, text);
+  setText(note, text);
   canvas.setAttribute("aria-label", text);
   draw();
 }
@@ -41,7 +39,7 @@ export async function showGraph() {
  * @param {TaskGraph["edges"]} edges
  * @returns {(readonly [number, number])[]}
  */
-function placed(count, edges) {
+function layOut(count, edges) {
   /** @type {number[][]} */
   const needs = Array.from({ length: count }, () => []);
   for (const [from, to] of edges) needs[to]?.push(from);
@@ -68,12 +66,12 @@ function placed(count, edges) {
   for (const depth of [...columns.keys()].sort((a, b) => a - b)) {
     const column = columns.get(depth) ?? [];
     /** @param {number} node */
-    const wish = (node) => {
+    const preferredRow = (node) => {
       const rows = (needs[node] ?? []).map((other) => found[other]?.[1] ?? 0.5);
       return rows.length === 0 ? 0 : rows.reduce((sum, row) => sum + row, 0) / rows.length;
     };
-    const wishes = new Map(column.map((node) => [node, wish(node)]));
-    column.sort((a, b) => (wishes.get(a) ?? 0) - (wishes.get(b) ?? 0));
+    const preferredRows = new Map(column.map((node) => [node, preferredRow(node)]));
+    column.sort((a, b) => (preferredRows.get(a) ?? 0) - (preferredRows.get(b) ?? 0));
     column.forEach((node, i) => found[node] = [depth / last, (i + 0.5) / column.length]);
   }
   radius = Math.max(...columns.values().map(({ length }) => length));
@@ -84,7 +82,7 @@ function placed(count, edges) {
 const LABEL = 16;
 
 /** Fill opacity of a node in each state. */
-const STRENGTH = /** @type {Record<string, number>} */ ({ memory: 1, processing: 1, released: 0.35 });
+const OPACITY = /** @type {Record<string, number>} */ ({ memory: 1, processing: 1, released: 0.35 });
 
 function draw() {
   const context = canvas.getContext("2d");
@@ -96,7 +94,7 @@ function draw() {
   context.scale(scale, scale);
   const size = Math.min(Math.max(height / radius / 2.6, 1.5), 9);
   const at = (/** @type {number} */ node) => {
-    const [x = 0, y = 0] = places[node] ?? [];
+    const [x = 0, y = 0] = positions[node] ?? [];
     return /** @type {const} */ ([16 + x * (width - 32), y * height]);
   };
   context.strokeStyle = themed("soft");
@@ -121,7 +119,7 @@ function draw() {
     context.fillStyle = ground;
     context.fill();
     const [count = 1, done = 0] = [graph?.counts[node], graph?.done[node]];
-    const strength = graph?.nodes === "groups" ? done / count : STRENGTH[state] ?? 0;
+    const strength = graph?.nodes === "groups" ? done / count : OPACITY[state] ?? 0;
     context.globalAlpha = state === "erred" ? 1 : strength;
     context.fillStyle = colour;
     context.fill();
@@ -152,7 +150,7 @@ new ResizeObserver(draw).observe(canvas);
 function nodeUnder({ offsetX, offsetY }) {
   const [width, height] = [canvas.clientWidth, canvas.clientHeight];
   let [found, nearest] = [-1, 15];
-  places.forEach(([x, y], node) => {
+  positions.forEach(([x, y], node) => {
     const distance = Math.hypot(16 + x * (width - 32) - offsetX, y * height - offsetY);
     if (distance < nearest) [found, nearest] = [node, distance];
   });
@@ -161,9 +159,9 @@ function nodeUnder({ offsetX, offsetY }) {
 
 canvas.addEventListener("mousemove", (event) => {
   const node = nodeUnder(event);
-  write(note, node < 0 ? text : `${graph?.keys[node]}: ${graph?.states[node]}`);
+  setText(note, node < 0 ? text : `${graph?.keys[node]}: ${graph?.states[node]}`);
 });
-canvas.addEventListener("mouseleave", () => write(note, text));
+canvas.addEventListener("mouseleave", () => setText(note, text));
 canvas.addEventListener("click", (event) => {
   const node = nodeUnder(event);
   if (node < 0 || graph === undefined) return;

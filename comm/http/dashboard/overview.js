@@ -1,7 +1,17 @@
 /** The overview page: headline figures, task stream, progress, and memory and tasks per worker. */
 
 import { Blocks, Columns, Line } from "./charts.js";
-import { bytes, clock, colourOf, counted, make, number, seconds, the, write } from "./tools.js";
+import {
+  bytes,
+  clockTime,
+  colourOf,
+  counted,
+  createElement,
+  number,
+  seconds,
+  select,
+  setText,
+} from "./tools.js";
 
 /** @typedef {import("../../../protocol/messages/types/picture.ts").Moment} Moment */
 /** @typedef {import("../../../protocol/messages/types/picture.ts").Present} Present */
@@ -57,20 +67,27 @@ const FIGURES = [
 ];
 
 const figures = FIGURES.map(([name, valueOf, text, aside]) => {
-  const value = make("strong", {}, "–");
-  const note = make("span", {}, "");
-  const chart = make("div", { class: "chart" });
-  the("#figures").append(
-    make("section", { class: "panel", "aria-label": name }, make("h2", {}, name), value, note, chart),
+  const value = createElement("strong", {}, "–");
+  const note = createElement("span", {}, "");
+  const chart = createElement("div", { class: "chart" });
+  select("#figures").append(
+    createElement(
+      "section",
+      { class: "panel", "aria-label": name },
+      createElement("h2", {}, name),
+      value,
+      note,
+      chart,
+    ),
   );
   let [latest, beside] = ["–", ""];
   const show = () => {
-    write(value, latest);
-    write(note, beside);
+    setText(value, latest);
+    setText(note, beside);
   };
   const line = new Line(chart, (point, time) => {
-    write(value, text(point));
-    write(note, `at ${clock(time)}`);
+    setText(value, text(point));
+    setText(note, `at ${clockTime(time)}`);
   }, show);
   return {
     line,
@@ -84,11 +101,14 @@ const figures = FIGURES.map(([name, valueOf, text, aside]) => {
   };
 });
 
-const streamNote = the("#stream .note");
+const streamNote = select("#stream .note");
 let streamText = "";
 /** Times of the first and the latest sample, in seconds since the epoch. */
 let [since, until] = [Infinity, 0];
-const stream = new Blocks(the("#stream .chart"), (block) => write(streamNote, block?.text ?? streamText));
+const stream = new Blocks(
+  select("#stream .chart"),
+  (block) => setText(streamNote, block?.text ?? streamText),
+);
 
 /** Memory categories: field, label and shade. Only task prefixes get distinct colours. */
 const MEMORY = /** @type {const} */ ([
@@ -101,18 +121,17 @@ const MEMORY = /** @type {const} */ ([
 /** @type {Present["workers"] | undefined} */
 let workers;
 
-const memoryNote = the("#memory .note");
-const memory = new Columns(the("#memory .chart"), MEMORY.map(([, , shade]) => shade), bytes, (i) => {
+const memoryNote = select("#memory .note");
+const memory = new Columns(select("#memory .chart"), MEMORY.map(([, , shade]) => shade), bytes, (i) => {
   if (i === null || workers?.name[i] === undefined) return memoryNote.replaceChildren(...legend(MEMORY));
   const parts = MEMORY.map(([name, text]) => `${bytes(workers?.[name][i] ?? 0)} ${text}`);
-  write(memoryNote, `${workers.name[i]}: ${parts.join(", ")}`);
+  setText(memoryNote, `${workers.name[i]}: ${parts.join(", ")}`);
 });
 
-const PROCESSING =
-  /** @type {const} */ ([["running", "running", "strong"], ["next", "waiting", "weak"]]);
-const processingNote = the("#processing .note");
+const PROCESSING = /** @type {const} */ ([["running", "running", "strong"], ["next", "waiting", "weak"]]);
+const processingNote = select("#processing .note");
 const processing = new Columns(
-  the("#processing .chart"),
+  select("#processing .chart"),
   PROCESSING.map(([, , shade]) => shade),
   number,
   (i) => {
@@ -124,7 +143,7 @@ const processing = new Columns(
     const work = `${counted(workers.processing[i] ?? 0, "task")} for ${
       counted(workers.threads[i] ?? 0, "thread")
     }`;
-    write(processingNote, `${workers.name[i]}: ${work}, ${seconds(workers.occupancy[i] ?? 0)} of work`);
+    setText(processingNote, `${workers.name[i]}: ${work}, ${seconds(workers.occupancy[i] ?? 0)} of work`);
   },
 );
 memoryNote.append(...legend(MEMORY));
@@ -132,7 +151,9 @@ processingNote.append(...legend(PROCESSING));
 
 /** @param {readonly (readonly [string, string, string])[]} parts */
 function legend(parts) {
-  return parts.map(([, text, shade]) => make("span", { class: "key" }, make("i", { class: shade }), text));
+  return parts.map(([, text, shade]) =>
+    createElement("span", { class: "key" }, createElement("i", { class: shade }), text)
+  );
 }
 
 /** @param {Moment} moment */
@@ -182,13 +203,13 @@ export function drawMoments() {
     show();
   }
   stream.draw();
-  write(streamNote, stream.rows === 0 ? idleText() : streamText);
+  setText(streamNote, stream.rows === 0 ? idleText() : streamText);
 }
 
 function idleText() {
   if (since === Infinity) return ""; // no sample has arrived yet
   return until - since < 60
-    ? `No task has finished since ${clock(since)}`
+    ? `No task has finished since ${clockTime(since)}`
     : "No task has finished in the last minute";
 }
 
@@ -207,13 +228,13 @@ export function drawPresent(present) {
   memory.draw(name, ...MEMORY.map(([part]) => present.workers[part]));
   const running = given.map((count, i) => Math.min(count, threads[i] ?? 0));
   processing.draw(name, running, given.map((count, i) => count - (running[i] ?? 0)));
-  the("#hint").hidden = name.length > 0;
-  const scheduler = the("#address").textContent ?? "";
+  select("#hint").hidden = name.length > 0;
+  const scheduler = select("#address").textContent ?? "";
   const flags = scheduler.startsWith("tls")
     ? " --tls-ca-file ca.pem --tls-cert worker.pem --tls-key worker.key"
     : "";
-  write(
-    the("#hint code"),
+  setText(
+    select("#hint code"),
     `deno run --allow-net --allow-read jsr:@dask/distributed/worker ${scheduler}${flags}`,
   );
   drawProgress(present);
@@ -225,9 +246,9 @@ export function drawPresent(present) {
  * @param {Present} present
  */
 export function drawWaiting(present) {
-  the("#waiting").hidden = present.waiting.length === 0;
-  the("#waiting").replaceChildren(...present.waiting.map(({ tasks, graphs, reason }) => {
-    return make("li", {}, `${counted(tasks + graphs, "task")} can't run: ${reason}`);
+  select("#waiting").hidden = present.waiting.length === 0;
+  select("#waiting").replaceChildren(...present.waiting.map(({ tasks, graphs, reason }) => {
+    return createElement("li", {}, `${counted(tasks + graphs, "task")} can't run: ${reason}`);
   }));
 }
 
@@ -240,24 +261,24 @@ const rows = /** @type {Map<string, ReturnType<typeof newRow>>} */ (new Map());
 /** @param {string} name */
 function newRow(name) {
   const parts = PARTS.map(([state, strength]) => {
-    const part = make("i");
+    const part = createElement("i");
     part.style.background = state === "erred" ? FAILED : colourOf(name);
     part.style.opacity = String(strength);
     return part;
   });
-  const [done, more] = [make("b"), make("small")];
-  const link = make("a", { href: `#tasks?text=${encodeURIComponent(name)}` }, name);
+  const [done, more] = [createElement("b"), createElement("small")];
+  const link = createElement("a", { href: `#tasks?text=${encodeURIComponent(name)}` }, name);
   return {
     parts,
     done,
     more,
-    row: make("li", {}, link, done, make("span", { class: "bar" }, ...parts), more),
+    row: createElement("li", {}, link, done, createElement("span", { class: "bar" }, ...parts), more),
   };
 }
 
 /** @param {Present} present */
 function drawProgress({ prefixes, prefixCount, tasks }) {
-  const list = the("#progress ul");
+  const list = select("#progress ul");
   prefixes.name.forEach((name, i) => {
     /** @param {Exclude<keyof typeof prefixes, "name">} state */
     const count = (state) => prefixes[state][i] ?? 0;
@@ -269,13 +290,13 @@ function drawProgress({ prefixes, prefixCount, tasks }) {
       const element = shown.parts[part];
       if (element !== undefined) element.style.width = `${100 * count(state) / Math.max(all, 1)}%`;
     });
-    write(shown.done, `${number(done)} of ${number(all)}`);
+    setText(shown.done, `${number(done)} of ${number(all)}`);
     const more = [
       count("erred") > 0 && `${number(count("erred"))} failed`,
       count("processing") > 0 && `${number(count("processing"))} running`,
       count("seconds") >= 0 && `${seconds(count("seconds"))} each`,
     ];
-    write(shown.more, more.filter(Boolean).join(", "));
+    setText(shown.more, more.filter(Boolean).join(", "));
     if (list.children[i] !== shown.row) list.insertBefore(shown.row, list.children[i] ?? null);
   });
   for (const [name, { row }] of rows) {
@@ -284,8 +305,8 @@ function drawProgress({ prefixes, prefixCount, tasks }) {
     rows.delete(name);
   }
   const isPart = prefixCount > prefixes.name.length;
-  write(
-    the("#progress .note"),
+  setText(
+    select("#progress .note"),
     prefixCount === 0
       ? "No tasks. They appear as soon as a client submits some"
       : `${counted(tasks, "task")} of ${counted(prefixCount, "function")}${

@@ -3,12 +3,12 @@
 import { showGraph } from "./graph.js";
 import { addMoment, clearMoments, drawMoments, drawPresent, drawWaiting } from "./overview.js";
 import { drawLogSources, drawWorkers, showLinks, showLog, showTask, showTasks } from "./tables.js";
-import { clock, the, write } from "./tools.js";
+import { clockTime, select, setText } from "./tools.js";
 
 /** @typedef {import("../../../protocol/messages/types/picture.ts").Present} Present */
 
 /** Views that fetch their own data, with the refresh interval in milliseconds; 0 for no refresh. */
-const ASKING =
+const FETCHED_VIEWS =
   /** @type {Record<string, readonly [(rest: string, query: URLSearchParams) => Promise<void>, number]>} */ ({
     graph: [showGraph, 2000],
     tasks: [(_, query) => showTasks(query), 0],
@@ -19,13 +19,13 @@ const ASKING =
 
 /** @type {Present | undefined} */
 let present;
-const trouble = the("#trouble");
+const errorBanner = select("#trouble");
 let shown = "overview";
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let timer;
 
 /** Shows the view that the URL's fragment names. */
-async function go() {
+async function route() {
   clearTimeout(timer);
   const [place = "", search = ""] = location.hash.slice(1).split("?");
   const [name = "", ...rest] = place.split("/");
@@ -40,21 +40,24 @@ async function go() {
   }
   draw();
   listenIfNeeded();
-  const [show, pause] = ASKING[shown] ?? [];
+  const [show, pause] = FETCHED_VIEWS[shown] ?? [];
   if (show === undefined) return;
   const here = location.hash;
   /** @param {string} text */
-  const say = (text) => {
+  const showError = (text) => {
     if (here !== location.hash) return;
-    write(trouble, text);
-    trouble.hidden = text === "";
+    setText(errorBanner, text);
+    errorBanner.hidden = text === "";
   };
   if (!document.hidden) {
     await Promise.resolve(rest.join("/"))
       .then((text) => show(decodeURIComponent(text), new URLSearchParams(search)))
-      .then(() => say(""), (/** @type {Error} */ { message }) => say(`Can't load this view: ${message}`));
+      .then(
+        () => showError(""),
+        (/** @type {Error} */ { message }) => showError(`Can't load this view: ${message}`),
+      );
   }
-  if (pause && here === location.hash) timer = setTimeout(go, pause);
+  if (pause && here === location.hash) timer = setTimeout(route, pause);
 }
 
 function draw() {
@@ -76,16 +79,16 @@ function drawSoon() {
 }
 
 addEventListener("hashchange", () => {
-  trouble.hidden = true;
-  void go();
+  errorBanner.hidden = true;
+  void route();
 });
-document.addEventListener("visibilitychange", () => void go());
+document.addEventListener("visibilitychange", () => void route());
 
-const link = the("#link");
+const link = select("#link");
 let scheduler = "";
-let heard = 0;
+let lastSampleTime = 0;
 /** Milliseconds before the page reconnects after the event stream was closed. */
-const AGAIN_MS = 3000;
+const RECONNECT_MS = 3000;
 
 /** @type {EventSource | undefined} */
 let stream;
@@ -101,7 +104,7 @@ function listenIfNeeded() {
   stream.close();
   stream = undefined;
   link.className = "";
-  write(link, "Connecting …");
+  setText(link, "Connecting …");
 }
 
 function listen() {
@@ -110,33 +113,33 @@ function listen() {
     const { id, address } = JSON.parse(data);
     if (id !== scheduler) { // the scheduler was restarted
       clearMoments();
-      heard = 0;
+      lastSampleTime = 0;
     }
     scheduler = id;
-    write(the("#address"), address);
+    setText(select("#address"), address);
     document.title = `Dask ${address}`;
   });
   events.addEventListener("moment", ({ data }) => {
     const moment = JSON.parse(data);
-    if (moment.time <= heard) return; // a new stream replays earlier samples
-    heard = moment.time;
+    if (moment.time <= lastSampleTime) return; // a new stream replays earlier samples
+    lastSampleTime = moment.time;
     addMoment(moment);
     drawSoon(); // with hundreds of workers, most samples come without a "present" event
   });
   events.addEventListener("present", ({ data }) => {
     present = JSON.parse(data);
     link.className = "live";
-    write(link, "Live");
+    setText(link, "Live");
     drawSoon();
   });
   events.addEventListener("error", async () => {
     // Browsers reconnect automatically, but not all of them after every kind of error.
-    if (events.readyState === EventSource.CLOSED) setTimeout(listenIfNeeded, AGAIN_MS);
+    if (events.readyState === EventSource.CLOSED) setTimeout(listenIfNeeded, RECONNECT_MS);
     link.className = "lost";
     const reason = await refusal();
-    const since = heard > 0 ? ` since ${clock(heard)}` : "";
+    const since = lastSampleTime > 0 ? ` since ${clockTime(lastSampleTime)}` : "";
     const lost = `No answer${since}. The scheduler is gone, or no longer accepts this browser's certificate`;
-    write(link, reason ?? lost);
+    setText(link, reason ?? lost);
   });
   return events;
 }
@@ -151,4 +154,4 @@ async function refusal() {
   }
 }
 
-void go();
+void route();

@@ -1,6 +1,16 @@
 /** The dashboard's table views: workers, task search, task details, logs, and connections. */
 
-import { ask, bytes, clock, counted, make, number, seconds, the, write } from "./tools.js";
+import {
+  bytes,
+  clockTime,
+  counted,
+  createElement,
+  fetchJson,
+  number,
+  seconds,
+  select,
+  setText,
+} from "./tools.js";
 
 /** @typedef {import("../../../protocol/messages/types/picture.ts").Present} Present */
 /** @typedef {import("../../../protocol/messages/types/picture.ts").TaskList} TaskList */
@@ -19,11 +29,19 @@ const ROWS = 200;
  * @param {readonly (readonly Child[])[]} rows
  */
 function table(heads, rows) {
-  return make(
+  return createElement(
     "table",
     {},
-    make("thead", {}, make("tr", {}, ...heads.map((head) => make("th", { scope: "col" }, head)))),
-    make("tbody", {}, ...rows.map((row) => make("tr", {}, ...row.map((cell) => make("td", {}, cell))))),
+    createElement(
+      "thead",
+      {},
+      createElement("tr", {}, ...heads.map((head) => createElement("th", { scope: "col" }, head))),
+    ),
+    createElement(
+      "tbody",
+      {},
+      ...rows.map((row) => createElement("tr", {}, ...row.map((cell) => createElement("td", {}, cell)))),
+    ),
   );
 }
 
@@ -77,23 +95,23 @@ function order(workers, a, b) {
 
 /** @type {keyof Present["workers"]} */
 let sortedBy = "name";
-let isDown = false;
+let isDescending = false;
 /** @type {Present | undefined} */
 let latest;
 
-const workerTable = /** @type {HTMLTableElement} */ (the("#workers table"));
-const filter = /** @type {HTMLInputElement} */ (the("#worker-filter"));
-const workerBody = make("tbody");
+const workerTable = /** @type {HTMLTableElement} */ (select("#workers table"));
+const filter = /** @type {HTMLInputElement} */ (select("#worker-filter"));
+const workerBody = createElement("tbody");
 const heads = COLUMNS.map(([head, column]) => {
-  const button = make("button", {}, head);
+  const button = createElement("button", {}, head);
   button.addEventListener("click", () => {
-    isDown = sortedBy === column ? !isDown : column !== "name";
+    isDescending = sortedBy === column ? !isDescending : column !== "name";
     sortedBy = column;
     drawWorkers();
   });
-  return make("th", { scope: "col" }, button);
+  return createElement("th", { scope: "col" }, button);
 });
-workerTable.append(make("thead", {}, make("tr", {}, ...heads)), workerBody);
+workerTable.append(createElement("thead", {}, createElement("tr", {}, ...heads)), workerBody);
 filter.addEventListener("input", () => drawWorkers());
 
 /** @param {Present} [present] */
@@ -108,22 +126,22 @@ export function drawWorkers(present = latest) {
   const text = filter.value.toLowerCase();
   const found = [...workers.name.keys()]
     .filter((i) => `${workers.name[i]} ${workers.address[i]}`.toLowerCase().includes(text))
-    .sort((a, b) => order(workers, a, b) * (isDown ? -1 : 1));
-  write(
-    the("#workers .note"),
+    .sort((a, b) => order(workers, a, b) * (isDescending ? -1 : 1));
+  setText(
+    select("#workers .note"),
     workers.name.length === 0
       ? "No workers yet"
       : `${counted(found.length, "worker")}${among}${found.length > ROWS ? first : ""}`,
   );
   heads.forEach((head, i) => {
     const isSorted = COLUMNS[i]?.[1] === sortedBy;
-    head.setAttribute("aria-sort", isSorted ? isDown ? "descending" : "ascending" : "none");
+    head.setAttribute("aria-sort", isSorted ? isDescending ? "descending" : "ascending" : "none");
   });
   // Reuse the rows: rebuilding the table every second would clear the user's text selection.
   const rows = found.slice(0, ROWS);
   while (workerBody.rows.length > rows.length) workerBody.deleteRow(-1);
   while (workerBody.rows.length < rows.length) {
-    workerBody.append(make("tr", {}, ...COLUMNS.map(() => make("td"))));
+    workerBody.append(createElement("tr", {}, ...COLUMNS.map(() => createElement("td"))));
   }
   rows.forEach((i, at) => {
     COLUMNS.forEach(([, column, text], cell) => {
@@ -132,7 +150,7 @@ export function drawWorkers(present = latest) {
       const value = text(/** @type {never} */ (workers[column][i]), workers, i);
       if (column === "name") {
         writeLink(element, value, `#tasks?worker=${encodeURIComponent(workers.address[i] ?? "")}`);
-      } else write(element, value);
+      } else setText(element, value);
     });
   });
 }
@@ -143,13 +161,13 @@ export function drawWorkers(present = latest) {
  * @param {string} href
  */
 function writeLink(cell, text, href) {
-  const link = cell.querySelector("a") ?? make("a");
+  const link = cell.querySelector("a") ?? createElement("a");
   if (link.parentElement === null) cell.append(link);
-  write(link, text);
+  setText(link, text);
   if (link.getAttribute("href") !== href) link.setAttribute("href", href);
 }
 
-const taskForm = /** @type {HTMLFormElement} */ (the("#tasks form"));
+const taskForm = /** @type {HTMLFormElement} */ (select("#tasks form"));
 taskForm.addEventListener("submit", (event) => {
   event.preventDefault();
   const { text, state } = Object.fromEntries(new FormData(taskForm));
@@ -165,10 +183,10 @@ export async function showTasks(query) {
     field.value = query.get(name) ?? "";
   }
   const worker = query.get("worker");
-  const { tasks, isPart } = /** @type {TaskList} */ (await ask("tasks", Object.fromEntries(query)));
+  const { tasks, isPart } = /** @type {TaskList} */ (await fetchJson("tasks", Object.fromEntries(query)));
   const where = worker === null ? "" : ` on ${worker}`;
-  the("#found").replaceChildren(
-    make(
+  select("#found").replaceChildren(
+    createElement(
       "p",
       {},
       tasks.length === 0
@@ -194,16 +212,16 @@ export async function showTasks(query) {
  * @param {string} text
  */
 function taskLink(key, text) {
-  return make("a", { href: `#task/${encodeURIComponent(key)}` }, text);
+  return createElement("a", { href: `#task/${encodeURIComponent(key)}` }, text);
 }
 
 /** @param {string | null} state */
 function stateMark(state) {
-  return make("span", { class: `state ${state}` }, state ?? "unknown");
+  return createElement("span", { class: `state ${state}` }, state ?? "unknown");
 }
 
 /** Labels of the task fields that are shown. */
-const FACTS = /** @type {Record<string, string>} */ ({
+const TASK_FIELDS = /** @type {Record<string, string>} */ ({
   prefix: "Prefix",
   nbytes: "Result size",
   processing_on: "Processing on",
@@ -217,31 +235,33 @@ const FACTS = /** @type {Record<string, string>} */ ({
 });
 
 /** The data last rendered on the task page. Re-rendering unchanged data would reset the scroll position. */
-let madeOf = "";
+let renderedData = "";
 
 /** @param {string} key */
 export async function showTask(key) {
-  const page = /** @type {TaskPage} */ (await ask("task", { key }));
+  const page = /** @type {TaskPage} */ (await fetchJson("task", { key }));
   const text = key + JSON.stringify(page);
-  if (text === madeOf) return;
-  madeOf = text;
+  if (text === renderedData) return;
+  renderedData = text;
   const { explanation, facts, clients, holders, dependencies, dependents, story } = page;
   const { state, reason, blockers, workers } = explanation;
-  const listed = Object.entries(FACTS).map(([name, text]) => {
+  const listed = Object.entries(TASK_FIELDS).map(([name, text]) => {
     const value = facts[name] || "";
     return [text, name === "nbytes" && value !== "" ? bytes(Number(value)) : String(value)];
   });
-  the("#task").replaceChildren(
-    make(
+  select("#task").replaceChildren(
+    createElement(
       "section",
       { class: "panel" },
-      make("h2", {}, page.text),
-      make("p", { class: "answer" }, stateMark(state), ` ${reason}`),
-      make(
+      createElement("h2", {}, page.text),
+      createElement("p", { class: "answer" }, stateMark(state), ` ${reason}`),
+      createElement(
         "dl",
         {},
         ...[...listed, ["Workers with data", holders.join(", ")], ["Wanted by", clients.join(", ")]]
-          .flatMap(([text, value]) => value ? [make("dt", {}, text), make("dd", {}, value)] : []),
+          .flatMap(([text, value]) =>
+            value ? [createElement("dt", {}, text), createElement("dd", {}, value)] : []
+          ),
       ),
     ),
     state === "erred" ? await errorPanel(key) : "",
@@ -265,7 +285,7 @@ export async function showTask(key) {
       "Transitions",
       table(
         ["Time", "From", "To", "Stimulus"],
-        story.map(([time, from, to, why]) => [clock(time), from, to, why]),
+        story.map(([time, from, to, why]) => [clockTime(time), from, to, why]),
       ),
     ),
   );
@@ -276,11 +296,11 @@ export async function showTask(key) {
  * @param {...Child} children
  */
 function panel(title, ...children) {
-  return make(
+  return createElement(
     "section",
     { class: "panel" },
-    make("h2", {}, title),
-    make("div", { class: "scroll", tabindex: 0, role: "region", "aria-label": title }, ...children),
+    createElement("h2", {}, title),
+    createElement("div", { class: "scroll", tabindex: 0, role: "region", "aria-label": title }, ...children),
   );
 }
 
@@ -301,19 +321,19 @@ async function errorPanel(key) {
     const own = stack?.includes(message) ? stack : `${name}: ${message}\n${stack ?? ""}`;
     return cause === undefined ? own : `${own}\n\nCaused by ${text(cause)}`;
   };
-  const shown = await ask("error", { key }).then(text, (/** @type {Error} */ { message }) => message);
-  return panel("Error", make("pre", {}, shown));
+  const shown = await fetchJson("error", { key }).then(text, (/** @type {Error} */ { message }) => message);
+  return panel("Error", createElement("pre", {}, shown));
 }
 
-const logForm = /** @type {HTMLFormElement} */ (the("#log form"));
-const source = /** @type {HTMLSelectElement} */ (the("#log select"));
+const logForm = /** @type {HTMLFormElement} */ (select("#log form"));
+const source = /** @type {HTMLSelectElement} */ (select("#log select"));
 logForm.addEventListener("submit", (event) => {
   event.preventDefault();
   void showLog();
 });
 source.addEventListener("change", () => void showLog());
 
-const workerSources = make("optgroup", { label: "Workers" });
+const workerSources = createElement("optgroup", { label: "Workers" });
 /** Worker addresses in the dropdown. It is rebuilt only if they change, because it may be open. */
 let offered = "";
 
@@ -323,7 +343,7 @@ export function drawLogSources({ workers: { name, address } }) {
   offered = address.join();
   const chosen = source.value;
   workerSources.replaceChildren(
-    ...name.map((text, i) => make("option", { value: `worker ${address[i]}` }, text)),
+    ...name.map((text, i) => createElement("option", { value: `worker ${address[i]}` }, text)),
   );
   source.value = chosen;
 }
@@ -331,34 +351,34 @@ export function drawLogSources({ workers: { name, address } }) {
 /** Shows the log of the scheduler or a worker, or the events of a topic. */
 export async function showLog() {
   const chosen = source.value;
-  const topics = /** @type {Record<string, [number, unknown][]>} */ (await ask("topics"));
+  const topics = /** @type {Record<string, [number, unknown][]>} */ (await fetchJson("topics"));
   source.replaceChildren(
-    make("option", { value: "" }, "the scheduler"),
+    createElement("option", { value: "" }, "the scheduler"),
     workerSources,
-    make(
+    createElement(
       "optgroup",
       { label: "Events" },
       ...Object.keys(topics).sort().map((topic) => {
-        return make("option", { value: `topic ${topic}` }, topic);
+        return createElement("option", { value: `topic ${topic}` }, topic);
       }),
     ),
   );
   source.value = chosen;
   if (source.selectedIndex < 0) source.value = "";
   const [kind, ...rest] = source.value.split(" ");
-  const place = the("#log .scroll");
+  const place = select("#log .scroll");
   if (kind === "topic") {
     const events = topics[rest.join(" ")] ?? [];
-    const rows = events.toReversed().map(([time, event]) => [clock(time), eventText(event)]);
+    const rows = events.toReversed().map(([time, event]) => [clockTime(time), eventText(event)]);
     place.replaceChildren(rows.length === 0 ? "No events" : table(["Time", "Event"], rows));
     return;
   }
-  const lines = await ask("log", { worker: rest.join(" ") }).catch((
+  const lines = await fetchJson("log", { worker: rest.join(" ") }).catch((
     /** @type {Error} */ { message },
   ) => [["", message]]);
   place.replaceChildren(
     ...lines.length === 0 ? ["No lines"] : lines.map((/** @type {[string, string]} */ [level, text]) => {
-      return make("p", {}, make("code", { class: `level ${level}` }, text));
+      return createElement("p", {}, createElement("code", { class: `level ${level}` }, text));
     }),
   );
 }
@@ -374,11 +394,11 @@ function eventText(event) {
 /** Shows the certificates of connected peers, and when they expire. */
 export async function showLinks() {
   const { security, links } =
-    /** @type {{ security: SecurityFacts | null, links: LinkFacts[] }} */ (await ask("links"));
-  const note = the("#links .note");
-  const place = the("#links .scroll");
+    /** @type {{ security: SecurityFacts | null, links: LinkFacts[] }} */ (await fetchJson("links"));
+  const note = select("#links .note");
+  const place = select("#links .scroll");
   if (security === null) {
-    write(
+    setText(
       note,
       "TLS is off: connections are unencrypted, and anyone who can reach the port can use the cluster",
     );
@@ -386,7 +406,7 @@ export async function showLinks() {
     return;
   }
   const refused = Object.entries(security.refused).filter(([, count]) => count > 0);
-  write(
+  setText(
     note,
     refused.length === 0
       ? "No peer was refused"
@@ -416,5 +436,9 @@ export async function showLinks() {
 
 /** @param {number} days */
 function daysLeft(days) {
-  return make("span", { class: days < 14 ? "state erred" : days < 60 ? "state waiting" : "" }, number(days));
+  return createElement(
+    "span",
+    { class: days < 14 ? "state erred" : days < 60 ? "state waiting" : "" },
+    number(days),
+  );
 }

@@ -11,7 +11,7 @@
  * @param {...Child} children
  * @returns {HTMLElementTagNameMap[Tag]}
  */
-export function make(tag, attributes = {}, ...children) {
+export function createElement(tag, attributes = {}, ...children) {
   const element = document.createElement(tag);
   for (const [name, value] of Object.entries(attributes)) {
     if (value !== undefined) element.setAttribute(name, String(value));
@@ -28,7 +28,7 @@ export function make(tag, attributes = {}, ...children) {
  * @param {ParentNode} [within]
  * @returns {Found}
  */
-export function the(selector, within = document) {
+export function select(selector, within = document) {
   const found = within.querySelector(selector);
   if (found === null) throw new Error(`The page lacks ${selector}`);
   return /** @type {Found} */ (found);
@@ -40,7 +40,7 @@ export function the(selector, within = document) {
  * @param {Element} element
  * @param {string} text
  */
-export function write(element, text) {
+export function setText(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
 
@@ -75,7 +75,7 @@ export function seconds(time) {
 }
 
 /** @param {number} time Seconds since the epoch. */
-export function clock(time) {
+export function clockTime(time) {
   return new Date(time * 1000).toLocaleTimeString("en-GB");
 }
 
@@ -130,7 +130,7 @@ matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => them
 export function themed(name) {
   const known = theme.get(name);
   if (known !== undefined) return known;
-  const probe = the("#address");
+  const probe = select("#address");
   probe.style.color = `var(--${name})`;
   const { color } = getComputedStyle(probe);
   probe.style.color = "";
@@ -144,7 +144,7 @@ export function themed(name) {
  * @param {string} path
  * @param {Record<string, string>} [query]
  */
-export async function ask(path, query = {}) {
+export async function fetchJson(path, query = {}) {
   const response = await fetch(`dashboard/${path}.json?${new URLSearchParams(query)}`);
   if (!response.ok) throw new Error((await response.text()).trim());
   return await response.json();

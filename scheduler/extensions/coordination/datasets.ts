@@ -12,14 +12,14 @@ import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import { RequestError } from "../../state/model/requests.ts";
-import { hold, letAllGo, letGo } from "./holder.ts";
-import { goOn, kept, shown, wait } from "./waiters.ts";
+import { hold, releaseAllHeld, releaseHeld } from "./holder.ts";
+import { kept, resumeRequest, shown, wait } from "./waiters.ts";
 
 /** Maximum number of flush ids per client that are remembered after their request has arrived. */
 const USED_MAX = 1000;
 
 /** The flush ids that a client has sent on its stream. */
-class Heard {
+class FlushIds {
   /** Ids whose request has not arrived yet. Never evicted, or that request would wait forever. */
   readonly #unused = new TextSet<string>();
   /** Ids whose request has arrived. Kept because clients of older releases reuse an id for each dataset. */
@@ -40,7 +40,7 @@ class Heard {
 }
 
 /** A request that waits until its flush id arrives on the client's stream. */
-interface Late {
+interface PendingRequest {
   /** The requesting client; null if unknown. */
   readonly client: ClientId | null;
   readonly ask: number;
@@ -54,9 +54,9 @@ interface Late {
  */
 export class Datasets implements Extension {
   readonly #byName = new TextMap<Key, Dataset>();
-  readonly #heard = new Map<ClientState, Heard>();
+  readonly #flushIds = new Map<ClientState, FlushIds>();
   /** Pending requests, by the flush id that they wait for. */
-  readonly #late = new TextMap<string, Set<Late>>();
+  readonly #pending = new TextMap<string, Set<PendingRequest>>();
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
@@ -81,12 +81,13 @@ export class Datasets implements Extension {
         client,
         ask,
         go: () => {
-          for (const name of names) if (this.#byName.delete(name)) letAllGo(m, "published", name);
+          for (const name of names) if (this.#byName.delete(name)) releaseAllHeld(m, "published", name);
           return null;
         },
       }),
     publish_wait_flush: (m, { uid }, ask) => {
-      for (const heard of this.#heard.values()) if (heard.use(uid)) return null; // sent once per dataset
+      // Older clients send this request once per dataset.
+      for (const flushIds of this.#flushIds.values()) if (flushIds.use(uid)) return null;
       return this.#wait(m, uid, { client: null, ask, go: () => null });
     },
     publish_get: (_m, { names, isOne }) => {
@@ -99,47 +100,47 @@ export class Datasets implements Extension {
   /** Handlers of clients' messages, by operation. */
   readonly clientStream: ExtensionHandlers = {
     "publish_flush_batched_send": (m, cs, { uid }) => {
-      let heard = this.#heard.get(cs);
-      if (heard === undefined) this.#heard.set(cs, heard = new Heard());
-      heard.add(uid);
-      const waiting = this.#late.get(uid);
+      let flushIds = this.#flushIds.get(cs);
+      if (flushIds === undefined) this.#flushIds.set(cs, flushIds = new FlushIds());
+      flushIds.add(uid);
+      const waiting = this.#pending.get(uid);
       if (waiting === undefined) return;
-      heard.use(uid);
-      this.#late.delete(uid);
-      for (const { ask, go } of waiting) goOn(m, ask, go);
+      flushIds.use(uid);
+      this.#pending.delete(uid);
+      for (const { ask, go } of waiting) resumeRequest(m, ask, go);
     },
   };
 
   /** Fails the client's pending requests: the graphs that they wait for will never arrive. */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
-    this.#heard.delete(cs);
-    for (const [uid, waiting] of this.#late) {
-      for (const late of waiting) {
-        if (late.client !== cs.id) continue;
-        this.#forget(uid, late);
-        m.refuse(late.ask, new RequestError("TimeoutError", `Client ${cs.id} left`));
+    this.#flushIds.delete(cs);
+    for (const [uid, waiting] of this.#pending) {
+      for (const request of waiting) {
+        if (request.client !== cs.id) continue;
+        this.#forget(uid, request);
+        m.refuse(request.ask, new RequestError("TimeoutError", `Client ${cs.id} left`));
       }
     }
   }
 
-  #after(m: SchedulerMachine, uid: string | null, late: Late): unknown {
-    if (uid === null || late.client === null) return late.go();
-    const cs = m.clients.get(late.client);
-    if (cs === undefined) throw new RequestError("RuntimeError", `Client ${late.client} is not connected`);
-    return this.#heard.get(cs)?.use(uid) === true ? late.go() : this.#wait(m, uid, late);
+  #after(m: SchedulerMachine, uid: string | null, request: PendingRequest): unknown {
+    if (uid === null || request.client === null) return request.go();
+    const cs = m.clients.get(request.client);
+    if (cs === undefined) throw new RequestError("RuntimeError", `Client ${request.client} is not connected`);
+    return this.#flushIds.get(cs)?.use(uid) === true ? request.go() : this.#wait(m, uid, request);
   }
 
-  #wait(m: SchedulerMachine, uid: string, late: Late): unknown {
-    const waiting = this.#late.get(uid);
-    if (waiting === undefined) this.#late.set(uid, new Set([late]));
-    else waiting.add(late);
-    return wait(m, late.ask, null, () => this.#forget(uid, late));
+  #wait(m: SchedulerMachine, uid: string, request: PendingRequest): unknown {
+    const waiting = this.#pending.get(uid);
+    if (waiting === undefined) this.#pending.set(uid, new Set([request]));
+    else waiting.add(request);
+    return wait(m, request.ask, null, () => this.#forget(uid, request));
   }
 
-  #forget(uid: string, late: Late): void {
-    const waiting = this.#late.get(uid);
-    waiting?.delete(late);
-    if (waiting?.size === 0) this.#late.delete(uid);
+  #forget(uid: string, request: PendingRequest): void {
+    const waiting = this.#pending.get(uid);
+    waiting?.delete(request);
+    if (waiting?.size === 0) this.#pending.delete(uid);
   }
 
   #put(m: SchedulerMachine, name: Key, dataset: Dataset): void {
@@ -147,6 +148,6 @@ export class Datasets implements Extension {
     this.#byName.set(name, dataset);
     hold(m, "published", name, dataset.keys);
     const staying = new TextSet(dataset.keys);
-    letGo(m, "published", name, old?.keys.filter((key) => !staying.has(key)) ?? []);
+    releaseHeld(m, "published", name, old?.keys.filter((key) => !staying.has(key)) ?? []);
   }
 }

@@ -18,7 +18,7 @@ const TOKENS_MAX = 50_000;
  * alone is not enough: if one signal aborts thousands of requests, the oldest tokens belong to the requests
  * that are still in flight.
  */
-export class EndedEarly {
+export class CancelledRequests {
   #newer = new TextSet<string>();
   #older = new TextSet<string>();
   /** Start of the newer generation, in seconds since the epoch. */

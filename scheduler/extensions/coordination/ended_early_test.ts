@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { ALICE } from "../../../tests/support/scheduler_fixture.ts";
-import { EndedEarly } from "./ended_early.ts";
+import { CancelledRequests } from "./ended_early.ts";
 
 Deno.test("A queue loses no item to a request that thousands of cancellations overtake", () => {
   const fixture = new ExtensionFixture();
@@ -14,9 +14,9 @@ Deno.test("A queue loses no item to a request that thousands of cancellations ov
   assertEquals(fixture.answer("queue_qsize", { name }), 1);
 });
 
-Deno.test("EndedEarly evicts tokens by age and count together, or by count alone at the upper limit", () => {
+Deno.test("CancelledRequests evicts tokens by age and count together, or by count alone at the upper limit", () => {
   const isKept = (count: number, secondsEach: number) => {
-    const ended = new EndedEarly();
+    const ended = new CancelledRequests();
     for (let i = 0; i < count; i++) ended.add(`${i}`, i * secondsEach);
     return ended.take("0");
   };

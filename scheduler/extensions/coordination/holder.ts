@@ -36,13 +36,13 @@ export function holdAs(m: SchedulerMachine, id: ClientId, keys: readonly Key[]):
 }
 
 /** Releases some of the tasks that a variable, queue or dataset keeps alive. */
-export function letGo(m: SchedulerMachine, kind: HolderKind, name: Key, keys: readonly Key[]): void {
+export function releaseHeld(m: SchedulerMachine, kind: HolderKind, name: Key, keys: readonly Key[]): void {
   const cs = m.clients.get(idOf(kind, name));
   if (cs !== undefined) releaseKeys(m, cs, keys);
 }
 
 /** Releases all tasks that a variable, queue or dataset keeps alive. */
-export function letAllGo(m: SchedulerMachine, kind: HolderKind, name: Key): void {
+export function releaseAllHeld(m: SchedulerMachine, kind: HolderKind, name: Key): void {
   removeClient(m, idOf(kind, name))?.(); // a real client can have the same name
 }
 

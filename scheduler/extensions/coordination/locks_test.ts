@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import type { ClientId, Key } from "../../../protocol/messages/types/common.ts";
 import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { ALICE, BOB } from "../../../tests/support/scheduler_fixture.ts";
-import type { SemaphoreFacts } from "./semaphores.ts";
+import type { SemaphoreStats } from "./semaphores.ts";
 
 Deno.test("Semaphores grants leases up to the maximum, then in request order", () => {
   const fixture = new ExtensionFixture();
@@ -223,7 +223,7 @@ Deno.test("Semaphores reports a limited number in metrics: held ones first, then
     fixture.ask("semaphore_register", { name: `s${i}`, max_leases: 1, lease_timeout: null });
   }
   fixture.ask("semaphore_acquire", { name: "s7", lease_id: "a", timeout: null });
-  const facts = fixture.askItself({ op: "semaphore_facts" }) as readonly SemaphoreFacts[];
+  const facts = fixture.askItself({ op: "semaphore_facts" }) as readonly SemaphoreStats[];
   const names = facts.map(({ name }) => name);
   assertEquals([names.length, names[0], names[1], names.at(-1)], [1000, "s7", "s1499", "s501"]);
 });

@@ -60,7 +60,10 @@ export class Metadata implements Extension {
           continue;
         }
         if (!(found instanceof Branch)) {
-          throw new RequestError("TypeError", `Cannot look up ${shown(key)} in a metadata value that is not a map`);
+          throw new RequestError(
+            "TypeError",
+            `Cannot look up ${shown(key)} in a metadata value that is not a map`,
+          );
         }
         if (isNone(fallback)) throw new RequestError("KeyError", shown(key));
         return boxed ? [fallback] : fallback;

@@ -13,7 +13,7 @@ import type { Extension, RequestHandlers } from "../../state/model/extension.ts"
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import { RequestError } from "../../state/model/requests.ts";
 import { ByClient } from "./by_client.ts";
-import { EndedEarly } from "./ended_early.ts";
+import { CancelledRequests } from "./ended_early.ts";
 import { checkOwner, ownerOf, wait } from "./waiters.ts";
 
 interface Request {
@@ -31,7 +31,7 @@ export class MultiLocks implements Extension {
   readonly #queues = new TextMap<Key, Set<Request>>();
   readonly #byId = new TextMap<string, Request>();
   readonly #byClient = new ByClient<Request>();
-  readonly #ended = new EndedEarly();
+  readonly #cancelled = new CancelledRequests();
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
@@ -39,7 +39,7 @@ export class MultiLocks implements Extension {
       if (this.#byId.has(id) || count < 1 || count > locks.length) {
         throw new RequestError("ValueError", `Cannot take ${count} of ${locks.length} locks for ${id}`);
       }
-      if (this.#ended.take(id)) return false; // cancelled before it arrived
+      if (this.#cancelled.take(id)) return false; // cancelled before it arrived
       checkOwner(m, id);
       const distinct = new TextSet(locks);
       const request: Request = { id, locks: new Set(), left: Math.min(count, distinct.size), ask: null };
@@ -48,19 +48,19 @@ export class MultiLocks implements Extension {
       const byQueue = [...distinct].sort((a, b) => this.#lengthOf(a) - this.#lengthOf(b));
       for (const lock of byQueue) {
         if (request.left === 0) break;
-        this.#stand(request, lock);
+        this.#enqueue(request, lock);
       }
       if (request.left === 0) return true;
       request.ask = ask;
       return wait(m, ask, timeout, () => {
-        this.#leave(m, request);
+        this.#release(m, request);
         return false;
       });
     },
     multi_lock_release: (m, { id }) => {
       const request = this.#byId.get(id);
-      if (request !== undefined) this.#leave(m, request);
-      else if (ownerOf(id) !== undefined) this.#ended.add(id, m.now); // Python clients reuse ids
+      if (request !== undefined) this.#release(m, request);
+      else if (ownerOf(id) !== undefined) this.#cancelled.add(id, m.now); // Python clients reuse ids
       return null;
     },
   };
@@ -70,14 +70,14 @@ export class MultiLocks implements Extension {
    * from Python clients don't, so their locks stay held, as in Dask.
    */
   clientLeft(m: SchedulerMachine, { id: client }: ClientState): void {
-    for (const request of this.#byClient.of(client)) this.#leave(m, request);
+    for (const request of this.#byClient.of(client)) this.#release(m, request);
   }
 
   #lengthOf(lock: Key): number {
     return this.#queues.get(lock)?.size ?? 0;
   }
 
-  #stand(request: Request, lock: Key): void {
+  #enqueue(request: Request, lock: Key): void {
     request.locks.add(lock);
     const queue = this.#queues.get(lock);
     if (queue !== undefined) {
@@ -88,7 +88,7 @@ export class MultiLocks implements Extension {
     request.left--;
   }
 
-  #leave(m: SchedulerMachine, request: Request): void {
+  #release(m: SchedulerMachine, request: Request): void {
     if (this.#byId.get(request.id) !== request) return; // already cancelled; this is its late timeout
     this.#byId.delete(request.id);
     this.#byClient.delete(ownerOf(request.id), request);
@@ -99,12 +99,12 @@ export class MultiLocks implements Extension {
       queue.delete(request);
       const [next] = queue;
       if (next === undefined) this.#queues.delete(lock);
-      else if (first === request) this.#take(m, next);
+      else if (first === request) this.#grant(m, next);
     }
   }
 
   /** Grants one lock to a request, and replies if the request now has all that it needs. */
-  #take(m: SchedulerMachine, request: Request): void {
+  #grant(m: SchedulerMachine, request: Request): void {
     if (--request.left > 0 || request.ask === null) return;
     m.reply(request.ask, true);
     request.ask = null;

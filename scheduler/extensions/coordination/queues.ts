@@ -17,13 +17,13 @@ import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import { LATER, RequestError } from "../../state/model/requests.ts";
 import { ByClient } from "./by_client.ts";
-import { EndedEarly } from "./ended_early.ts";
-import { hold, letAllGo, letGo } from "./holder.ts";
+import { CancelledRequests } from "./ended_early.ts";
+import { hold, releaseAllHeld, releaseHeld } from "./holder.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
 import { checkOwner, ownerOf, shown, wait } from "./waiters.ts";
 
 /** A pending `get` request. */
-interface Getting {
+interface PendingGet {
   readonly queue: Queue;
   /** Request id. */
   readonly ask: number;
@@ -42,7 +42,7 @@ interface Item extends HeapItem {
 }
 
 /** An item that was sent to a client, and is not acknowledged yet. */
-interface Sent {
+interface InFlight {
   readonly queue: Queue;
   readonly token: string;
   readonly item: Item;
@@ -50,40 +50,40 @@ interface Sent {
 
 class Queue {
   /** Maximum number of items; 0 for no limit. */
-  readonly most: number;
+  readonly capacity: number;
   /** Reference count: the number of client-side `Queue` objects. */
-  users = 0;
+  refCount = 0;
   /** Items that were never taken out. */
   readonly #fresh = new Fifo<Item>();
   /** Requeued items. They were at the front once, so they are older than all fresh items. */
-  readonly #back = new Heap<Item>((left, right) => left.number < right.number);
+  readonly #requeued = new Heap<Item>((left, right) => left.number < right.number);
   /** Total number of items ever added. */
   #count = 0;
   /** Pending `get` requests, by request id. */
-  readonly getting: Map<number, Getting> = new Map();
+  readonly getting: Map<number, PendingGet> = new Map();
   /** Unacknowledged items, by the token of their request. */
-  readonly sent: Map<string, Sent> = new Map();
+  readonly sent: Map<string, InFlight> = new Map();
   /** `put` requests that wait for free space, by request id. */
   readonly putting: Map<number, Stored> = new Map();
   /** Reference count per task: its entries in the queue, plus those that a reader has not claimed yet. */
   readonly held: Map<Key, number> = new TextMap();
 
-  constructor(most: number) {
-    this.most = most;
+  constructor(capacity: number) {
+    this.capacity = capacity;
   }
 
   /** Number of items. */
   get size(): number {
-    return this.#back.size + this.#fresh.size;
+    return this.#requeued.size + this.#fresh.size;
   }
 
   /** The oldest item. */
   get first(): Item | undefined {
-    return this.#back.peek() ?? this.#fresh.at(0);
+    return this.#requeued.peek() ?? this.#fresh.at(0);
   }
 
   get isFull(): boolean {
-    return this.most > 0 && this.size >= this.most;
+    return this.capacity > 0 && this.size >= this.capacity;
   }
 
   /** Adds an item. */
@@ -93,29 +93,29 @@ class Queue {
 
   /** Takes out the oldest item. */
   shift(): Item | undefined {
-    return this.#back.pop() ?? this.#fresh.shift();
+    return this.#requeued.pop() ?? this.#fresh.shift();
   }
 
   /** Requeues an item that was not delivered, at its original position. */
-  takeBack(item: Item): void {
-    this.#back.push(item);
+  requeue(item: Item): void {
+    this.#requeued.push(item);
   }
 }
 
 /** The queues of a scheduler. */
 export class Queues implements Extension {
   readonly #byName = new TextMap<Key, Queue>();
-  readonly #getting = new ByClient<Getting>();
-  readonly #sent = new ByClient<Sent>();
+  readonly #getting = new ByClient<PendingGet>();
+  readonly #sent = new ByClient<InFlight>();
   readonly #arrivals = new Arrivals();
-  readonly #ended = new EndedEarly();
+  readonly #cancelled = new CancelledRequests();
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
     queue_create: (_m, { name, maxsize }) => {
       let queue = this.#byName.get(name);
       if (queue === undefined) this.#byName.set(name, queue = new Queue(maxsize));
-      queue.users++;
+      queue.refCount++;
       return null;
     },
     queue_put: (m, { name, key, data, timeout, arrival }, ask) => {
@@ -125,7 +125,7 @@ export class Queues implements Extension {
     },
     queue_get: (m, { name, timeout, batch, token }, ask) => {
       const queue = this.#queue(name);
-      if (this.#ended.take(token)) return null; // cancelled before it arrived
+      if (this.#cancelled.take(token)) return null; // cancelled before it arrived
       if (token !== undefined) checkOwner(m, token);
       if (batch === true) return this.#take(m, queue, queue.size);
       if (batch !== false && timeout !== null) {
@@ -134,7 +134,7 @@ export class Queues implements Extension {
           "Cannot get a fixed-size batch from a queue with a timeout",
         );
       }
-      const getting: Getting = { queue, ask, taken: batch === false ? "one" : batch, token };
+      const getting: PendingGet = { queue, ask, taken: batch === false ? "one" : batch, token };
       queue.getting.set(ask, getting);
       if (token !== undefined) this.#getting.add(ownerOf(token), getting);
       this.#serve(m, queue);
@@ -152,13 +152,13 @@ export class Queues implements Extension {
   readonly clientStream: ExtensionHandlers = {
     "queue_release": (m, _cs, { name }) => {
       const queue = this.#byName.get(name);
-      if (queue === undefined || --queue.users > 0) return;
+      if (queue === undefined || --queue.refCount > 0) return;
       this.#byName.delete(name);
-      letAllGo(m, "queue", name);
+      releaseAllHeld(m, "queue", name);
       const closed = new RequestError("RuntimeError", `Queue ${shown(name)} was closed`);
       for (const ask of [...queue.getting.keys(), ...queue.putting.keys()]) m.refuse(ask, closed);
       for (const getting of queue.getting.values()) this.#forget(getting);
-      for (const token of queue.sent.keys()) this.#takeSent(queue, token);
+      for (const token of queue.sent.keys()) this.#takeInFlight(queue, token);
     },
     "queue-get-ended": (m, _cs, { name, token, got }) => {
       const queue = this.#byName.get(name);
@@ -223,14 +223,14 @@ export class Queues implements Extension {
       held?.set(key, count - 1);
     } else {
       held?.delete(key);
-      letGo(m, "queue", name, [key]);
+      releaseHeld(m, "queue", name, [key]);
     }
   }
 
   /** Handles the acknowledgement or cancellation of a `get`. On cancellation, its item is requeued. */
-  #endGet(m: SchedulerMachine, queue: Queue, token: string, isHere: boolean): void {
-    if (isHere) {
-      this.#takeSent(queue, token);
+  #endGet(m: SchedulerMachine, queue: Queue, token: string, wasReceived: boolean): void {
+    if (wasReceived) {
+      this.#takeInFlight(queue, token);
       return;
     }
     if (this.#returnItem(queue, token)) return this.#serve(m, queue);
@@ -238,28 +238,28 @@ export class Queues implements Extension {
       own.queue === queue && own.token === token
     );
     if (waiting !== undefined) return this.#endWait(m, waiting);
-    this.#ended.add(token, m.now);
+    this.#cancelled.add(token, m.now);
   }
 
   /** Ends a pending `get` whose client no longer waits for the reply. */
-  #endWait(m: SchedulerMachine, getting: Getting): void {
+  #endWait(m: SchedulerMachine, getting: PendingGet): void {
     this.#forget(getting);
     m.reply(getting.ask, null);
   }
 
-  #forget(getting: Getting): void {
+  #forget(getting: PendingGet): void {
     getting.queue.getting.delete(getting.ask);
     if (getting.token !== undefined) this.#getting.delete(ownerOf(getting.token), getting);
   }
 
-  #noteSent(sent: Sent): void {
-    this.#takeSent(sent.queue, sent.token); // a peer may use a token twice
+  #addInFlight(sent: InFlight): void {
+    this.#takeInFlight(sent.queue, sent.token); // a peer may use a token twice
     sent.queue.sent.set(sent.token, sent);
     this.#sent.add(ownerOf(sent.token), sent);
   }
 
   /** Removes and returns the unacknowledged item for a token, if there is one. */
-  #takeSent(queue: Queue, token: string): Item | undefined {
+  #takeInFlight(queue: Queue, token: string): Item | undefined {
     const sent = queue.sent.get(token);
     if (sent === undefined) return undefined;
     queue.sent.delete(token);
@@ -269,8 +269,8 @@ export class Queues implements Extension {
 
   /** Requeues the unacknowledged item for a token. Returns whether there was one. */
   #returnItem(queue: Queue, token: string): boolean {
-    const item = this.#takeSent(queue, token);
-    if (item !== undefined) queue.takeBack(item);
+    const item = this.#takeInFlight(queue, token);
+    if (item !== undefined) queue.requeue(item);
     return item !== undefined;
   }
 
@@ -284,7 +284,7 @@ export class Queues implements Extension {
       this.#forget(getting);
       const item = queue.first;
       if (token !== undefined && taken === "one" && item !== undefined) {
-        this.#noteSent({ queue, token, item });
+        this.#addInFlight({ queue, token, item });
       }
       const records = this.#take(m, queue, count);
       m.reply(ask, taken === "one" ? records[0] : records);

@@ -15,7 +15,7 @@ import type { Extension, RequestHandlers } from "../../state/model/extension.ts"
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import { RequestError } from "../../state/model/requests.ts";
 import { ByClient } from "./by_client.ts";
-import { EndedEarly } from "./ended_early.ts";
+import { CancelledRequests } from "./ended_early.ts";
 import { checkOwner, ownerOf, shown, wait } from "./waiters.ts";
 
 /**
@@ -23,10 +23,10 @@ import { checkOwner, ownerOf, shown, wait } from "./waiters.ts";
  * are not enough: the client may have blocked during the first, and its renewal may be in flight during the
  * second.
  */
-const FORGOTTEN_AFTER = 3;
+const MISSED_RENEWALS_MAX = 3;
 
 /** Maximum number of semaphores in metrics. Users may create a lock per file, and each has six metrics. */
-const SHOWN_MAX = 1000;
+const METRICS_MAX = 1000;
 
 interface Lease extends HeapItem {
   readonly semaphore: Semaphore;
@@ -68,7 +68,7 @@ interface Semaphore {
 }
 
 /** Statistics of a semaphore, for metrics. */
-export interface SemaphoreFacts extends Pick<Semaphore, "most" | "acquired" | "released" | "averageWait"> {
+export interface SemaphoreStats extends Pick<Semaphore, "most" | "acquired" | "released" | "averageWait"> {
   /** Name of the semaphore. */
   readonly name: string;
   /** Number of leases currently held. */
@@ -83,10 +83,10 @@ export class Semaphores implements Extension {
   readonly #waiters = new ByClient<Waiter>();
   readonly #leases = new ByClient<Lease>();
   /** All leases, ordered by expiry time. */
-  readonly #byEnd = new Heap<Lease>((left, right) => endOf(left) < endOf(right));
+  readonly #byExpiry = new Heap<Lease>((left, right) => expiryOf(left) < expiryOf(right));
   /** Ids of expired leases that their client has not released yet. */
-  readonly #lapsed = new WeakMap<ClientState, Set<string>>();
-  readonly #ended = new EndedEarly();
+  readonly #expired = new WeakMap<ClientState, Set<string>>();
+  readonly #cancelled = new CancelledRequests();
   /** Lower bound for the next expiry. Not updated on release, to avoid resetting the timer. */
   #deadline = Infinity;
 
@@ -118,7 +118,7 @@ export class Semaphores implements Extension {
       if (semaphore === undefined) {
         throw new RequestError("RuntimeError", `Semaphore or Lock \`${shown(name)}\` not known.`);
       }
-      if (this.#ended.take(id)) return false; // cancelled before it arrived
+      if (this.#cancelled.take(id)) return false; // cancelled before it arrived
       checkOwner(m, id);
       // A repeated request gets the lease that the first one got.
       if (semaphore.leases.has(id) || semaphore.leases.size < semaphore.most) {
@@ -137,7 +137,7 @@ export class Semaphores implements Extension {
     },
     semaphore_release: (m, { name, lease_id: id }) => {
       const semaphore = this.#byName.get(name);
-      if (semaphore === undefined || this.#takeLapsed(m, id)) return null;
+      if (semaphore === undefined || this.#takeExpired(m, id)) return null;
       const lease = semaphore.leases.get(id);
       if (lease === undefined) return this.#withdraw(m, semaphore, id);
       this.#endLease(lease);
@@ -156,7 +156,7 @@ export class Semaphores implements Extension {
         // An expired lease is restored, as in Dask, because its holder is still using it. A released lease is
         // not: the release uses another connection, and can overtake a renewal.
         if (!semaphore.leases.has(id)) {
-          if (ownerOf(id) !== undefined && !this.#takeLapsed(m, id)) continue;
+          if (ownerOf(id) !== undefined && !this.#takeExpired(m, id)) continue;
           if (semaphore.leases.size >= semaphore.most) {
             m.tell({ event: "semaphore-overbooked", name, lease: id });
           }
@@ -165,8 +165,8 @@ export class Semaphores implements Extension {
       }
       return hadEnded;
     },
-    semaphore_facts: (): SemaphoreFacts[] =>
-      this.#shown().map(([name, { leases, waiting, ...facts }]) => {
+    semaphore_facts: (): SemaphoreStats[] =>
+      this.#forMetrics().map(([name, { leases, waiting, ...facts }]) => {
         const { most, acquired, released, averageWait } = facts;
         const [active, pending] = [leases.size, waiting.size];
         return { name: keyText(name), most, acquired, released, averageWait, active, pending };
@@ -186,10 +186,10 @@ export class Semaphores implements Extension {
   };
 
   /** Returns the semaphores to report in metrics: held ones first, then the newest. */
-  #shown(): (readonly [Key, Semaphore])[] {
+  #forMetrics(): (readonly [Key, Semaphore])[] {
     const newest = [...this.#byName].reverse();
     const withLeases = (has: boolean) => newest.filter(([, { leases }]) => leases.size > 0 === has);
-    return withLeases(true).concat(withLeases(false)).slice(0, SHOWN_MAX);
+    return withLeases(true).concat(withLeases(false)).slice(0, METRICS_MAX);
   }
 
   /**
@@ -219,19 +219,19 @@ export class Semaphores implements Extension {
   /** Expires the leases that were not renewed in time. */
   tick(m: SchedulerMachine): void {
     const due: Lease[] = [];
-    while (endOf(this.#byEnd.peek()) <= m.now) due.push(this.#byEnd.pop() as Lease);
+    while (expiryOf(this.#byExpiry.peek()) <= m.now) due.push(this.#byExpiry.pop() as Lease);
     for (const lease of due) {
-      if (prolong(m, lease)) this.#byEnd.push(lease);
-      else this.#lapse(lease);
+      if (extendLease(m, lease)) this.#byExpiry.push(lease);
+      else this.#expire(lease);
     }
     for (const { semaphore } of due) this.#serve(m, semaphore);
-    this.#deadline = endOf(this.#byEnd.peek());
+    this.#deadline = expiryOf(this.#byExpiry.peek());
   }
 
   /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
     this.#deadline -= seconds;
-    for (const lease of this.#byEnd.values()) lease.since -= seconds;
+    for (const lease of this.#byExpiry.values()) lease.since -= seconds;
   }
 
   /** Cancels an acquire request that is pending or still in flight, so that it gets no lease. */
@@ -240,7 +240,7 @@ export class Semaphores implements Extension {
     if (client === undefined) return null;
     const waiter = this.#waiters.of(client).find((own) => own.semaphore === semaphore && own.id === id);
     if (waiter === undefined) {
-      this.#ended.add(id, m.now);
+      this.#cancelled.add(id, m.now);
     } else {
       this.#endWait(waiter);
       m.reply(waiter.ask, false);
@@ -256,19 +256,21 @@ export class Semaphores implements Extension {
   #endLease(lease: Lease): void {
     lease.semaphore.leases.delete(lease.id);
     this.#leases.delete(ownerOf(lease.id), lease);
-    this.#byEnd.remove(lease);
+    this.#byExpiry.remove(lease);
   }
 
-  #lapse(lease: Lease): void {
+  #expire(lease: Lease): void {
     this.#endLease(lease);
     const { id, owner } = lease;
-    if (owner !== undefined) this.#lapsed.set(owner, (this.#lapsed.get(owner) ?? new Set<string>()).add(id));
+    if (owner !== undefined) {
+      this.#expired.set(owner, (this.#expired.get(owner) ?? new Set<string>()).add(id));
+    }
   }
 
   /** Returns whether a connected client's lease has expired, and clears that record. */
-  #takeLapsed(m: SchedulerMachine, id: string): boolean {
+  #takeExpired(m: SchedulerMachine, id: string): boolean {
     const owner = clientOf(m, id);
-    return owner !== undefined && this.#lapsed.get(owner)?.delete(id) === true;
+    return owner !== undefined && this.#expired.get(owner)?.delete(id) === true;
   }
 
   #renew(m: SchedulerMachine, semaphore: Semaphore, id: string): void {
@@ -278,13 +280,13 @@ export class Semaphores implements Extension {
       semaphore.leases.set(id, lease);
       this.#leases.add(ownerOf(id), lease);
     } else {
-      this.#byEnd.remove(lease);
+      this.#byExpiry.remove(lease);
       lease.since = m.now;
       lease.missed = 0;
     }
     lease.owner ??= clientOf(m, id);
-    this.#byEnd.push(lease);
-    this.#deadline = Math.min(this.#deadline, endOf(lease));
+    this.#byExpiry.push(lease);
+    this.#deadline = Math.min(this.#deadline, expiryOf(lease));
   }
 
   /** Grants free leases to pending requests, in order. */
@@ -300,7 +302,7 @@ export class Semaphores implements Extension {
 }
 
 /** Returns the expiry time of a lease; `Infinity` if it has no timeout, or is undefined. */
-function endOf(lease: Lease | undefined): number {
+function expiryOf(lease: Lease | undefined): number {
   return lease === undefined ? Infinity : lease.since + (lease.semaphore.leaseSeconds ?? Infinity);
 }
 
@@ -311,16 +313,16 @@ function clientOf(m: SchedulerMachine, id: string): ClientState | undefined {
 }
 
 /** Extends a lease if its client may be too busy to renew it, or may reconnect. Returns whether it did. */
-function prolong(m: SchedulerMachine, lease: Lease): boolean {
+function extendLease(m: SchedulerMachine, lease: Lease): boolean {
   const { owner } = lease;
   if (owner === undefined || owner.hasLeft) return false;
   if (owner.awayUntil !== null) {
     lease.since = owner.awaySince; // the last period started when the connection broke
-    return m.now < endOf(lease);
+    return m.now < expiryOf(lease);
   }
   if (owner.lastSeen > lease.since) lease.missed++;
   lease.since = m.now;
-  return lease.missed < FORGOTTEN_AFTER;
+  return lease.missed < MISSED_RENEWALS_MAX;
 }
 
 /** Counts an acquired lease, and adds its wait time to the moving average. */

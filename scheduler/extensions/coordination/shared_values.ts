@@ -10,7 +10,7 @@ import type { Key } from "../../../protocol/messages/types/common.ts";
 import type { SharedRecord } from "../../../protocol/messages/requests/coordination.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import { RequestError } from "../../state/model/requests.ts";
-import { goOn, kept, shown, wait } from "./waiters.ts";
+import { kept, resumeRequest, shown, wait } from "./waiters.ts";
 
 /** A stored value: the key of a task, or plain data. */
 export type Stored = { readonly key: Key } | { readonly data: unknown };
@@ -61,7 +61,7 @@ export class Arrivals {
   arrived(m: SchedulerMachine, keys: readonly Key[]): void {
     for (const key of keys) {
       for (const [ask, go] of this.#waiting.get(key) ?? []) {
-        goOn(m, ask, go);
+        resumeRequest(m, ask, go);
       }
       this.#waiting.delete(key);
     }

@@ -28,7 +28,7 @@ export class TopicLog {
   /** Ordered from least to most recently written. */
   readonly #topics = new KeyTable<string, Topic>();
   /** Topics that are dropped before all others. */
-  readonly #givingWay = new KeyTable<string, Topic>();
+  readonly #evictFirst = new KeyTable<string, Topic>();
   #bytes = 0;
 
   /** The events of a topic, oldest first. */
@@ -54,25 +54,25 @@ export class TopicLog {
       while (topic.events.length > EVENTS_MAX || topic.bytes > TOPIC_BYTES_MAX) this.#dropFirst(topic);
       this.#topics.delete(name); // move to the end
       this.#topics.set(name, topic);
-      this.#givingWay.delete(name);
+      this.#evictFirst.delete(name);
     }
     while (this.#topics.size > TOPICS_MAX || this.#bytes > BYTES_MAX) {
-      const [first] = (this.#givingWay.size > 0 ? this.#givingWay : this.#topics).keys();
+      const [first] = (this.#evictFirst.size > 0 ? this.#evictFirst : this.#topics).keys();
       this.delete(first as string);
     }
   }
 
   /** Marks a topic to be evicted first when space is needed. Its next event clears the mark. */
-  giveWay(name: string): void {
+  evictFirst(name: string): void {
     const topic = this.#topics.get(name);
-    if (topic !== undefined) this.#givingWay.set(name, topic);
+    if (topic !== undefined) this.#evictFirst.set(name, topic);
   }
 
   /** Forgets a topic. */
   delete(name: string): void {
     this.#bytes -= this.#topics.get(name)?.bytes ?? 0;
     this.#topics.delete(name);
-    this.#givingWay.delete(name);
+    this.#evictFirst.delete(name);
   }
 
   #dropFirst(topic: Topic): void {

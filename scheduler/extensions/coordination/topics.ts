@@ -31,9 +31,9 @@ export class Topics implements Extension {
   readonly #subscribers = new TextMap<string, Map<ClientState, Subscriber>>();
   readonly #subscriptions = new Map<ClientState, Set<string>>();
   /** Workers that forward their tasks' console output, because a client subscribed to it. */
-  readonly #telling = new Set<WorkerState>();
+  readonly #forwarding = new Set<WorkerState>();
   /** Cleanup times for the topics of clients and workers that left, earliest first. */
-  readonly #leaving = new KeyTable<string, number>();
+  readonly #cleanups = new KeyTable<string, number>();
   readonly #cleanupDelay: number;
 
   /** @param cleanupDelay Seconds until the events of a client or worker that left are forgotten. */
@@ -63,7 +63,7 @@ export class Topics implements Extension {
       const subscribers = this.#subscribers.get(topic) ?? new Map<ClientState, Subscriber>();
       const before = subscribers.get(cs);
       this.#subscribers.set(topic, subscribers.set(cs, { events: before?.events ?? 0, returns: cs.returns }));
-      if (topic === CONSOLE_TOPIC) { for (const ws of m.workers.values()) this.#hear(m, ws); }
+      if (topic === CONSOLE_TOPIC) { for (const ws of m.workers.values()) this.#forwardConsole(m, ws); }
       const isBack = before !== undefined && before.returns < cs.returns; // otherwise it missed no events
       if (!isBack || heard === undefined || heard >= before.events) return;
       const missed = before.events - heard;
@@ -75,40 +75,40 @@ export class Topics implements Extension {
   };
 
   /** Asks a Deno worker to forward its tasks' console output. */
-  #hear(m: SchedulerMachine, ws: WorkerState): void {
-    if (ws.pool.runtime !== "deno" || this.#telling.has(ws)) return;
-    this.#telling.add(ws);
+  #forwardConsole(m: SchedulerMachine, ws: WorkerState): void {
+    if (ws.pool.runtime !== "deno" || this.#forwarding.has(ws)) return;
+    this.#forwarding.add(ws);
     m.outbox.tellWorker(ws, { op: "tell-console", wanted: true });
   }
 
   /** Enables console forwarding on a worker that joined after the subscription, before its first task. */
   taskPlaced(m: SchedulerMachine, _ts: TaskState, ws: WorkerState): void { // hot: per task
-    if (this.#subscribers.size > 0 && this.#subscribers.has(CONSOLE_TOPIC)) this.#hear(m, ws);
+    if (this.#subscribers.size > 0 && this.#subscribers.has(CONSOLE_TOPIC)) this.#forwardConsole(m, ws);
   }
 
   /** Forgets a worker. */
   workerLeft(m: SchedulerMachine, ws: WorkerState): void {
-    this.#telling.delete(ws);
-    this.#leave(m, ws.address);
+    this.#forwarding.delete(ws);
+    this.#scheduleCleanup(m, ws.address);
   }
 
-  #leave(m: SchedulerMachine, topic: string): void {
-    this.#leaving.delete(topic); // move to the end
-    this.#leaving.set(topic, m.now + this.#cleanupDelay);
+  #scheduleCleanup(m: SchedulerMachine, topic: string): void {
+    this.#cleanups.delete(topic); // move to the end
+    this.#cleanups.set(topic, m.now + this.#cleanupDelay);
   }
 
   /** Time of the next topic cleanup. */
   get deadline(): number { // hot: per batch
-    if (this.#leaving.size === 0) return Infinity;
-    const [first = Infinity] = this.#leaving.values();
+    if (this.#cleanups.size === 0) return Infinity;
+    const [first = Infinity] = this.#cleanups.values();
     return first;
   }
 
   /** Forgets the topics of clients and workers that have not come back. */
   tick(m: SchedulerMachine): void {
-    for (const [topic, due] of this.#leaving) {
+    for (const [topic, due] of this.#cleanups) {
       if (due > m.now) return;
-      this.#leaving.delete(topic);
+      this.#cleanups.delete(topic);
       const isBack = m.workers.has(topic as Address) || m.clients.has(topic as ClientId);
       if (!isBack) this.#log.delete(topic);
     }
@@ -116,7 +116,7 @@ export class Topics implements Extension {
 
   /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
-    for (const [topic, due] of this.#leaving) this.#leaving.set(topic, due - seconds);
+    for (const [topic, due] of this.#cleanups) this.#cleanups.set(topic, due - seconds);
   }
 
   /** Adds an event to topics, and sends it to their subscribers. */
@@ -135,8 +135,8 @@ export class Topics implements Extension {
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
     for (const topic of this.#subscriptions.get(cs) ?? []) this.#unsubscribe(m, topic, cs);
     if (cs.mayOnlyLook) return; // a read-only client has no topic of its own
-    this.#leave(m, cs.id);
-    this.#log.giveWay(cs.id); // each task that submits tasks may be a client
+    this.#scheduleCleanup(m, cs.id);
+    this.#log.evictFirst(cs.id); // each task that submits tasks may be a client
   }
 
   #unsubscribe(m: SchedulerMachine, topic: string, cs: ClientState): void {
@@ -148,7 +148,7 @@ export class Topics implements Extension {
     if (subscribers?.size !== 0) return;
     this.#subscribers.delete(topic);
     if (topic !== CONSOLE_TOPIC) return;
-    for (const ws of this.#telling) m.outbox.tellWorker(ws, { op: "tell-console", wanted: false });
-    this.#telling.clear();
+    for (const ws of this.#forwarding) m.outbox.tellWorker(ws, { op: "tell-console", wanted: false });
+    this.#forwarding.clear();
   }
 }

@@ -13,7 +13,7 @@ import { State, type TaskState } from "../../state/model/task_state.ts";
 import { holdAs } from "./holder.ts";
 
 /** Keeps fire-and-forget tasks alive until they finish or fail. */
-export class Unattended implements Extension {
+export class FireAndForget implements Extension {
   readonly #tasks = new Set<TaskState>();
 
   /** Handlers of clients' messages, by operation. */

@@ -12,8 +12,8 @@ import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import { RequestError } from "../../state/model/requests.ts";
 import { ByClient } from "./by_client.ts";
-import { EndedEarly } from "./ended_early.ts";
-import { hold, letAllGo, letGo } from "./holder.ts";
+import { CancelledRequests } from "./ended_early.ts";
+import { hold, releaseAllHeld, releaseHeld } from "./holder.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
 import { wait } from "./waiters.ts";
 
@@ -25,7 +25,7 @@ interface Reader {
 }
 
 /** A task that a client has read from a variable, but has not claimed yet. */
-interface Reading {
+interface UnclaimedRead {
   readonly name: Key;
   readonly token: string;
   readonly key: Key;
@@ -35,7 +35,7 @@ interface Reading {
 class Variable {
   value: Stored | null = null;
   /** Unclaimed reads, by token. */
-  readonly readings: Map<string, Reading> = new TextMap();
+  readonly readings: Map<string, UnclaimedRead> = new TextMap();
   /** Requests that wait for a value, by request id. */
   readonly waiting: Map<number, Reader> = new Map();
 }
@@ -43,9 +43,9 @@ class Variable {
 /** The variables of a scheduler. */
 export class Variables implements Extension {
   readonly #byName = new TextMap<Key, Variable>();
-  readonly #readings = new ByClient<Reading>();
+  readonly #readings = new ByClient<UnclaimedRead>();
   readonly #arrivals = new Arrivals();
-  readonly #ended = new EndedEarly();
+  readonly #cancelled = new CancelledRequests();
   #tokens = 0;
 
   /** Handlers of requests, by operation. */
@@ -70,17 +70,17 @@ export class Variables implements Extension {
   readonly clientStream: ExtensionHandlers = {
     "variable-future-received-confirm": (m, cs, { name, key, token }) => {
       desireKeys(m, cs, [key]);
-      this.#endReading(m, name, token);
+      this.#endRead(m, name, token);
     },
     "variable-get-ended": (m, _cs, { name, token }) => {
-      if (!this.#endReading(m, name, token)) this.#ended.add(token, m.now);
+      if (!this.#endRead(m, name, token)) this.#cancelled.add(token, m.now);
     },
     "variable_delete": (m, _cs, { name }) => {
       const variable = this.#byName.get(name);
       if (variable === undefined) return;
       const old = variable.value;
       variable.value = null;
-      this.#letGoUnread(m, name, variable, old !== null && "key" in old ? old.key : null);
+      this.#releaseIfUnread(m, name, variable, old !== null && "key" in old ? old.key : null);
     },
   };
 
@@ -91,17 +91,17 @@ export class Variables implements Extension {
 
   /** Releases the tasks that the client read but did not claim. */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
-    for (const { name, token } of this.#readings.of(cs.id)) this.#endReading(m, name, token);
+    for (const { name, token } of this.#readings.of(cs.id)) this.#endRead(m, name, token);
   }
 
   /** Ends an unclaimed read. Returns whether the token had one. */
-  #endReading(m: SchedulerMachine, name: Key, token: string): boolean {
+  #endRead(m: SchedulerMachine, name: Key, token: string): boolean {
     const variable = this.#byName.get(name);
     const reading = variable?.readings.get(token);
     if (variable === undefined || reading === undefined) return false;
     variable.readings.delete(token);
     this.#readings.delete(reading.client, reading);
-    this.#letGoUnread(m, name, variable, reading.key);
+    this.#releaseIfUnread(m, name, variable, reading.key);
     return true;
   }
 
@@ -120,7 +120,7 @@ export class Variables implements Extension {
     const old = variable.value;
     variable.value = value;
     if ("key" in value) hold(m, "variable", name, [value.key]);
-    if (old !== null && "key" in old) this.#letGoUnread(m, name, variable, old.key);
+    if (old !== null && "key" in old) this.#releaseIfUnread(m, name, variable, old.key);
     for (const [ask, reader] of variable.waiting) m.reply(ask, this.#read(m, name, value, reader));
     variable.waiting.clear();
     return null;
@@ -128,10 +128,10 @@ export class Variables implements Extension {
 
   #read(m: SchedulerMachine, name: Key, value: Stored, reader: Reader): unknown {
     const record = recordOf(m, value);
-    if (record.type !== "Future" || this.#ended.take(reader.token)) return record;
+    if (record.type !== "Future" || this.#cancelled.take(reader.token)) return record;
     if (reader.token !== undefined && !m.clients.has(reader.client)) return record; // nobody would confirm it
     const { client, token = `${client}-${this.#tokens++}` } = reader;
-    this.#endReading(m, name, token); // in case the request is a retry
+    this.#endRead(m, name, token); // in case the request is a retry
     const reading = { name, token, key: record.value, client };
     this.#variable(name).readings.set(token, reading);
     this.#readings.add(client, reading);
@@ -142,14 +142,14 @@ export class Variables implements Extension {
    * Releases a task that is no longer the variable's value, unless it has an unclaimed read. A deleted
    * variable is removed when its last read ends.
    */
-  #letGoUnread(m: SchedulerMachine, name: Key, variable: Variable, key: Key | null): void {
+  #releaseIfUnread(m: SchedulerMachine, name: Key, variable: Variable, key: Key | null): void {
     const { value, readings } = variable;
     if (value === null && readings.size === 0) {
-      letAllGo(m, "variable", name);
+      releaseAllHeld(m, "variable", name);
       return this.#dropEmpty(name, variable);
     }
     if (key === null || (value !== null && "key" in value && value.key === key)) return;
     if (readings.values().some((reading) => reading.key === key)) return;
-    letGo(m, "variable", name, [key]);
+    releaseHeld(m, "variable", name, [key]);
   }
 }

@@ -16,7 +16,7 @@ export function wait(m: SchedulerMachine, ask: number, seconds: number | null, g
 }
 
 /** Answers a deferred request with the result of `go`, or with the error that it throws. */
-export function goOn(m: SchedulerMachine, ask: number, go: () => unknown): void {
+export function resumeRequest(m: SchedulerMachine, ask: number, go: () => unknown): void {
   m.requests.end(ask);
   try {
     const reply = go();

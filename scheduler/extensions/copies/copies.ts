@@ -22,14 +22,14 @@ import { loseCopy } from "../../state/handlers/worker_stimuli.ts";
 import { planMoves, type RebalanceLimits } from "./rebalance.ts";
 
 /** Base timeout: seconds without a new replica after which a request fails. */
-const PATIENCE = 30;
+const TIMEOUT_SECONDS = 30;
 /** Additional seconds per MB of the largest result. A holder shares its bandwidth among many receivers. */
-const PATIENCE_PER_MB = 1;
+const TIMEOUT_SECONDS_PER_MB = 1;
 /** A job with more missing replicas than this is scanned in full only on retries, not on every change. */
-const FEW = 1000;
+const FULL_SCAN_MAX = 1000;
 
 /** The transfers of one `replicate` or `rebalance` request. */
-interface Order {
+interface CopyJob {
   readonly ask: number;
   /** For each result, the workers that still have to fetch it. */
   readonly receivers: Map<TaskState, Set<WorkerState>>;
@@ -44,7 +44,7 @@ interface Order {
   /** Results to check in the next scan: their last replica arrived, or a receiver failed. */
   readonly tried: Set<TaskState>;
   /** Seconds to wait for the next replica; scaled to the largest result. */
-  readonly patience: number;
+  readonly timeout: number;
   /** Deadline for the next replica, in seconds since the epoch. */
   until: number;
   /** When to repeat the fetch commands for missing replicas. */
@@ -54,12 +54,12 @@ interface Order {
 }
 
 /** Handles `replicate` and `rebalance`. */
-export class Copies implements Extension {
-  readonly #orders = new Map<number, Order>();
+export class Replication implements Extension {
+  readonly #jobs = new Map<number, CopyJob>();
   /**
    * Bytes that open jobs have assigned to each worker, so that concurrent requests choose different workers.
    */
-  readonly #coming = new Map<WorkerState, number>();
+  readonly #incomingBytes = new Map<WorkerState, number>();
   readonly #limits: RebalanceLimits;
 
   /** @param limits Memory thresholds for `rebalance`. */
@@ -79,29 +79,32 @@ export class Copies implements Extension {
       const receivers = new Map<TaskState, Set<WorkerState>>();
       const pools = m.pools.map((pool) => {
         const members = workers.values().filter((ws) => ws.pool === pool);
-        return { pool, candidates: new Receivers(members, (ws) => ws.nbytes + (this.#coming.get(ws) ?? 0)) };
+        return {
+          pool,
+          candidates: new Receivers(members, (ws) => ws.nbytes + (this.#incomingBytes.get(ws) ?? 0)),
+        };
       });
       for (const ts of new Set(tasks as TaskState[])) {
         const holders = [...ts.whoHas].filter((ws) => workers.has(ws));
         if (holders.length > count && isDeleting) drop(m, ts, holders.sort(byLoad).slice(count));
-        const [maker] = ts.whoHas; // prefer receivers with the holder's runtime
+        const [holder] = ts.whoHas; // prefer receivers with the holder's runtime
         const chosen = new Set<WorkerState>();
         const fits = (ws: WorkerState) => workers.has(ws) && !ts.whoHas.has(ws) && !chosen.has(ws);
         const lacking = () => count - holders.length - chosen.size;
-        for (const order of this.#orders.values()) { // first count the workers that are already fetching it
+        for (const job of this.#jobs.values()) { // first count the workers that are already fetching it
           if (lacking() <= 0) break;
-          if (order.senders.has(ts)) continue; // a move adds no replica
-          for (const ws of order.receivers.get(ts) ?? []) if (lacking() > 0 && fits(ws)) chosen.add(ws);
+          if (job.senders.has(ts)) continue; // a move adds no replica
+          for (const ws of job.receivers.get(ts) ?? []) if (lacking() > 0 && fits(ws)) chosen.add(ws);
         }
         const ownFirst = pools.toSorted((a, b) =>
-          Number(b.pool === maker?.pool) - Number(a.pool === maker?.pool)
+          Number(b.pool === holder?.pool) - Number(a.pool === holder?.pool)
         );
         for (const { candidates } of ownFirst) {
           for (const ws of candidates.choose(lacking(), ts.size, fits)) chosen.add(ws);
         }
         if (chosen.size > 0) receivers.set(ts, chosen);
       }
-      return this.#order(m, ask, { receivers, senders: new Map() }, null);
+      return this.#startJob(m, ask, { receivers, senders: new Map() }, null);
     },
     rebalance: (m, { keys, workers: names }, ask) => {
       const lost = (keys ?? []).filter((key) => m.tasks.get(key)?.state !== State.MEMORY);
@@ -113,60 +116,60 @@ export class Copies implements Extension {
         receivers.set(task, (receivers.get(task) ?? new Set()).add(to));
         senders.set(task, (senders.get(task) ?? new Set()).add(from));
       }
-      return this.#order(m, ask, { receivers, senders }, { status: "OK" });
+      return this.#startJob(m, ask, { receivers, senders }, { status: "OK" });
     },
   };
 
   /** Time of the next retry. */
   get deadline(): number {
     let next = Infinity;
-    for (const { renewal } of this.#orders.values()) next = Math.min(next, renewal.at);
+    for (const { renewal } of this.#jobs.values()) next = Math.min(next, renewal.at);
     return next;
   }
 
   /** Requests missing replicas again, and fails the jobs that have timed out. */
   tick(m: SchedulerMachine): void {
-    for (const order of this.#orders.values()) {
-      if (m.now < order.renewal.at) continue;
-      this.#look(m, order, order.receivers.keys()); // a worker may have left since the last scan
-      if (!this.#orders.has(order.ask)) continue;
-      if (m.now >= order.until) this.#end(m, order);
-      else if (order.renewal.renew(m.now, countMissing(order))) request(m, order);
+    for (const job of this.#jobs.values()) {
+      if (m.now < job.renewal.at) continue;
+      this.#scan(m, job, job.receivers.keys()); // a worker may have left since the last scan
+      if (!this.#jobs.has(job.ask)) continue;
+      if (m.now >= job.until) this.#end(m, job);
+      else if (job.renewal.renew(m.now, countMissing(job))) request(m, job);
     }
   }
 
   /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
-    for (const order of this.#orders.values()) {
-      order.renewal.at -= seconds;
-      order.until -= seconds;
+    for (const job of this.#jobs.values()) {
+      job.renewal.at -= seconds;
+      job.until -= seconds;
     }
   }
 
   /** See {@linkcode Extension.isToFetch}. */
   isToFetch(ts: TaskState, ws: WorkerState): boolean {
-    return this.#orders.values().some(({ receivers }) => receivers.get(ts)?.has(ws) === true);
+    return this.#jobs.values().some(({ receivers }) => receivers.get(ts)?.has(ws) === true);
   }
 
   /** See {@linkcode Extension.copying}. */
   copying(): Iterable<TaskState> {
-    return this.#orders.values().flatMap(({ receivers }) => receivers.keys());
+    return this.#jobs.values().flatMap(({ receivers }) => receivers.keys());
   }
 
   /** See {@linkcode Extension.fetched}. */
   fetched(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per copy
-    if (this.#orders.size === 0) return;
-    for (const order of this.#orders.values()) {
-      const receivers = order.receivers.get(ts);
+    if (this.#jobs.size === 0) return;
+    for (const job of this.#jobs.values()) {
+      const receivers = job.receivers.get(ts);
       if (receivers === undefined) continue;
-      if (receivers.delete(ws)) order.until = m.now + order.patience;
-      if (receivers.size === 0 || order.refused.has(ts)) order.tried.add(ts);
+      if (receivers.delete(ws)) job.until = m.now + job.timeout;
+      if (receivers.size === 0 || job.refused.has(ts)) job.tried.add(ts);
     }
   }
 
   /** See {@linkcode Extension.notFetched}. */
   notFetched(ts: TaskState, ws: WorkerState): void {
-    for (const { receivers, refused, tried } of this.#orders.values()) {
+    for (const { receivers, refused, tried } of this.#jobs.values()) {
       if (receivers.get(ts)?.has(ws) !== true) continue;
       refused.set(ts, (refused.get(ts) ?? new Set()).add(ws));
       tried.add(ts);
@@ -175,25 +178,25 @@ export class Copies implements Extension {
 
   /** Finishes the jobs whose transfers are complete. */
   copiesChanged(m: SchedulerMachine): void {
-    for (const order of this.#orders.values()) {
-      const isFew = order.receivers.size <= FEW && countMissing(order) <= FEW;
-      this.#look(m, order, isFew ? order.receivers.keys() : order.tried);
+    for (const job of this.#jobs.values()) {
+      const isFew = job.receivers.size <= FULL_SCAN_MAX && countMissing(job) <= FULL_SCAN_MAX;
+      this.#scan(m, job, isFew ? job.receivers.keys() : job.tried);
     }
   }
 
-  #order(
+  #startJob(
     m: SchedulerMachine,
     ask: number,
-    { receivers, senders }: Pick<Order, "receivers" | "senders">,
-    success: Order["success"],
+    { receivers, senders }: Pick<CopyJob, "receivers" | "senders">,
+    success: CopyJob["success"],
   ): unknown {
     if (receivers.size === 0) return success;
     const largest = receivers.keys().reduce((most, { size }) => Math.max(most, size), 0);
-    const patience = PATIENCE + Math.floor(PATIENCE_PER_MB * largest / 1e6);
+    const timeout = TIMEOUT_SECONDS + Math.floor(TIMEOUT_SECONDS_PER_MB * largest / 1e6);
     const bytes = new Map<WorkerState, number>();
     for (const [ts, workers] of receivers) for (const ws of workers) addBytes(bytes, ws, ts.size);
-    for (const [ws, amount] of bytes) addBytes(this.#coming, ws, amount);
-    const order: Order = {
+    for (const [ws, amount] of bytes) addBytes(this.#incomingBytes, ws, amount);
+    const job: CopyJob = {
       ask,
       receivers,
       bytes,
@@ -201,51 +204,51 @@ export class Copies implements Extension {
       refused: new Map(),
       failed: new Map(),
       tried: new Set(),
-      patience,
-      until: m.now + patience,
+      timeout,
+      until: m.now + timeout,
       renewal: Renewal.after(m.now),
       success,
     };
-    this.#orders.set(ask, order);
+    this.#jobs.set(ask, job);
     m.extensions.logEvent(m, ["all"], {
       "action": senders.size > 0 ? "rebalance" : "replicate",
       "key-count": receivers.size,
     });
     m.requests.add(ask, Infinity, () => this.#forget(ask));
-    request(m, order);
+    request(m, job);
     return LATER;
   }
 
-  #look(m: SchedulerMachine, order: Order, tasks: Iterable<TaskState>): void {
+  #scan(m: SchedulerMachine, job: CopyJob, tasks: Iterable<TaskState>): void {
     for (const ts of tasks) {
-      const receivers = order.receivers.get(ts) as Set<WorkerState>;
+      const receivers = job.receivers.get(ts) as Set<WorkerState>;
       for (const ws of receivers) {
-        if (ts.whoHas.has(ws)) order.until = m.now + order.patience;
+        if (ts.whoHas.has(ws)) job.until = m.now + job.timeout;
         if (ts.whoHas.has(ws) || m.workers.get(ws.address) !== ws) receivers.delete(ws);
       }
       const isThere = receivers.size === 0;
-      if (isThere) drop(m, ts, [...order.senders.get(ts) ?? []].filter((ws) => ts.whoHas.has(ws)));
+      if (isThere) drop(m, ts, [...job.senders.get(ts) ?? []].filter((ws) => ts.whoHas.has(ws)));
       const isGone = ts.state !== State.MEMORY;
-      const reason = isGone ? whyGone(order) : whyStuck(m, ts, receivers, order.refused.get(ts));
-      if (reason !== undefined) order.failed.set(ts, reason);
-      if (isThere || isGone || reason !== undefined) order.receivers.delete(ts);
+      const reason = isGone ? whyGone(job) : whyStuck(m, ts, receivers, job.refused.get(ts));
+      if (reason !== undefined) job.failed.set(ts, reason);
+      if (isThere || isGone || reason !== undefined) job.receivers.delete(ts);
     }
-    order.tried.clear();
-    if (order.receivers.size === 0) this.#end(m, order);
+    job.tried.clear();
+    if (job.receivers.size === 0) this.#end(m, job);
   }
 
-  #end(m: SchedulerMachine, { ask, receivers, failed, patience, success }: Order): void {
+  #end(m: SchedulerMachine, { ask, receivers, failed, timeout, success }: CopyJob): void {
     this.#forget(ask);
     const keys = [...failed.keys(), ...receivers.keys()].map(({ key }) => key);
-    const late = `no replica arrived within ${patience} s. See the logs of the workers, or try again`;
+    const late = `no replica arrived within ${timeout} s. See the logs of the workers, or try again`;
     const [reason = late] = failed.values();
     m.reply(ask, keys.length === 0 ? success : { ...failure(keys), reason });
   }
 
   #forget(ask: number): void {
-    for (const [ws, amount] of this.#orders.get(ask)?.bytes ?? []) addBytes(this.#coming, ws, -amount);
-    this.#orders.delete(ask);
-    if (this.#orders.size === 0) this.#coming.clear(); // resets rounding errors from huge sizes
+    for (const [ws, amount] of this.#jobs.get(ask)?.bytes ?? []) addBytes(this.#incomingBytes, ws, -amount);
+    this.#jobs.delete(ask);
+    if (this.#jobs.size === 0) this.#incomingBytes.clear(); // resets rounding errors from huge sizes
   }
 }
 
@@ -258,7 +261,7 @@ function addBytes(byWorker: Map<WorkerState, number>, ws: WorkerState, amount: n
 /**
  * Returns the failure reason for a result that is no longer in memory. For `rebalance` that is no failure.
  */
-function whyGone({ senders }: Order): string | undefined {
+function whyGone({ senders }: CopyJob): string | undefined {
   return senders.size > 0
     ? undefined
     : "they were lost with a worker, or released, before their copies were made";
@@ -284,13 +287,13 @@ function failure(keys: readonly Key[]): CopyReply {
   return { status: "partial-fail", keys };
 }
 
-function countMissing({ receivers }: Order): number {
+function countMissing({ receivers }: CopyJob): number {
   return receivers.values().reduce((count, { size }) => count + size, 0);
 }
 
-function request(m: SchedulerMachine, order: Order): void {
+function request(m: SchedulerMachine, job: CopyJob): void {
   const requests = new CopyRequests();
-  for (const [ts, workers] of order.receivers) {
+  for (const [ts, workers] of job.receivers) {
     if (ts.state !== State.MEMORY) continue;
     for (const ws of workers) requests.add(ws, ts);
   }

@@ -38,9 +38,9 @@ export interface Move {
 interface Balance {
   readonly ws: WorkerState;
   /** Bytes to send or receive until the worker is at the mean. */
-  most: number;
+  maxBytes: number;
   /** Bytes to send or receive until the worker is within half the gap of the mean. */
-  least: number;
+  minBytes: number;
 }
 
 interface Sender extends Balance, HeapItem {
@@ -56,26 +56,26 @@ export function planMoves(
 ): Move[] {
   const used = workers.map((ws) => memoryUsed(ws, limits.measure));
   const mean = Math.floor(sum(used, (bytes) => bytes) / Math.max(workers.length, 1));
-  const senders = new Heap<Sender>((left, right) => left.most > right.most);
+  const senders = new Heap<Sender>((left, right) => left.maxBytes > right.maxBytes);
   const recipients: Balance[] = [];
   for (const [i, ws] of workers.entries()) {
     const [nbytes = 0, limit] = [used[i], ws.memoryLimit];
     const half = Math.floor(limits.gap / 2 * limit);
     if (ws.hasWhat.size > 0 && nbytes >= mean + half && nbytes >= limits.senderMin * limit) {
       const left = Iterator.from(ws.hasWhat).filter(({ key }) => movable === null || movable.has(key));
-      senders.push({ heapIndex: -1, ws, most: nbytes - mean, least: nbytes - mean - half, left });
+      senders.push({ heapIndex: -1, ws, maxBytes: nbytes - mean, minBytes: nbytes - mean - half, left });
     } else if (nbytes < mean - half && (limit === 0 || nbytes < limits.recipientMax * limit)) {
-      recipients.push({ ws, most: mean - nbytes, least: mean - nbytes - half });
+      recipients.push({ ws, maxBytes: mean - nbytes, minBytes: mean - nbytes - half });
     }
   }
   const moves: Move[] = [];
-  recipients.sort((left, right) => right.most - left.most);
+  recipients.sort((left, right) => right.maxBytes - left.maxBytes);
   // Always take from the fullest sender: recipients may fill up before all senders are at the mean.
   while (recipients.length > 0) {
     const sender = senders.pop();
     if (sender === undefined) break;
     const task = sender.left.next().value;
-    if (task === undefined || sender.least <= 0) continue;
+    if (task === undefined || sender.minBytes <= 0) continue;
     const to = give(task, sender, recipients);
     if (to !== undefined) moves.push({ task, from: sender.ws, to });
     senders.push(sender);
@@ -85,25 +85,25 @@ export function planMoves(
 
 /** Assigns a result to the recipient with the most room, and returns it; undefined if the result stays. */
 function give(task: TaskState, sender: Balance, recipients: Balance[]): WorkerState | undefined {
-  if (task.size > sender.most) return undefined; // the sender would drop below the mean
+  if (task.size > sender.maxBytes) return undefined; // the sender would drop below the mean
   const index = recipients.findIndex(({ ws }) => !task.whoHas.has(ws));
   const recipient = recipients[index];
-  if (recipient === undefined || task.size > recipient.most) return undefined; // the rest have less room
+  if (recipient === undefined || task.size > recipient.maxBytes) return undefined; // the rest have less room
   for (const balance of [sender, recipient]) {
-    balance.most -= task.size;
-    balance.least -= task.size;
+    balance.maxBytes -= task.size;
+    balance.minBytes -= task.size;
   }
   recipients.splice(index, 1);
-  if (recipient.least > 0) recipients.splice(placeOf(recipient, recipients), 0, recipient);
+  if (recipient.minBytes > 0) recipients.splice(insertionIndex(recipient, recipients), 0, recipient);
   return recipient.ws;
 }
 
 /** Returns a recipient's insertion index by binary search. Sorting after each move would take seconds. */
-function placeOf({ most }: Balance, sorted: readonly Balance[]): number {
+function insertionIndex({ maxBytes }: Balance, sorted: readonly Balance[]): number {
   let [low, high] = [0, sorted.length];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if ((sorted[middle] as Balance).most > most) low = middle + 1;
+    if ((sorted[middle] as Balance).maxBytes > maxBytes) low = middle + 1;
     else high = middle;
   }
   return low;

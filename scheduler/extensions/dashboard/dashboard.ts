@@ -15,7 +15,7 @@ import { presentOf, totalsOf } from "./present.ts";
 import { RunBlocks } from "./run_blocks.ts";
 import { taskGraph } from "./task_graph.ts";
 import { taskList } from "./task_list.ts";
-import { keyMeant, taskPage } from "./task_page.ts";
+import { resolveKey, taskPage } from "./task_page.ts";
 
 /** Seconds for which task runs are recorded after a poll. Without another poll, no page is open any more. */
 const WATCHED_SECONDS = 10;
@@ -32,7 +32,7 @@ export interface Picture {
 export class Dashboard implements Extension {
   readonly #runs = new RunBlocks();
   /** Time of the last poll. The next sample covers the interval since then. */
-  #askedAt = -Infinity;
+  #polledAt = -Infinity;
   #watchedUntil = -Infinity;
   #finished = 0;
   #failed = 0;
@@ -51,9 +51,9 @@ export class Dashboard implements Extension {
     }),
     task_graph: (m) => taskGraph(m, this.#graphItems),
     task_list: (m, { filter }) => taskList(m, filter),
-    task_page: (m, { key }) => taskPage(m, keyMeant(m, key)),
+    task_page: (m, { key }) => taskPage(m, resolveKey(m, key)),
     task_error: (m, { key }) => {
-      const failure = m.tasks.get(keyMeant(m, key))?.failure ?? null;
+      const failure = m.tasks.get(resolveKey(m, key))?.failure ?? null;
       return failure === null ? null : decodeError(failure.exception);
     },
   };
@@ -80,7 +80,7 @@ export class Dashboard implements Extension {
 
   /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
-    this.#askedAt -= seconds;
+    this.#polledAt -= seconds;
     this.#watchedUntil -= seconds;
   }
 
@@ -88,18 +88,18 @@ export class Dashboard implements Extension {
     if (m.now > this.#watchedUntil) {
       this.#runs.clear(); // stale: no runs were recorded while no page was open
       this.#finished = this.#failed = 0;
-      this.#askedAt = m.now;
+      this.#polledAt = m.now;
     }
     const moment = {
       time: m.now,
-      seconds: m.now - this.#askedAt,
+      seconds: m.now - this.#polledAt,
       finished: this.#finished,
       failed: this.#failed,
       totals: totalsOf(m),
       runs: this.#runs.take(m.now),
     };
     this.#finished = this.#failed = 0;
-    this.#askedAt = m.now;
+    this.#polledAt = m.now;
     this.#watchedUntil = m.now + WATCHED_SECONDS;
     return moment;
   }

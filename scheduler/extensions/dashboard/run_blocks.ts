@@ -28,7 +28,7 @@ const SECONDS_MAX = 1e6;
 const LATE_SECONDS = 10;
 
 /** Chart state of one worker. */
-interface Runner {
+interface WorkerLanes {
   /** Lane index by thread id. */
   readonly lanes: Map<number | null, number>;
   /** Minimum seconds from the end of a run to its report: an estimate of the worker's clock offset. */
@@ -49,7 +49,7 @@ interface Block {
 
 /** Accumulates blocks between two polls. */
 export class RunBlocks {
-  readonly #runners = new Map<WorkerState, Runner>();
+  readonly #workers = new Map<WorkerState, WorkerLanes>();
   /** Label of each lane; null for a free lane, whose worker has left. */
   readonly #labels: (string | null)[] = [];
   /** Number of nulls in `#labels`. */
@@ -71,19 +71,19 @@ export class RunBlocks {
     steps: readonly StartStop[],
     now: number,
   ): void {
-    let runner = this.#runners.get(ws);
-    if (runner === undefined) this.#runners.set(ws, runner = { lanes: new Map(), lag: Infinity });
-    const lane = runner.lanes.get(thread) ?? this.#newLane(ws, runner, thread);
+    let worker = this.#workers.get(ws);
+    if (worker === undefined) this.#workers.set(ws, worker = { lanes: new Map(), lag: Infinity });
+    const lane = worker.lanes.get(thread) ?? this.#newLane(ws, worker, thread);
     if (lane < 0 || this.#blocks.length >= BLOCKS_MAX) {
       this.#hidden++;
       return;
     }
-    if (now - (steps.at(-1)?.stop ?? now) > runner.lag + LATE_SECONDS) runner.lag = Infinity;
+    if (now - (steps.at(-1)?.stop ?? now) > worker.lag + LATE_SECONDS) worker.lag = Infinity;
     for (let i = 0; i < steps.length && i < STEPS_MAX; i++) {
       const { action, start = 0, stop = 0 } = steps[i] as StartStop;
       if (!(stop - start >= 0 && stop - start < SECONDS_MAX)) continue;
-      if (now - stop < runner.lag) runner.lag = now - stop;
-      this.#addStep(lane, action === "transfer" ? `>${name}` : name, start + runner.lag, stop + runner.lag);
+      if (now - stop < worker.lag) worker.lag = now - stop;
+      this.#addStep(lane, action === "transfer" ? `>${name}` : name, start + worker.lag, stop + worker.lag);
     }
   }
 
@@ -107,7 +107,7 @@ export class RunBlocks {
   }
 
   /** Allocates a lane for a thread. Returns its index, or -1 if all lanes are taken. */
-  #newLane(ws: WorkerState, { lanes }: Runner, thread: number | null): number { // hot: per hidden task
+  #newLane(ws: WorkerState, { lanes }: WorkerLanes, thread: number | null): number { // hot: per hidden task
     if (this.#labels.length === LANES_MAX && this.#freeLanes === 0) return -1;
     const free = this.#labels.indexOf(null);
     const lane = free >= 0 ? free : this.#labels.length;
@@ -128,12 +128,12 @@ export class RunBlocks {
 
   /** Forgets the threads of a worker. */
   remove(ws: WorkerState): void {
-    for (const lane of this.#runners.get(ws)?.lanes.values() ?? []) {
+    for (const lane of this.#workers.get(ws)?.lanes.values() ?? []) {
       this.#labels[lane] = null;
       this.#freeLanes++;
       this.#latest[lane] = undefined;
     }
-    this.#runners.delete(ws);
+    this.#workers.delete(ws);
   }
 
   /** Returns and clears the accumulated blocks. `now` is in seconds since the epoch. */
@@ -164,7 +164,7 @@ export class RunBlocks {
 
   /** Forgets everything. */
   clear(): void {
-    this.#runners.clear();
+    this.#workers.clear();
     this.#labels.length = 0;
     this.#freeLanes = 0;
     this.#latest.length = 0;

@@ -16,7 +16,7 @@ const EDGES_MAX = 20_000;
 const GROUPS_MAX = 500;
 
 /** A group is shown in the first of these states that any of its tasks is in. */
-const URGENT: readonly State[] = [
+const STATE_PRECEDENCE: readonly State[] = [
   State.ERRED,
   State.PROCESSING,
   State.QUEUED,
@@ -61,7 +61,7 @@ function graphOfGroups(m: SchedulerMachine): TaskGraph {
 }
 
 function stateOf({ counts }: TaskGroup): string {
-  return stateName(URGENT.find((state) => (counts[state] ?? 0) > 0) ?? State.RELEASED);
+  return stateName(STATE_PRECEDENCE.find((state) => (counts[state] ?? 0) > 0) ?? State.RELEASED);
 }
 
 function edges<Node>(nodes: readonly Node[], needs: (node: Node) => Iterable<Node>): [number, number][] {

@@ -9,23 +9,23 @@ import type { TaskFilter, TaskList } from "../../../protocol/messages/types/pict
 import { keyText } from "../../../protocol/msgpack/keys.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
-import { keyMeant } from "./task_page.ts";
+import { resolveKey } from "./task_page.ts";
 
 /** Maximum number of search results. */
 const FOUND_MAX = 100;
 /** Maximum number of keys that a search scans, so that it does not block the scheduler. */
-const LOOKED_AT = 100_000;
+const SCANNED_MAX = 100_000;
 
 /** Returns the first tasks that match a filter. */
 export function taskList(m: SchedulerMachine, { text, state, worker }: TaskFilter): TaskList {
-  const fits = (ts: TaskState) => state === "" || ts.stateName === state;
-  const named = worker === "" ? m.tasks.get(keyMeant(m, text as Key)) : undefined;
-  const found = new Set(named !== undefined && fits(named) ? [named] : []);
-  let looks = 0;
+  const matches = (ts: TaskState) => state === "" || ts.stateName === state;
+  const named = worker === "" ? m.tasks.get(resolveKey(m, text as Key)) : undefined;
+  const found = new Set(named !== undefined && matches(named) ? [named] : []);
+  let scanned = 0;
   for (const tasks of candidates(m, worker)) {
     for (const ts of tasks) {
-      if (!fits(ts)) continue; // not counted as scanned: the few failed tasks may come last
-      if (found.size === FOUND_MAX || looks++ === LOOKED_AT) {
+      if (!matches(ts)) continue; // not counted as scanned: the few failed tasks may come last
+      if (found.size === FOUND_MAX || scanned++ === SCANNED_MAX) {
         return { tasks: Array.from(found, row), isPart: true };
       }
       if (keyText(ts.key).includes(text)) found.add(ts);

@@ -24,7 +24,7 @@ const PEERS_MAX = 50;
 const NO_TASKS: RelatedTasks = { count: 0, first: [] };
 
 /** Resolves a key as displayed or typed to a task's key. Tuple keys are written in Python's notation. */
-export function keyMeant(m: SchedulerMachine, written: Key): Key {
+export function resolveKey(m: SchedulerMachine, written: Key): Key {
   return (keysWritten(written) as Key[]).find((key) => m.tasks.has(key)) ?? written;
 }
 

@@ -57,15 +57,15 @@ export class MetadataCollector implements Extension {
   /** Adds a task's metadata to all open collections. */
   taskRan(_m: SchedulerMachine, ts: TaskState, _ws: WorkerState, message: TaskFinished | TaskErred): void {
     if (this.#byName.size === 0) return;
-    const told = message.op === "task-finished" ? message.metadata : null;
-    const metadata = Object.keys(told ?? {}).length === 0 ? null : kept(told);
+    const reported = message.op === "task-finished" ? message.metadata : null;
+    const metadata = Object.keys(reported ?? {}).length === 0 ? null : kept(reported);
     for (const collection of this.#byName.values()) note(collection, ts, metadata);
   }
 }
 
 /** Adds a task to a collection, if it is new and a client wants it. Intermediate tasks are skipped. */
-function note({ since, metadata, state }: Collection, ts: TaskState, told: unknown): void {
+function note({ since, metadata, state }: Collection, ts: TaskState, reported: unknown): void {
   if (ts.sequence < since || ts.whoWants.size === 0 || ts.key in state) return;
-  metadata[ts.key] = told;
+  metadata[ts.key] = reported;
   state[ts.key] = ts.state === State.ERRED ? "erred" : "memory";
 }

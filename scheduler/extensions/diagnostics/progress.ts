@@ -9,7 +9,7 @@ import type { Key } from "../../../protocol/messages/types/common.ts";
 import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
 import { keyFromWire } from "../../../protocol/messages/types/keys.ts";
 import { Arrivals } from "../coordination/shared_values.ts";
-import { goOn, wait } from "../coordination/waiters.ts";
+import { resumeRequest, wait } from "../coordination/waiters.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import { type BeginProgress, RequestError } from "../../state/model/requests.ts";
@@ -171,7 +171,7 @@ function note(m: SchedulerMachine, watch: Watch, ts: TaskState): void {
 function end(m: SchedulerMachine, watch: Watch, how: NonNullable<Watch["end"]>): void {
   if (watch.end !== null) return;
   watch.end = how;
-  if (watch.waiter !== null) goOn(m, watch.waiter, () => null);
+  if (watch.waiter !== null) resumeRequest(m, watch.waiter, () => null);
   for (const ts of watch.groups.keys()) m.unwatch(ts);
 }
 

@@ -31,7 +31,7 @@ export interface NewRuns {
 
 /** A ring buffer of the latest task runs. As in Dask, recording starts with the first request. */
 export class TaskStream implements Extension {
-  readonly #most: number;
+  readonly #capacity: number;
   /** The ring buffer: record number `i` is at index `i % capacity`. */
   readonly #records: TaskRecord[] = [];
   /** Number of records so far. */
@@ -39,8 +39,8 @@ export class TaskStream implements Extension {
   #isOn = false;
 
   /** @param capacity Maximum number of records. */
-  constructor(most: number) {
-    this.#most = most;
+  constructor(capacity: number) {
+    this.#capacity = capacity;
   }
 
   /** Handlers of requests, by operation. */
@@ -91,14 +91,14 @@ export class TaskStream implements Extension {
         metadata: kept(message.metadata ?? {}),
       }
       : { ...run, status: "error", exception_text: textOf(message.exception_text) };
-    this.#records[this.#count++ % this.#most] = record;
+    this.#records[this.#count++ % this.#capacity] = record;
   }
 
   /** Returns the records from number `from` up to but excluding `to`, except those that were overwritten. */
   #between(from: number, to: number): TaskRecord[] {
     const found: TaskRecord[] = [];
     for (let i = Math.max(from, this.#count - this.#records.length); i < Math.min(to, this.#count); i++) {
-      const record = this.#records[i % this.#most];
+      const record = this.#records[i % this.#capacity];
       if (record !== undefined) found.push(record);
     }
     return found;
@@ -111,7 +111,7 @@ export class TaskStream implements Extension {
     let [left, right] = [this.#count - this.#records.length, this.#count];
     while (left < right) {
       const middle = Math.floor((left + right) / 2);
-      const ends = this.#records[middle % this.#most]?.startstops.map(({ stop }) => stop) ?? [];
+      const ends = this.#records[middle % this.#capacity]?.startstops.map(({ stop }) => stop) ?? [];
       if (Math.max(...ends) < time) left = middle + 1;
       else right = middle;
     }

@@ -18,14 +18,14 @@ import type { WorkerState } from "../../state/model/worker_state.ts";
 import { hasResources } from "../../state/placement/constraints.ts";
 
 /** Maximum number of blocking tasks in an explanation. */
-const BLOCKERS = 10;
+const BLOCKERS_MAX = 10;
 /** Maximum number of tasks that are scanned to find blocking tasks. */
-const LOOKED_AT = 10_000;
+const SCANNED_MAX = 10_000;
 /** Maximum number of workers in an explanation. */
-const WORKERS = 100;
+const WORKERS_MAX = 100;
 
 /** Maximum number of keys per request, because an explanation is expensive compared to its request. */
-const KEYS = 10;
+const KEYS_MAX = 10;
 
 /**
  * Explains why tasks are not running, and which workers could run them.
@@ -33,10 +33,10 @@ const KEYS = 10;
  * @throws {RequestError} If there are more than ten keys.
  */
 export function explain(m: SchedulerMachine, keys: readonly Key[]): TaskExplanation[] {
-  if (keys.length <= KEYS) return keys.map((key) => explainOne(m, key));
+  if (keys.length <= KEYS_MAX) return keys.map((key) => explainOne(m, key));
   throw new RequestError(
     "ValueError",
-    `Cannot explain ${keys.length} tasks at once: ask for ${KEYS} at most`,
+    `Cannot explain ${keys.length} tasks at once: ask for ${KEYS_MAX} at most`,
   );
 }
 
@@ -47,7 +47,7 @@ function explainOne(m: SchedulerMachine, key: Key): TaskExplanation {
     return { key, state: null, reason, blockers: [], workers: {} };
   }
   const isReady = ts.state === State.NO_WORKER || ts.state === State.QUEUED;
-  const workers = isReady ? Array.from(m.workers.values().take(WORKERS)) : [];
+  const workers = isReady ? Array.from(m.workers.values().take(WORKERS_MAX)) : [];
   return {
     ...facts(m, ts),
     blockers: blockersOf(ts).map((other) => facts(m, other)),
@@ -67,7 +67,7 @@ function blockersOf(ts: TaskState): TaskState[] {
   const blockers: TaskState[] = [];
   for (const other of seen) {
     if (other !== ts && other.waitingOn.size === 0) blockers.push(other);
-    if (blockers.length === BLOCKERS || seen.size > LOOKED_AT) break;
+    if (blockers.length === BLOCKERS_MAX || seen.size > SCANNED_MAX) break;
     for (const dts of other.waitingOn) seen.add(dts);
   }
   return blockers;
@@ -101,13 +101,17 @@ function processingReason(m: SchedulerMachine, ts: TaskState, ws: WorkerState | 
   const where = `worker ${ws.label}`;
   const seconds = ws.executing[ts.key];
   if (typeof seconds === "number") {
-    const beside = ws.longRunning.has(ts) ? " (seceded)" : "";
-    return `${where} has run it for ${durationText(seconds + m.now - ws.reportedAt)}${beside}`;
+    const seceded = ws.longRunning.has(ts) ? " (seceded)" : "";
+    return `${where} has run it for ${durationText(seconds + m.now - ws.reportedAt)}${seceded}`;
   }
   if (ws.longRunning.has(ts)) return `${where} is running it (seceded)`;
-  if (ws.nthreads === 0) return `it is assigned to ${where}, whose threads are all blocked by cancelled tasks`;
-  if (ws.status !== "running") return `it is assigned to ${where}, which starts no tasks while it is ${ws.status}`;
-  const missing = ts.dependencies.values().take(LOOKED_AT).filter((dts) => !ws.hasWhat.has(dts));
+  if (ws.nthreads === 0) {
+    return `it is assigned to ${where}, whose threads are all blocked by cancelled tasks`;
+  }
+  if (ws.status !== "running") {
+    return `it is assigned to ${where}, which starts no tasks while it is ${ws.status}`;
+  }
+  const missing = ts.dependencies.values().take(SCANNED_MAX).filter((dts) => !ws.hasWhat.has(dts));
   const needed = missing.reduce((sum) => sum + 1, 0);
   if (needed > 0) return `${where} must first fetch ${count(needed, "input")} from other workers`;
   const others = ws.busy - 1;
@@ -126,7 +130,9 @@ function conditionsOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState): stri
   if (!isNamed) found.push("is excluded by the task's worker restrictions");
   if (resources !== null && !hasResources(ws, resources)) {
     found.push(
-      `lacks resources: it has ${JSON.stringify(ws.resources)}, but the task needs ${JSON.stringify(resources)}`,
+      `lacks resources: it has ${JSON.stringify(ws.resources)}, but the task needs ${
+        JSON.stringify(resources)
+      }`,
     );
   }
   if (ws.status !== "running") found.push(`accepts no tasks while it is ${ws.status}`);

@@ -34,7 +34,7 @@ function* sizesOfAll(m: SchedulerMachine): Generator<readonly [Key, number], und
 }
 
 /** Handles introspection requests. */
-export class Inquiries implements Extension {
+export class Introspection implements Extension {
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
     ncores_running: (m, { workers }) => {

@@ -48,7 +48,7 @@ export class MemoryManager implements Extension {
   readonly requests: RequestHandlers = {
     amm_handler: (m, { method }) => {
       if (method === "running") return this.#isRunning;
-      if (method === "run_once") this.#look(m);
+      if (method === "run_once") this.#applyPolicies(m);
       else this.#isRunning = method === "start";
       this.copiesChanged(m);
       return null;
@@ -63,25 +63,25 @@ export class MemoryManager implements Extension {
   /** Applies the policies. */
   tick(m: SchedulerMachine): void {
     this.#deadline = Infinity;
-    this.#look(m);
+    this.#applyPolicies(m);
     this.copiesChanged(m);
   }
 
-  #look(m: SchedulerMachine): void {
+  #applyPolicies(m: SchedulerMachine): void {
     if (this.#policies.reducesReplicas) dropCopies(m);
-    for (const ws of this.#workersToEmpty(m)) emptyWorker(m, ws, m.stimulusId);
+    for (const ws of this.#workersToDrain(m)) emptyWorker(m, ws, m.stimulusId);
   }
 
   /** Schedules a run if there is something to do. */
   copiesChanged(m: SchedulerMachine): void {
     const isDue = (this.#policies.reducesReplicas && m.copied.size > 0) ||
-      this.#workersToEmpty(m).next().done !== true;
+      this.#workersToDrain(m).next().done !== true;
     if (!this.#isRunning || !isDue) this.#deadline = Infinity;
     else if (this.#deadline === Infinity) this.#deadline = m.latest + this.#interval;
   }
 
   /** Yields the workers to drain, except a runtime's last worker, whose results could go nowhere. */
-  *#workersToEmpty(m: SchedulerMachine): Generator<WorkerState, void, undefined> {
+  *#workersToDrain(m: SchedulerMachine): Generator<WorkerState, void, undefined> {
     for (const name of this.#policies.emptied) {
       for (const ws of m.workersByName.get(name) ?? []) {
         if (ws.pool.running.has(ws) && ws.pool.running.size > 1) yield ws;
@@ -96,21 +96,21 @@ export class MemoryManager implements Extension {
 }
 
 function dropCopies(m: SchedulerMachine): void {
-  const orders = new Map<WorkerState, TaskState[]>();
+  const drops = new Map<WorkerState, TaskState[]>();
   // Count planned drops immediately. Otherwise one worker would drop all its replicas, and another none.
   const dropped = new Map<WorkerState, number>();
   const used = (ws: WorkerState) => memoryUsed(ws, m.memoryMeasure) - (dropped.get(ws) ?? 0);
   const copying = m.extensions.copying(); // tasks being replicated; keep their replicas as sources
   for (const ts of m.copied) {
     if (ts.whoHas.size < 2) m.copied.delete(ts);
-    for (const ws of ts.isActor || copying.has(ts) ? [] : needless(ts, used)) {
+    for (const ws of ts.isActor || copying.has(ts) ? [] : surplusHolders(ts, used)) {
       dropped.set(ws, (dropped.get(ws) ?? 0) + ts.size);
-      const own = orders.get(ws);
-      if (own === undefined) orders.set(ws, [ts]);
+      const own = drops.get(ws);
+      if (own === undefined) drops.set(ws, [ts]);
       else own.push(ts);
     }
   }
-  for (const [ws, tasks] of orders) {
+  for (const [ws, tasks] of drops) {
     // Other replicas remain and no task on this worker needs these, so nothing has to be fetched or
     // recomputed.
     for (const ts of tasks) removeReplica(ts, ws);
@@ -120,7 +120,7 @@ function dropCopies(m: SchedulerMachine): void {
 }
 
 /** Returns the holders that can drop a result, those that use most memory first. */
-function needless(ts: TaskState, used: (ws: WorkerState) => number): WorkerState[] {
+function surplusHolders(ts: TaskState, used: (ws: WorkerState) => number): WorkerState[] {
   /** Workers that need the result, plus dependents that are not assigned to a worker yet. */
   const users = new Set<WorkerState | TaskState>();
   for (const dts of ts.waiters) {

@@ -15,7 +15,7 @@ import { transition } from "../../state/transitions/transitions.ts";
 import { poolOf } from "../../state/model/task_traits.ts";
 
 /** Number of checks per timeout period. */
-const LOOKS = 10;
+const CHECKS_PER_TIMEOUT = 10;
 
 /** Fails tasks that are ready, and that no worker could take for too long. */
 export class NoWorkers implements Extension {
@@ -33,7 +33,7 @@ export class NoWorkers implements Extension {
 
   /** Fails the unrunnable tasks whose timeout has passed. */
   tick(m: SchedulerMachine): void {
-    this.deadline = m.now + Math.max(this.#timeout / LOOKS, 0.01);
+    this.deadline = m.now + Math.max(this.#timeout / CHECKS_PER_TIMEOUT, 0.01);
     const since = new Map<TaskState, number>();
     const failed: Key[] = [];
     for (const ts of [...strandedTasks(m)]) {

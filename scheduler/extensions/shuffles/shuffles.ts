@@ -64,11 +64,11 @@ export class Shuffles implements Extension {
       const run = this.#runs.get(id);
       return run === undefined
         ? inconsistent(`No active shuffle with id='${id}' found`)
-        : joined(run, m.workers.get(worker));
+        : joinRun(run, m.workers.get(worker));
     },
     shuffle_get_or_create: (m, { shuffle_id: id, key, worker }) => {
-      const run = this.#runs.get(id) ?? this.#begin(m, id, key);
-      return typeof run === "string" ? inconsistent(run) : joined(run, m.workers.get(worker));
+      const run = this.#runs.get(id) ?? this.#start(m, id, key);
+      return typeof run === "string" ? inconsistent(run) : joinRun(run, m.workers.get(worker));
     },
     shuffle_restrict_task: (m, { id, run_id: runId, key, worker }) => {
       const run = this.#runs.get(id);
@@ -85,7 +85,7 @@ export class Shuffles implements Extension {
       const run = this.#runs.get(id);
       if (run?.runId !== runId) throw new RequestError("ValueError", `Run ${runId} of shuffle ${id} is over`);
       if (consistent) return Array.from(run.participants, ({ address }) => address);
-      beginAnew(m, run.barrier); // some inputs were sent during an earlier run
+      restartShuffle(m, run.barrier); // some inputs were sent during an earlier run
       return [];
     },
   };
@@ -116,7 +116,7 @@ export class Shuffles implements Extension {
     for (const run of [...this.#runs.values()]) {
       if (!run.participants.has(ws)) continue;
       this.#end(m, run, `Worker ${ws.address} left during shuffle ${run.id}`);
-      beginAnew(m, run.barrier);
+      restartShuffle(m, run.barrier);
     }
   }
 
@@ -136,7 +136,7 @@ export class Shuffles implements Extension {
   }
 
   /** Starts a run. Returns it, or the reason why it can't start. */
-  #begin(m: SchedulerMachine, id: string, key: Key): Run | string {
+  #start(m: SchedulerMachine, id: string, key: Key): Run | string {
     const barrier = m.tasks.get(barrierOf(id));
     const spec = barrier?.runSpec instanceof Pickled ? barrier.runSpec.header["pickled-obj"] : undefined;
     if (barrier === undefined || !(spec instanceof Uint8Array)) return `Shuffle ${id} has no barrier`;
@@ -153,7 +153,7 @@ export class Shuffles implements Extension {
     }
 
     const runId = ++this.#count;
-    const participants = new Set(enoughFor(barrier, turned(all, runId)));
+    const participants = new Set(enoughFor(barrier, rotated(all, runId)));
     const workers = Array.from(participants, ({ address }) => address);
     for (const address of others.flatMap((one) => one.workers)) { // they receive data of this run, too
       const ws = m.workers.get(address);
@@ -203,7 +203,7 @@ export class Shuffles implements Extension {
 }
 
 /** Rotates the list of workers, so that concurrent small shuffles don't all use the first workers. */
-function turned(workers: readonly WorkerState[], by: number): WorkerState[] {
+function rotated(workers: readonly WorkerState[], by: number): WorkerState[] {
   const first = by % Math.max(1, workers.length);
   return [...workers.slice(first), ...workers.slice(0, first)];
 }
@@ -219,14 +219,14 @@ function enoughFor({ dependencies, dependents }: TaskState, workers: readonly Wo
 }
 
 /** Adds a worker to a run's participants. Returns the reply with the run's spec. */
-function joined(run: Run, ws: WorkerState | undefined): unknown {
+function joinRun(run: Run, ws: WorkerState | undefined): unknown {
   if (ws === undefined || ws.pool !== run.barrier.pool) return inconsistent("This worker is not registered");
   run.participants.add(ws);
   return { status: "OK", run_spec: new Pickled({ "pickled-obj": run.pickle, "compression": [] }, []) };
 }
 
 /** Runs all tasks of a shuffle again, inputs first, unless it has failed. */
-function beginAnew(m: SchedulerMachine, barrier: TaskState): void {
+function restartShuffle(m: SchedulerMachine, barrier: TaskState): void {
   const outputs = [...barrier.dependents];
   if (outputs.some(({ state }) => state === State.ERRED)) return;
   for (const ts of [...outputs, barrier, ...barrier.dependencies]) m.recommendations.add(ts, State.RELEASED);

@@ -389,18 +389,18 @@ function stopHeartbeats(): () => void {
 
 /** Who registers again is told at its old link. */
 function keepFirstStream(): () => void {
-  const { tellWorker } = Peers.prototype;
+  const { sendToWorker } = Peers.prototype;
   const first = new Map<Address, WorkerPeer>();
-  Peers.prototype.tellWorker = function (this: Peers, address, commands) {
+  Peers.prototype.sendToWorker = function (this: Peers, address, commands) {
     const now = this.workers.get(address);
     const peer = first.get(address) ?? now;
     if (peer === undefined) return;
     first.set(address, peer);
     this.workers.set(address, peer);
-    tellWorker.call(this, address, commands);
+    sendToWorker.call(this, address, commands);
     if (now !== undefined) this.workers.set(address, now);
   };
-  return () => Peers.prototype.tellWorker = tellWorker;
+  return () => Peers.prototype.sendToWorker = sendToWorker;
 }
 
 /** Who died keeps what it has. */

@@ -1,0 +1,112 @@
+/**
+ * Adapts the scheduler's replies and reports to what Python peers expect, so that handlers and streams need
+ * not test for a peer's language themselves.
+ *
+ * @module
+ */
+
+import type { Comm } from "../../comm/core/comm.ts";
+import { isPython } from "../../comm/core/handshake.ts";
+import type { ClientReport } from "../../protocol/messages/streams/scheduler_client.ts";
+import { PYTHON_TOPICS } from "../../protocol/messages/streams/scheduler_worker.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { SchedulerIdentity } from "../../protocol/messages/types/facts.ts";
+import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
+import { keyText } from "../../protocol/msgpack/keys.ts";
+import { RequestError } from "../state/model/requests.ts";
+import type { SchedulerState } from "../state/scheduler_state.ts";
+
+type Peer = Pick<Comm, "peerInfo">;
+
+/** Serializers that Python clients can read, by Dask's names (`distributed/protocol/serialize.py`). */
+const PYTHON_SERIALIZERS: readonly string[] = ["dask", "pickle"];
+
+/** Returns the runtime of a peer. */
+export function runtimeOfPeer({ peerInfo }: Peer): Runtime {
+  return isPython(peerInfo) ? "python" : "deno";
+}
+
+/** Returns the serializers that a client can read; null for all. */
+export function serializersFor({ peerInfo }: Peer): readonly string[] | null {
+  return isPython(peerInfo) ? PYTHON_SERIALIZERS : null;
+}
+
+/** Returns `fields` for a TypeScript peer, and none for a Python peer, which rejects unknown fields. */
+export function extraFieldsFor<Fields extends object>(
+  { peerInfo }: Peer,
+  fields: Fields,
+): Fields | undefined {
+  return isPython(peerInfo) ? undefined : fields;
+}
+
+/** Whether a client subscribes to a topic automatically, without its user asking for it. */
+export function isAutomaticSubscription({ peerInfo }: Peer, topic: string): boolean {
+  return isPython(peerInfo) && PYTHON_TOPICS.includes(topic);
+}
+
+/** Strips the fields that Dask lacks from a report: Python clients drop messages with unknown fields. */
+export function reportForPython(report: ClientReport): ClientReport {
+  switch (report.op) {
+    case "key-in-memory": {
+      const { op, key, type } = report;
+      return type instanceof Uint8Array ? { op, key, type } : { op, key };
+    }
+    case "task-erred": {
+      const { blame: _, ...rest } = report;
+      return rest;
+    }
+    default:
+      return report;
+  }
+}
+
+/** Returns the reply to `identity` in the form that a peer expects. */
+export function identityFor(
+  { peerInfo }: Peer,
+  identity: SchedulerIdentity,
+  state: Pick<SchedulerState, "isNumbered">,
+): SchedulerIdentity {
+  return isPython(peerInfo) ? identityForPython(identity, state) : identity;
+}
+
+/**
+ * Converts numeric worker names to numbers, because Python compares them by type. Adds dashboard port 0 if
+ * there is no dashboard, because a Python client's `repr` fails without a port.
+ */
+export function identityForPython(
+  identity: SchedulerIdentity,
+  state: Pick<SchedulerState, "isNumbered">,
+): SchedulerIdentity {
+  const workers = Object.entries(identity.workers).map(([address, worker]) => {
+    const name: unknown = Number(worker.name);
+    return [address, state.isNumbered(address as Address) ? { ...worker, id: name, name } : worker];
+  });
+  return {
+    ...identity,
+    services: { dashboard: 0, ...identity.services },
+    workers: Object.fromEntries(workers),
+  };
+}
+
+/**
+ * Throws `KeyError`, as Dask's scheduler does, if a Python client names an unknown task. TypeScript clients
+ * ask about their Futures, which may have been released meanwhile, so unknown keys are skipped for them.
+ */
+export function checkTasks(
+  { peerInfo }: Peer,
+  keys: readonly Key[] | null,
+  state: Pick<SchedulerState, "hasTask">,
+): void {
+  const unknown = isPython(peerInfo) ? keys?.find((key) => !state.hasTask(key)) : undefined;
+  if (unknown !== undefined) throw new RequestError("KeyError", keyText(unknown));
+}
+
+/** Throws `KeyError` if a Python client names an unknown worker. */
+export function checkWorkers(
+  { peerInfo }: Peer,
+  names: readonly string[] | null,
+  state: Pick<SchedulerState, "isNamed">,
+): void {
+  const unknown = isPython(peerInfo) ? names?.find((name) => !state.isNamed(name)) : undefined;
+  if (unknown !== undefined) throw new RequestError("KeyError", keyText(unknown));
+}
