@@ -1,5 +1,5 @@
-// What each role allocates for a task. The bounds hold where V8 optimizes nothing; optimized code allocates
-// less. They include the messages that stand for the other roles.
+// Bounds the bytes that scheduler, worker and client allocate per task. The bounds hold for unoptimized code;
+// optimized code allocates less. They include the simulated messages of the other roles.
 
 import { assert } from "@std/assert";
 import { getHeapStatistics } from "node:v8";
@@ -13,10 +13,10 @@ const TASKS = 5000;
 
 const allocated = () => Number(Reflect.get(getHeapStatistics(), "total_allocated_bytes"));
 
-/** Fails unless `run` takes less than `most` bytes for each of its `tasks`. */
+/** Fails unless `run` allocates less than `most` bytes for each of its `tasks`. */
 async function assertAllocates(most: number, tasks: number, run: () => unknown): Promise<void> {
   let least = Infinity;
-  // The least of some rounds: to compile code allocates, too.
+  // Take the minimum of several rounds, because compiling code allocates too.
   for (let round = 0; round < 4; round++) {
     const before = allocated();
     await run();

@@ -1,6 +1,6 @@
 /**
- * The process of hostile peers for `hostile.ts`: `attackers.ts NAME HOST PORT SECONDS FOLDER`. Several hosts
- * attack at once (127.0.0.2 and following), because the limits for one host are tight. The output is an
+ * The attacker process of `hostile.ts`: `attackers.ts NAME HOST PORT SECONDS FOLDER`. It connects from
+ * several loopback addresses (127.0.0.2 and up), because the limits per host are tight, and prints an
  * {@linkcode Attacked} as JSON.
  *
  * @module
@@ -12,11 +12,11 @@ import process from "node:process";
 
 /** Counts of an attack. */
 export interface Attacked {
-  /** Number of links that were opened. */
+  /** Number of connections that were attempted. */
   readonly attempts: number;
-  /** Average number of open links. */
+  /** Average number of open connections. */
   readonly open: number;
-  /** Seconds of processor time. */
+  /** CPU time of the attacker, in seconds. */
   readonly cpu: number;
 }
 
@@ -30,20 +30,20 @@ interface Target {
 }
 
 const HOSTS = 8;
-const LINKS = 1000;
-/** Milliseconds between counts of open links. */
-const LOOK_MS = 100;
+const CONNECTIONS = 1000;
+/** Interval in milliseconds at which the open connections are counted. */
+const SAMPLE_MS = 100;
 
 let attempts = 0;
 let open = 0;
-let looks = 0;
+let samples = 0;
 let openSum = 0;
 
 function sourceHost(): string {
   return `127.0.0.${2 + attempts % HOSTS}`;
 }
 
-/** Opens a TCP link from one of the hosts; resolves when it has ended. */
+/** Opens a TCP connection from one of the source addresses, and resolves when it closes. */
 function link({ host, port }: Target, onOpen: (socket: Socket) => void): Promise<void> {
   const localAddress = sourceHost();
   attempts++;
@@ -64,15 +64,15 @@ function link({ host, port }: Target, onOpen: (socket: Socket) => void): Promise
   });
 }
 
-/** Keeps a number of links open, and calls `onOpen` for each. A dropped link is opened again. */
+/** Keeps 1,000 connections open, and calls `onOpen` for each. Reopens those that are dropped. */
 async function keepOpen(target: Target, onOpen: (socket: Socket) => void): Promise<void> {
   const sockets = new Set<Socket>();
   const timer = setInterval(() => {
     if (performance.now() < target.until) return;
     clearInterval(timer);
     for (const socket of sockets) socket.destroy();
-  }, LOOK_MS);
-  await Promise.all(Array.from({ length: LINKS }, async (_, i) => {
+  }, SAMPLE_MS);
+  await Promise.all(Array.from({ length: CONNECTIONS }, async (_, i) => {
     await pause(i); // a thousand at once would be refused
     while (performance.now() < target.until) {
       await link(target, (socket) => {
@@ -85,7 +85,7 @@ async function keepOpen(target: Target, onOpen: (socket: Socket) => void): Promi
   }));
 }
 
-/** Opens links that send nothing. */
+/** Opens connections that send nothing. */
 function halfOpen(target: Target): Promise<void> {
   return keepOpen(target, () => {});
 }
@@ -101,16 +101,16 @@ function slowLoris(target: Target): Promise<void> {
 }
 
 /**
- * Handshakes in turn with a certificate of another CA, without a certificate, or only until the scheduler has
- * answered.
+ * Makes TLS handshakes that must fail, alternating between a certificate of another CA, no certificate, and
+ * closing after the scheduler's first reply.
  */
 async function refused(target: Target, perSecond: number): Promise<void> {
   const read = (name: string) => Deno.readTextFileSync(`${target.folder}/${name}`);
   const [cert, key] = [read("stranger.pem"), read("stranger.key")];
   const hello = await clientHello();
   const kinds: (() => Promise<void>)[] = [
-    () => tlsLink(target, { cert, key }),
-    () => tlsLink(target, {}),
+    () => tlsConnection(target, { cert, key }),
+    () => tlsConnection(target, {}),
     () =>
       link(target, (socket) => {
         socket.write(hello);
@@ -123,7 +123,7 @@ async function refused(target: Target, perSecond: number): Promise<void> {
     const due = started + 1000 * i / perSecond;
     const wait = due - performance.now();
     if (wait > 0) await pause(wait);
-    if (all.size >= 256) await Promise.race(all); // the limit of one host
+    if (all.size >= 256) await Promise.race(all); // the scheduler's limit per host
     const one = kinds[i % kinds.length]?.() ?? Promise.resolve();
     all.add(one);
     one.then(() => all.delete(one));
@@ -131,7 +131,7 @@ async function refused(target: Target, perSecond: number): Promise<void> {
   await Promise.race([Promise.all(all), pause(1000)]);
 }
 
-function tlsLink(target: Target, pair: { readonly cert?: string; readonly key?: string }): Promise<void> {
+function tlsConnection(target: Target, pair: { readonly cert?: string; readonly key?: string }): Promise<void> {
   const localAddress = sourceHost();
   attempts++;
   return new Promise((resolve) => {
@@ -157,7 +157,7 @@ async function clientHello(): Promise<Uint8Array> {
   return buffer.slice(0, count ?? 0);
 }
 
-/** Control: uses the same amount of processor time as an attacker, without an attack. */
+/** The control experiment: uses as much CPU time as an attacker, without attacking. */
 async function spin(cores: number, until: number): Promise<void> {
   const slice = 10;
   while (performance.now() < until) {
@@ -183,14 +183,14 @@ async function main(): Promise<void> {
   const before = process.cpuUsage();
   const until = performance.now() + Number(seconds) * 1000;
   const timer = setInterval(() => {
-    looks++;
+    samples++;
     openSum += open;
-  }, LOOK_MS);
+  }, SAMPLE_MS);
   if (name === "spin") await spin(Number(rest), until);
   else await ATTACKS[name]?.({ host, port: Number(port), until, folder: rest });
   clearInterval(timer);
   const { user, system } = process.cpuUsage(before);
-  const attacked: Attacked = { attempts, open: openSum / Math.max(looks, 1), cpu: (user + system) / 1e6 };
+  const attacked: Attacked = { attempts, open: openSum / Math.max(samples, 1), cpu: (user + system) / 1e6 };
   Deno.stdout.writeSync(new TextEncoder().encode(`${JSON.stringify(attacked)}\n`));
 }
 

@@ -1,6 +1,6 @@
 /**
- * Clusters of real processes for benchmarks, of this package and of Python's Dask: one scheduler and two
- * workers of one thread each, started with the same flags.
+ * Starts clusters of real processes for benchmarks, of this package or of Python's Dask. By default each has
+ * one scheduler and two single-threaded workers, started with the same flags.
  *
  * @module
  */
@@ -9,26 +9,26 @@ import { Security } from "../mod.ts";
 import { rolePermissions, runToEnd, type StartOptions, TestProcess } from "../tests/support/processes.ts";
 import { inspectFlag } from "./inspector.ts";
 
-/** Package of a cluster. */
+/** Which implementation a cluster runs: Python's Dask or this package. */
 export type Kind = "python" | "deno";
 
-/** Scheme of all links. */
+/** The transport of all connections in a cluster. */
 export type Protocol = "tcp" | "tls";
 
-/** Both schemes; the one that counts is the first. */
+/** Both transports, the more important one first. */
 export const PROTOCOLS: readonly Protocol[] = ["tls", "tcp"];
 
-/** Files of a CA and the roles' certificates. Disposing removes them. */
+/** Temporary certificate files for a CA and all roles, which are deleted on disposal. */
 export interface Certificates extends AsyncDisposable {
   /** Folder of `ca.pem`, `<role>.pem` and `<role>.key`. */
   readonly folder: string;
 }
 
-/** Where a process runs. */
+/** A host on which a process runs. */
 export interface Machine {
-  /** Its address. */
+  /** IP address of the host. */
   readonly host: string;
-  /** What stands before a command that is to run there. */
+  /** Command prefix that runs a program on the host. */
   readonly prefix: readonly string[];
 }
 
@@ -41,11 +41,11 @@ function on({ prefix }: Machine, command: readonly string[]): readonly [string, 
 
 /** Options of a cluster. */
 export interface ClusterOptions {
-  /** Package. */
+  /** Implementation of the scheduler and the client. */
   readonly kind: Kind;
-  /** Package of the workers. Default: the same. */
+  /** Implementation of the workers. Default: `kind`. */
   readonly workers?: Kind;
-  /** Scheme of all links. */
+  /** The transport of all connections. */
   readonly protocol: Protocol;
   /** Certificates of the roles. */
   readonly certificates: Certificates;
@@ -53,14 +53,12 @@ export interface ClusterOptions {
   readonly python?: string;
   /** Number of workers. Default: 2. */
   readonly nworkers?: number;
-  /** Whether nannies start the workers, as they do by default where they may. Default: no. */
+  /** Whether the workers run under nannies. Default: false. */
   readonly nannies?: boolean;
-  /** Memory limit of each worker, and the folder for what it has no room for. Default: the workers' own. */
+  /** Memory limit and spill folder of each worker. Default: the workers' own defaults. */
   readonly memory?: { readonly limit: string; readonly folder: string };
-  /** Whether the processes can be inspected; only for this package. */
+  /** Whether to start the processes with V8's inspector; only for this package. */
   readonly inspect?: boolean;
-  /** Module that each process loads first; only for this package. */
-  readonly preload?: URL;
   /** Folder of the package to run, with a slash at the end. Default: this checkout. */
   readonly root?: URL;
   /** Machines of the scheduler, then of each worker. Default: this one. */
@@ -71,19 +69,17 @@ export interface ClusterOptions {
 export interface Cluster extends AsyncDisposable {
   /** Address of its scheduler. */
   readonly address: string;
-  /** Its scheduler. */
+  /** The scheduler's process. */
   readonly scheduler: TestProcess;
-  /** Its workers. */
+  /** The workers' processes. */
   readonly workers: readonly TestProcess[];
-  /** Seconds from the start of a process until the scheduler listened, and a worker was registered. */
-  readonly startSeconds: Readonly<Record<"scheduler" | "worker", readonly number[]>>;
   /**
    * Returns the command line of a client program of `bench/`, with the address and the client's certificate.
    */
   clientCommand(program: string, machine?: Machine): readonly [string, ...string[]];
 }
 
-/** Where Python's workers find the functions of `graphs/`. */
+/** Module search path with which Python's workers find the functions in `graphs/`. */
 const PYTHONPATH = new URL("graphs/", import.meta.url).pathname;
 
 /** Makes certificates for all roles. */
@@ -102,7 +98,9 @@ export async function makeCertificates(): Promise<Certificates> {
   return { folder, [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
 }
 
-/** Returns the files of the CA, and of a role's certificate and key. Their names are empty for `tcp`. */
+/**
+ * Returns the paths of the CA file, and of a role's certificate and key. They are empty strings for `tcp`.
+ */
 export function filesOf(
   { folder }: Certificates,
   role: string,
@@ -127,7 +125,7 @@ export function securityOf(certificates: Certificates, protocol: Protocol): Secu
   return { tlsCaFile, tlsClientCert, tlsClientKey, tlsWorkerCert, tlsWorkerKey };
 }
 
-/** Runs a program to its end, and returns the JSON in the last line that it printed. */
+/** Runs a program until it exits, and returns the last line of its output, parsed as JSON. */
 export async function printedBy<T>(options: StartOptions): Promise<T> {
   const { code, stdout, stderr } = await runToEnd(options);
   if (code !== 0) throw new Error(`"${options.command.join(" ")}" failed:\n${stderr}`);
@@ -144,7 +142,6 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     Deno.execPath(),
     "run",
     ...inspect ? [inspectFlag] : [],
-    ...options.preload === undefined ? [] : ["--preload", options.preload.href],
     ...rolePermissions,
   ] as const;
   const { memory } = options;
@@ -167,14 +164,11 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     const name = `${kind} ${role}`;
     return stack.use(new TestProcess({ command: on(machine, command), name, env: { PYTHONPATH } }));
   };
-  let begin = performance.now();
   const [first = LOOPBACK] = machines;
   const scheduler = start("scheduler", first, ["--host", first.host, "--port", "0", "--protocol", protocol]);
   const [, address = ""] = await scheduler.line(/Scheduler at:\s+(t\S+)/);
-  const startSeconds = { scheduler: [(performance.now() - begin) / 1000], worker: [] as number[] };
   const workers: TestProcess[] = [];
   for (let i = 0; i < (options.nworkers ?? 2); i++) {
-    begin = performance.now();
     const worker = start("worker", machines[1 + i] ?? LOOPBACK, [
       address,
       "--nthreads",
@@ -185,7 +179,6 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
       ...memory === undefined ? [] : ["--memory-limit", memory.limit, "--local-directory", memory.folder],
     ]);
     await worker.line(/Registered to:\s+t\S+/);
-    startSeconds.worker.push((performance.now() - begin) / 1000);
     workers.push(worker);
   }
   cleanup.move();
@@ -194,7 +187,6 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     address,
     scheduler,
     workers,
-    startSeconds,
     clientCommand: (program, machine = LOOPBACK) => {
       const path = new URL(`bench/${program}`, root).pathname;
       return on(machine, [...kind === "python" ? [python] : deno, path, ...connection]);

@@ -1,11 +1,11 @@
 /**
- * Compares two revisions of this package, in turn on one machine. A row is slower if its median is slower by
- * more than 5 % and by more than its quartile distance. Micro-benchmarks are matched by group and name. Rows
- * that look slower are measured for the same number of rounds again, and judged by all rounds.
+ * Compares the speed of two revisions of this package, alternating between them on one machine. A row counts
+ * as slower if its median is slower by more than 5 % and by more than its interquartile range.
+ * Micro-benchmarks are matched by group and name. Rows that look slower are measured for as many rounds
+ * again, and judged by all rounds.
  *
- * `deno task bench compare BEFORE [NOW] [--rounds N] [--part everyday|clusters|micro] [--only TEXT]
- * [--json FILE]`, in a checkout with git; `NOW` is the working tree by default. Ends with 1 if a median is
- * slower.
+ * `deno task bench compare BEFORE [NOW] [--rounds N] [--part everyday|clusters|micro] [--only TEXT] [--json
+ * FILE]`, in a git checkout. `NOW` defaults to the working tree. Exits with 1 if a median is slower.
  *
  * @module
  */
@@ -19,7 +19,7 @@ import { copyRevision, prepare, type Revision } from "./revisions.ts";
 import { clusterSubject, everydaySubject, microSubjects, type Subject } from "./subjects.ts";
 import { isSlower, Rounds, type Row, type Side, verdictTable } from "./verdict.ts";
 
-/** A row with a larger quartile distance is noisy. */
+/** A row whose interquartile range exceeds this fraction is reported as noisy. */
 const NOISE_MAX = 0.25;
 
 /** Result of a comparison. */
@@ -51,7 +51,7 @@ async function measure(
   return names;
 }
 
-/** The order changes with each round. */
+/** The order in which the revisions run, which alternates between rounds. */
 const ORDERS: readonly (readonly Side[])[] = [["now", "before"], ["before", "now"]];
 
 /**
@@ -79,7 +79,7 @@ function show(facts: string, { rows, onlyBefore, onlyNow }: Result): void {
       `\nThe quartile distance of ${noisy.length} of ${medians.length} medians is above ${
         100 * NOISE_MAX
       } %: ` +
-        "an idle machine would tell more.",
+        "repeat the comparison on an idle machine.",
     );
   }
   const slower = rows.filter(isSlower).map(({ name }) => name);
@@ -124,7 +124,7 @@ const parts = {
 const all = part === undefined ? Object.values(parts).flat() : parts[part];
 const subjects = all.filter(({ title }) => title.includes(text["only"] ?? ""));
 if (subjects.length === 0) {
-  throw new UsageError(`Nothing is called "${text["only"]}": ${all.map(({ title }) => title).join(", ")}`);
+  throw new UsageError(`No benchmark matches "${text["only"]}": ${all.map(({ title }) => title).join(", ")}`);
 }
 const load = () => (Deno.loadavg()[0] ?? 0).toFixed(2);
 const loadBefore = load();

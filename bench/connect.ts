@@ -1,12 +1,15 @@
 /**
- * How client programs of benchmarks find their cluster.
+ * Connects the client programs of benchmarks to their cluster.
  *
  * @module
  */
 
 import { Client } from "../mod.ts";
 
-/** Connects by the arguments `ADDRESS CA CERT KEY`, with empty names for `tcp://`, and waits for workers. */
+/**
+ * Connects a client with the command-line arguments `ADDRESS CA CERT KEY`, and waits for `workers` workers.
+ * The three paths are empty for `tcp://`.
+ */
 export async function connectByArguments(workers: number): Promise<Client> {
   const [address = "", ca = "", cert = "", key = ""] = Deno.args;
   const security = { tlsCaFile: ca, tlsClientCert: cert, tlsClientKey: key };

@@ -1,6 +1,6 @@
 /**
- * The scheduler's state machine alone: how many tasks a second, with few and many workers, whether a task
- * costs more among a million, and what memory it takes.
+ * Benchmarks the scheduler's state machine without I/O: tasks per second with 10 and 1,000 workers, the cost
+ * per task in a graph of a million, and the memory per task.
  *
  * `deno task bench core [--tasks N]`
  *
@@ -26,22 +26,26 @@ import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
 
 const CLIENT = "client" as ClientId;
-/** Time at which workers join and graphs begin. If they lay apart, the workers would count as silent. */
+/**
+ * Time at which the workers join and the graphs arrive. With a gap between the two, the workers would time
+ * out.
+ */
 const START = 2000;
 const BYTES = new Uint8Array(16);
 
 const [encoder, decoder, scratch] = [new TextEncoder(), new TextDecoder(), new Uint8Array(100)];
 
 /**
- * A key as messages bring it. One that was just put together would be copied when it is first looked up. One
- * buffer serves for all, so that collecting buffers does not count as the scheduler's time.
+ * Returns a key as a flat string, like one decoded from a message; V8 would copy a concatenated string on its
+ * first lookup. All keys share one buffer, so that garbage collection of buffers is not counted as the
+ * scheduler's time.
  */
 function keyOf(name: string, i: number): Key {
   const { written } = encoder.encodeInto(`${name}-${i}`, scratch);
   return decoder.decode(scratch.subarray(0, written)) as Key;
 }
 
-/** Tasks of one submit, in chains: each task needs the one before it in its chain. */
+/** Returns a graph of `count` tasks in chains of length `chain`. */
 function graphOf(name: string, count: number, chain: number): UpdateGraph {
   const tasks: TaskRow[] = [];
   for (let i = 0; i < count; i++) {
@@ -73,7 +77,7 @@ function finished(key: Key, run_id: number): TaskFinished {
   };
 }
 
-/** Returns the machine of a scheduler with all defaults, and with its extensions. */
+/** Returns a scheduler's state machine with the default settings and extensions, and `workers` workers. */
 function schedulerWith(workers: number): SchedulerState {
   const scheduler = standardState(schedulerSettings({}, new Config()).state);
   const stimuli: SchedulerStimulus[] = [{ op: "add-client", ask: 0, client: CLIENT }];
@@ -86,51 +90,54 @@ function schedulerWith(workers: number): SchedulerState {
   return scheduler;
 }
 
-/** Seconds of processor time that this thread had so far; other work on the machine does not count. */
+/**
+ * Returns the CPU time of this thread in seconds, which other load on the machine does not affect. Falls back
+ * to wall time outside Linux.
+ */
 function processorTime(): number {
   if (Deno.build.os !== "linux") return performance.now() / 1000;
   return Number(Deno.readTextFileSync("/proc/thread-self/schedstat").split(" ")[0]) / 1e9;
 }
 
-/** What the scheduler took for the tasks of a graph, in seconds. */
+/** The scheduler's CPU time for a graph, in seconds. */
 export interface Cost {
-  /** For one task. */
+  /** Mean time per task. */
   readonly task: number;
-  /** The longest time without a pause for others, while the graph arrived. */
+  /** The longest time for which the event loop was blocked while the graph arrived. */
   readonly longestTurn: number;
 }
 
 /**
- * What a simulated worker was told to run. It keeps no messages, as a scheduler keeps none that it has sent:
- * the collector would have to copy them, and that would count.
+ * The tasks assigned to a simulated worker. It does not keep the messages, just as a real scheduler does not:
+ * the garbage collector would copy them, and that would be measured.
  */
-interface Told {
+interface Assigned {
   readonly keys: Key[];
   readonly runs: number[];
 }
 
-/** Lets workers end their tasks, one worker after the other, until there are a thousand messages. */
-function answers(told: Map<Address, Told>): WorkerMessages[] {
+/** Returns `task-finished` messages for the assigned tasks, worker by worker, until there are about 1,000. */
+function answers(assigned: Map<Address, Assigned>): WorkerMessages[] {
   const stimuli: WorkerMessages[] = [];
   let count = 0;
-  for (const [worker, { keys, runs }] of told) {
+  for (const [worker, { keys, runs }] of assigned) {
     if (count > 1000) break;
     const messages = keys.map((key, i) => finished(key, runs[i] ?? -1));
     count += messages.length;
     if (messages.length > 0) stimuli.push({ op: "worker-messages", worker, messages });
-    told.delete(worker);
+    assigned.delete(worker);
   }
   return stimuli;
 }
 
-/** Takes tasks through their whole life. What the simulated workers do does not count. */
+/** Submits, runs and releases a graph. The time of the simulated workers is not counted. */
 function live(scheduler: SchedulerState, name: string, count: number, chain: number): Cost {
-  const told = new Map<Address, Told>();
+  const assigned = new Map<Address, Assigned>();
   let [seconds, longestTurn, done, now] = [0, 0, 0, START];
   const handle = (stimuli: readonly SchedulerStimulus[]): void => {
     for (const [worker, commands] of scheduler.handle(stimuli, now += 1e-5).toWorker) {
-      let tasks = told.get(worker);
-      if (tasks === undefined) told.set(worker, tasks = { keys: [], runs: [] });
+      let tasks = assigned.get(worker);
+      if (tasks === undefined) assigned.set(worker, tasks = { keys: [], runs: [] });
       for (const command of commands) {
         if (command.op !== "compute-task") continue;
         tasks.keys.push(command.key);
@@ -138,8 +145,10 @@ function live(scheduler: SchedulerState, name: string, count: number, chain: num
       }
     }
   };
-  /** Hands over a message as the shell does: in parts, each parsed. */
-  const hear = (message: object): void => {
+  /**
+   * Passes a client's message to the state machine as the real scheduler does: split into parts and parsed.
+   */
+  const receive = (message: object): void => {
     const raw = message as RawMessage;
     let start = processorTime();
     for (const part of clientStreamParts(raw) ?? [raw]) {
@@ -153,17 +162,17 @@ function live(scheduler: SchedulerState, name: string, count: number, chain: num
       start = end;
     }
   };
-  hear(graphOf(name, count, chain));
+  receive(graphOf(name, count, chain));
   const arrival = longestTurn;
-  while (told.size > 0) {
-    const stimuli = answers(told);
+  while (assigned.size > 0) {
+    const stimuli = answers(assigned);
     for (const { messages } of stimuli) done += messages.length;
     const start = processorTime();
     for (const stimulus of stimuli) handle([stimulus]);
     seconds += processorTime() - start;
   }
   const keys = Array.from({ length: count }, (_, i) => keyOf(name, i));
-  hear({ op: "client-releases-keys", keys });
+  receive({ op: "client-releases-keys", keys });
   if (done !== count) throw new Error(`${done} of ${count} tasks ran`);
   return { task: seconds / count, longestTurn: arrival };
 }
@@ -176,32 +185,32 @@ function bytesOfTask(collectGarbage: () => void): number {
   const before = getHeapStatistics().used_heap_size;
   const messages = [graphOf("queued", count, 1)];
   scheduler.handle([{ op: "client-messages", client: CLIENT, messages }], START);
-  messages.pop(); // the tasks alone remain
+  messages.pop(); // leaves only the tasks in memory
   collectGarbage();
   const bytes = (getHeapStatistics().used_heap_size - before) / count;
   if (scheduler.queuedCount !== count) throw new Error(`${scheduler.queuedCount} of ${count} tasks wait`);
   return bytes;
 }
 
-/** A scheduler whose code is compiled, with simulated workers. */
+/** A scheduler's state machine with simulated workers, warmed up so that V8 has optimized its code. */
 export class WarmScheduler {
   readonly #state: SchedulerState;
   readonly #chain: number;
   #graphs = 0;
 
-  /** Takes graphs with chains of this length through a new scheduler. */
+  /** Creates the state machine, and runs `warmUp` graphs with chains of length `chain`. */
   constructor(workers: number, chain: number, warmUp = 10) {
     this.#state = schedulerWith(workers);
     this.#chain = chain;
     this.small(warmUp);
   }
 
-  /** Returns what one graph costs. */
+  /** Runs one graph, and returns its cost. */
   graph(tasks: number): Cost {
     return live(this.#state, `graph-${this.#graphs++}`, tasks, this.#chain);
   }
 
-  /** Returns the mean seconds of a task in so many graphs of 10,000. */
+  /** Runs `graphs` graphs of 10,000 tasks, and returns the mean seconds per task. */
   small(graphs: number): number {
     let seconds = 0;
     for (let i = 0; i < graphs; i++) seconds += this.graph(10_000).task / graphs;
@@ -217,7 +226,7 @@ function main(): void {
   for (const workers of [10, 1000]) {
     for (const [kind, chain] of [["independent tasks", 1], ["tasks in chains of ten", 10]] as const) {
       const scheduler = new WarmScheduler(workers, chain);
-      // As many tasks either way, so that both pay their share of garbage collection.
+      // Run the same number of tasks in both cases, so that both pay their share of garbage collection.
       const small = scheduler.small(Math.max(Math.round(most / 10_000), 20));
       const large = scheduler.graph(most);
       say(

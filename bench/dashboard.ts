@@ -1,7 +1,6 @@
 /**
- * Measures what readers of the dashboard cost a scheduler: processor time per task with no, one and ten open
- * pages, while 100 simulated workers do as many short tasks as they are given. The numbers of readers take
- * turns.
+ * Measures what open dashboards cost a scheduler: its CPU time per task with 0, 1 and 10 open pages, while
+ * 100 simulated workers run short tasks. The three cases alternate.
  *
  * `deno task bench dashboard [--workers N] [--rate N] [--seconds N] [--rounds N] [--write]`
  *
@@ -18,11 +17,11 @@ import { makeCertificates } from "./clusters.ts";
 import { machine, quantile, replaceSection, today } from "./report.ts";
 import { startSimulated } from "./simulated_cluster.ts";
 
-/** Numbers of readers. */
+/** Numbers of open pages to measure. */
 const READERS = [0, 1, 10] as const;
 /** Milliseconds between two submits. */
 const PAUSE_MS = 50;
-/** Seconds after which the scheduler knows that nobody looks any more, and a little more. */
+/** Seconds to wait until the scheduler has noticed that no page is open, with a margin. */
 const FORGOTTEN_SECONDS = 12;
 
 const { text, on } = toolFlags(Deno.args, {
@@ -47,7 +46,10 @@ await using cluster = await startSimulated(workers, "tls", certificates, [
 const { scheduler, client } = cluster;
 const [, dashboard = ""] = await scheduler.line(/dashboard at:\s+(\S+)/);
 
-/** Reads the dashboard's stream as a page does, until it is aborted. Returns the bytes. */
+/**
+ * Reads the dashboard's event stream, as a page does, until `signal` aborts. Returns the number of bytes
+ * read.
+ */
 async function read(signal: AbortSignal): Promise<number> {
   const { port } = new URL(dashboard);
   const pem = (name: string) => Deno.readTextFileSync(fileOf(name));
@@ -71,7 +73,7 @@ async function read(signal: AbortSignal): Promise<number> {
   return bytes;
 }
 
-/** Submits tasks at the rate, but not more than can be done. Returns their number. */
+/** Submits tasks at the configured rate, or as fast as the cluster finishes them. Returns their number. */
 async function work(forSeconds: number): Promise<number> {
   const begin = performance.now();
   let done = 0;
@@ -98,7 +100,7 @@ interface Seen {
 async function measure(readers: number): Promise<Seen> {
   const end = new AbortController();
   const all = Array.from({ length: readers }, () => read(end.signal));
-  await work(readers === 0 ? FORGOTTEN_SECONDS : 2); // until it is as it stays
+  await work(readers === 0 ? FORGOTTEN_SECONDS : 2); // reach a steady state
   const [cpu, begin] = [cpuSeconds(scheduler.pid), performance.now()];
   const done = await work(seconds);
   const [used, elapsed] = [cpuSeconds(scheduler.pid) - cpu, (performance.now() - begin) / 1000];
@@ -107,7 +109,7 @@ async function measure(readers: number): Promise<Seen> {
   return { cost: 1e6 * used / done, rate: done / elapsed, bytes: bytes / Math.max(readers, 1) / elapsed };
 }
 
-await work(5); // until the code is compiled
+await work(5); // warm up the JIT
 const [load = 0] = Deno.loadavg();
 const seen = new Map<number, Seen[]>(READERS.map((readers) => [readers, []]));
 for (let round = 0; round < rounds; round++) {

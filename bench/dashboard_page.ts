@@ -1,6 +1,6 @@
 /**
- * Measures the dashboard's page in Chromium: the time until it is live, and whether its memory stays flat. An
- * hour of 100 workers passes as fast as the page can draw it.
+ * Measures the dashboard in Chromium: the time until it shows live data, and whether its memory grows. It
+ * simulates an hour of updates from 100 workers, as fast as the page can draw them.
  *
  * `deno task bench page [--minutes N]`
  *
@@ -16,9 +16,9 @@ import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
 import { quantile } from "./report.ts";
 
-/** Loads of which the median counts. */
+/** Number of page loads over which the median is taken. */
 const LOADS = 5;
-/** What a page does in one minute: 60 moments, with 500 runs each. */
+/** Browser script that simulates one minute: 60 updates, with 500 task runs each. */
 const MINUTE = `(async () => {
   const { addMoment, drawMoments, drawPresent } = await import("./overview.js");
   const count = 100;
@@ -60,7 +60,7 @@ const loads: number[] = [];
 for (let i = 0; i < LOADS; i++) {
   const { page } = await browser.open(scheduler.dashboardLink ?? "", undefined);
   await page.getByText("Live", { exact: true }).waitFor();
-  loads.push(await page.evaluate("performance.now()") as number); // since the page was asked for
+  loads.push(await page.evaluate("performance.now()") as number); // ms since navigation
   await page.context().close();
 }
 say(`live after ${quantile(loads).toFixed(0)} ms`);

@@ -1,7 +1,7 @@
 /**
- * Compares whole clusters of Python's Dask and of this package. Both run the same programs in turn, each with
- * one scheduler and two workers of one thread, as real processes. Prints a table, and writes it to
- * `docs/performance.md`.
+ * Compares whole clusters of Python's Dask and of this package. Each has one scheduler and two
+ * single-threaded workers, as real processes, and they alternate in running the same programs. Prints a
+ * table, and writes it to `docs/performance.md`.
  *
  * `deno task bench dask [--quick] [--repeats N] [--python PYTHON] [--no-write]`. Without `--python`, an
  * environment with `distributed` is created in the user's cache.
@@ -25,11 +25,11 @@ import {
   startCluster,
 } from "./clusters.ts";
 import {
-  circumstances,
+  describeEnvironment,
   type Measured,
   numbers,
   PAGE,
-  remember,
+  appendHistory,
   replaceSection,
   type Runs,
   type Sizes,
@@ -38,7 +38,7 @@ import {
 import { WorkloadRunner } from "./workload_runner.ts";
 import { full, workloads } from "./workloads.ts";
 
-/** Sizes for a trial. */
+/** Workload sizes for `--quick`. */
 const quick: Sizes = {
   rounds: 2,
   tasks: 200,
@@ -49,16 +49,19 @@ const quick: Sizes = {
   transfers: 1,
 };
 
-/** Dask would take many minutes for the full numbers of tasks. Its rates are much alike with fewer. */
+/**
+ * Workload sizes for Dask, which would take many minutes with the full ones. Its rates barely depend on the
+ * size.
+ */
 const forDask: Sizes = { ...full, tasks: 2000, leaves: 512, submits: 200 };
 
-/** What is compared. */
+/** Options of a comparison. */
 interface Comparison {
-  /** Clusters of each kind and protocol. */
+  /** Number of clusters of each kind and protocol. */
   readonly repeats: number;
   /** Names of the workloads that each kind runs, in order. */
   readonly names: Readonly<Record<Kind, readonly string[]>>;
-  /** Their sizes. */
+  /** Workload sizes for each kind. */
   readonly sizes: Readonly<Record<Kind, Sizes>>;
   /** Python interpreter with `distributed`. */
   readonly python: string;
@@ -66,7 +69,7 @@ interface Comparison {
   readonly certificates: Certificates;
 }
 
-/** The environment that asks for large pages of memory. Nannies give it to their workers, too. */
+/** Environment variables that make glibc use huge pages, as nannies set them for their workers. */
 const LARGE_PAGES: Readonly<Record<string, string>> = {
   GLIBC_TUNABLES: String(builtIn("distributed.nanny.pre-spawn-environ.GLIBC_TUNABLES")),
 };
@@ -85,7 +88,7 @@ async function measure(kind: Kind, protocol: Protocol, comparison: Comparison): 
   return measured;
 }
 
-/** Measures what this machine and Deno can do without this package. */
+/** Measures the baseline: what this machine and Deno achieve without this package. */
 async function measureBare(protocol: Protocol, certificates: Certificates, sizes: Sizes): Promise<Measured> {
   const program = new URL("limits_program.ts", import.meta.url).href;
   const files = (role: string) => filesOf(certificates, role, protocol);
@@ -100,7 +103,7 @@ async function measureBare(protocol: Protocol, certificates: Certificates, sizes
   return await printedBy({ command: dialled, env: LARGE_PAGES });
 }
 
-/** Measures bare links and new clusters of both kinds, in turn. */
+/** Measures the baseline and new clusters of both kinds, alternating between them. */
 async function compare(comparison: Comparison): Promise<Runs> {
   const { repeats, certificates, sizes } = comparison;
   const none = () => ({ tcp: [] as Measured[], tls: [] as Measured[] });
@@ -119,17 +122,17 @@ async function compare(comparison: Comparison): Promise<Runs> {
   return runs;
 }
 
-/** Writes the table of a comparison of all workloads to the page and the history. */
+/** Writes the results to `docs/performance.md` and `history.jsonl`. */
 async function writeComparison(
   runs: Runs,
   { repeats, sizes, python }: Comparison,
   loadBefore: number,
 ): Promise<void> {
   const [tasks, leaves] = [sizes.python.tasks, sizes.python.leaves].map((n) => n.toLocaleString("en"));
-  const facts = `${await circumstances(python)} Clusters of each kind: ${repeats}, in turn; load before: ` +
+  const facts = `${await describeEnvironment(python)} Clusters of each kind: ${repeats}, in turn; load before: ` +
     `${loadBefore.toFixed(2)}. Dask's rates are those of ${tasks} tasks and of ${leaves} numbers.`;
   await replaceSection(PAGE, "compare", `${facts}\n\n${table(runs, sizes.deno, sizes.python)}`);
-  await remember("compare", facts, numbers(runs, sizes.deno, sizes.python));
+  await appendHistory("compare", facts, numbers(runs, sizes.deno, sizes.python));
 }
 
 async function main(): Promise<void> {

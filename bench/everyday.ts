@@ -19,9 +19,7 @@ await using client = await cluster.connectClient();
 const medians: Record<string, number> = {};
 let calls = 0;
 
-/**
- * Returns `length` consecutive numbers from a new million, so that no result of an earlier round is reused.
- */
+/** Returns `length` consecutive numbers that no earlier call returned, so that no cached result is reused. */
 function freshNumbers(length: number): number[] {
   const first = calls++ * 1e6;
   return Array.from({ length }, (_, i) => first + i);

@@ -1,9 +1,9 @@
 /**
- * Measures how much hostile peers slow down honest ones. A scheduler and two workers, as processes, run
- * map+gather over TLS: undisturbed, under each attack, and beside a control process that uses the same amount
- * of processor time without an attack. Attacks and controls take turns in each round; numbers are medians.
+ * Measures how much hostile peers slow down a cluster. A scheduler and two workers, as processes, run map and
+ * gather over TLS: undisturbed, under each attack, and next to a control process that uses as much CPU time
+ * without attacking. Attacks and controls alternate in each round; the numbers are medians.
  *
- * A second table is about peers that attack by what they say (`message_attacks.ts`).
+ * A second table covers attacks with malicious messages (`message_attacks.ts`).
  *
  * `deno task bench hostile [--seconds N] [--rounds N] [--messages] [--write]`
  *
@@ -22,7 +22,7 @@ import { measureMessageAttacks } from "./message_attacks.ts";
 import { machine, quantile, replaceSection, today } from "./report.ts";
 
 const TASKS = 1000;
-/** Seconds of warm-up, until the code is compiled. */
+/** Seconds of warm-up, until V8 has optimized the code. */
 const WARM_UP = 8;
 
 /** Attacks, with their names in `attackers.ts`. */
@@ -33,7 +33,7 @@ const ATTACKS: readonly (readonly [name: string, title: string])[] = [
   ["flood", "as many handshakes as go"],
 ];
 
-/** Measurements during some seconds of honest work. */
+/** Measurements from one period of legitimate work. */
 interface Seen {
   /** Tasks per second. */
   readonly rate: number;
@@ -41,11 +41,14 @@ interface Seen {
   readonly scheduler: number;
   /** Number of cores that the attackers, or the control process, used. */
   readonly others: number;
-  /** Links per second that were opened, refused in TLS, and kept out. The scheduler reports the last two. */
+  /**
+   * Connections per second that were attempted, refused in the TLS handshake, and dropped before it. The
+   * scheduler reports the last two.
+   */
   readonly attempts: number;
   readonly refused: number;
   readonly keptOut: number;
-  /** Average number of links that attackers held open. */
+  /** Average number of connections that the attackers held open. */
   readonly open: number;
 }
 
@@ -53,7 +56,7 @@ function print(text: string): void {
   Deno.stdout.writeSync(new TextEncoder().encode(`${text}\n`));
 }
 
-/** Runs tasks of an honest client for `seconds`. Returns their number. */
+/** Runs tasks of a legitimate client for `seconds`. Returns the rate in tasks per second. */
 async function honestWork(client: Client, seconds: number): Promise<number> {
   const start = performance.now();
   let done = 0;
@@ -82,7 +85,10 @@ class Bench {
     this.#seconds = seconds;
   }
 
-  /** Measures honest work during the attack `name` of `attackers.ts`; undefined: undisturbed. */
+  /**
+   * Measures legitimate work during the attack `name` of `attackers.ts`, or without an attack if it is
+   * undefined.
+   */
   async during(name: string | undefined, rest = ""): Promise<Seen> {
     const { client, address, scheduler } = this.#cluster;
     const { hostname, port } = new URL(address.replace("tls:", "https:"));
@@ -121,7 +127,7 @@ class Bench {
   }
 }
 
-/** The median of each number. */
+/** Returns the median of each field. */
 function median(all: readonly Seen[]): Seen {
   const of = (field: keyof Seen) => quantile(all.map((seen) => seen[field]));
   return {
@@ -174,7 +180,7 @@ async function main(): Promise<void> {
   await show("hostile-messages", `${facts}\n\n${await measureMessageAttacks(seconds)}`);
 }
 
-/** Measures attacks by links and handshakes. Returns a table. */
+/** Measures the attacks on connections and handshakes. Returns a table. */
 async function linkAttacks(seconds: number, rounds: number): Promise<string> {
   await using cluster = await ProcessCluster.start(2);
   const { folder } = cluster.certificates;
@@ -192,7 +198,7 @@ async function linkAttacks(seconds: number, rounds: number): Promise<string> {
     for (const [name] of ATTACKS) {
       const seen = await bench.during(name, folder);
       attacks.get(name)?.push(seen);
-      const cores = Math.min(seen.others, 1); // attackers are one thread
+      const cores = Math.min(seen.others, 1); // the attacker is single-threaded
       controls.get(name)?.push(await bench.during("spin", cores.toFixed(3)));
     }
   }

@@ -1,8 +1,8 @@
 /**
- * A client that `leak.ts` and `profile.ts` control through the inspector: `bench.mapGather(count)` and
- * others.
+ * A client that `leak.ts` and `profile.ts` control through V8's inspector, by calling
+ * `bench.mapGather(count)` and the like.
  *
- * `inspected_client.ts ADDRESS CA CERT KEY`; empty names of files for `tcp://`.
+ * `inspected_client.ts ADDRESS CA CERT KEY`; the three paths are empty for `tcp://`.
  *
  * @module
  */
@@ -17,7 +17,7 @@ await client.waitForWorkers(2);
 let used = 0;
 let functions = 0;
 
-/** Arguments that no earlier task had. */
+/** Returns numbers that no earlier task had as arguments. */
 function distinct(count: number): number[] {
   used += count;
   return Array.from({ length: count }, (_, i) => used - count + i);
@@ -74,7 +74,7 @@ async function newFunction(count: number): Promise<number> {
   return performance.now() - start;
 }
 
-/** Asks the scheduler where a result is, again and again. Returns milliseconds. */
+/** Sends `count` `who_has` requests, one after the other. Returns milliseconds. */
 async function rpc(count: number): Promise<number> {
   using future = client.submit((x: number) => x + 1, used++);
   await future.result();

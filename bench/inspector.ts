@@ -1,6 +1,7 @@
 /**
- * Uses V8's inspector of another process: heap after a garbage collection, live objects of a class, CPU
- * profiles, coverage. The process is started with `--inspect`; its code needs no changes.
+ * A client for V8's inspector in another process. It reads the heap size after a garbage collection, the live
+ * objects of a class, CPU profiles and coverage. The process is started with `--inspect`; its code needs no
+ * changes.
  *
  * @module
  */
@@ -10,22 +11,22 @@ import type { TestProcess } from "../tests/support/processes.ts";
 /** Flag of `deno run` for a process that can be inspected, on any free port. */
 export const inspectFlag = "--inspect=127.0.0.1:0";
 
-/** Same, for a process that runs no code until an inspector is attached. */
+/** Flag of `deno run` for a process that waits until an inspector is attached. */
 export const waitFlag = "--inspect-wait=127.0.0.1:0";
 
-/** Memory that a function took. */
+/** Memory that a function allocated. */
 export interface Allocations {
-  /** Name, file and line. */
+  /** The function's name, file and line. */
   readonly where: string;
-  /** Bytes, without those of functions that it calls. */
+  /** Allocated bytes, excluding its callees. */
   readonly bytes: number;
 }
 
 /** One function in a profile. */
 export interface HotSpot {
-  /** Name, file and line. */
+  /** The function's name, file and line. */
   readonly where: string;
-  /** Milliseconds in it; {@linkcode Inspector.stopProfile} says whether those of what it called count. */
+  /** Milliseconds spent in the function; {@linkcode Inspector.stopProfile} decides whether callees count. */
   readonly ms: number;
 }
 
@@ -111,7 +112,7 @@ export class Inspector implements Disposable {
     return answer.result.value;
   }
 
-  /** Begins a CPU profile. */
+  /** Starts a CPU profile. */
   async startProfile(): Promise<void> {
     await this.#call("Profiler.enable");
     await this.#call("Profiler.setSamplingInterval", { interval: 200 });
@@ -119,10 +120,9 @@ export class Inspector implements Disposable {
   }
 
   /**
-   * Ends the profile. Returns functions, those with most time first.
+   * Stops the CPU profile. Returns the functions, the most expensive first.
    *
-   * @param isInclusive Whether the time of a function includes that of the functions that it calls. Default:
-   * its own time alone.
+   * @param isInclusive Whether a function's time includes that of its callees. Default: false.
    */
   async stopProfile(isInclusive = false): Promise<HotSpot[]> {
     const { profile } = await this.#call("Profiler.stop") as { profile: Profile };
@@ -143,7 +143,7 @@ export class Inspector implements Disposable {
     return Array.from(spent, ([where, ms]) => ({ where, ms })).sort((a, b) => b.ms - a.ms);
   }
 
-  /** Starts to count the memory that functions take, with what is free again by the end. */
+  /** Starts sampling allocations, including those of objects that are collected before the end. */
   async startAllocations(): Promise<void> {
     await this.#call("HeapProfiler.startSampling", {
       samplingInterval: 8192,
@@ -152,7 +152,7 @@ export class Inspector implements Disposable {
     });
   }
 
-  /** Ends it. Returns the bytes by function, most first. */
+  /** Stops sampling allocations. Returns the bytes by function, the largest first. */
   async stopAllocations(): Promise<Allocations[]> {
     const { profile } = await this.#call("HeapProfiler.stopSampling") as {
       profile: { head: AllocationNode };
@@ -167,7 +167,7 @@ export class Inspector implements Disposable {
     return Array.from(sums, ([where, bytes]) => ({ where, bytes })).sort((a, b) => b.bytes - a.bytes);
   }
 
-  /** Begins to record coverage in a process that waits for it ({@linkcode waitFlag}). */
+  /** Starts recording coverage in a process that was started with {@linkcode waitFlag}, and lets it run. */
   async startCoverage(): Promise<void> {
     await this.#call("Profiler.enable");
     await this.#call("Profiler.startPreciseCoverage", { callCount: true, detailed: true });

@@ -1,9 +1,9 @@
 /**
- * Looks for leaks after a million tasks were submitted, finished and released: heaps of scheduler, worker and
- * client after a garbage collection, compared with half way, and live objects of the classes for tasks and
- * results. The roles run as users start them, with V8's inspector.
+ * Looks for memory leaks by submitting, finishing and releasing a million tasks. It compares the heaps of
+ * scheduler, workers and client after a garbage collection at the half-way point and at the end, and counts
+ * the live objects for tasks and results. The processes are started as users start them, plus V8's inspector.
  *
- * `deno task bench leak [--tasks N] [--protocol tls|tcp]`; ends with 1 if it finds a leak.
+ * `deno task bench leak [--tasks N] [--protocol tls|tcp]`; exits with 1 if it finds a leak.
  *
  * @module
  */
@@ -18,18 +18,20 @@ import { Inspector } from "./inspector.ts";
 const GROWTH_MAX = 10e6;
 /** Number of tasks per turn of the event loop. */
 const BATCH = 10_000;
-/** Number of tasks that are held before the run. */
+/** Number of tasks that are held on purpose, to check that a leak would be detected. */
 const HELD = 100;
-/** Maximum seconds until the last releases; function bodies are released with heartbeats. */
+/**
+ * Maximum seconds to wait until everything is released; function bodies are released only with heartbeats.
+ */
 const SETTLE_SECONDS = 30;
 
 /** Number of errors of tasks that a scheduler keeps (`erred-tasks.max-history`). */
 const ERRORS_KEPT = 100;
 
-/** A class, and how many live objects of it are no leak. Default: none. */
+/** A class, and the number of live instances that is not yet a leak. Default: 0. */
 type Counted = readonly [module: string, className: string, most?: number];
 
-/** A process, and the classes without more live objects at the end. */
+/** An inspected process, and the classes whose instances are counted in it. */
 interface Subject {
   readonly name: string;
   readonly inspector: Inspector;
@@ -45,7 +47,7 @@ async function subject(
   return { name, inspector, classes, before: await inspector.heapBytes() };
 }
 
-/** Live objects by class, and whether these are too many. */
+/** Counts the live instances of each class, and says whether they exceed its limit. */
 async function leftovers(
   { inspector, classes }: Subject,
 ): Promise<[className: string, count: number, isLeak: boolean][]> {
@@ -66,7 +68,7 @@ async function settled(subjects: readonly Subject[]): Promise<void> {
   }
 }
 
-/** Checks that leaks would be found: held tasks are found. */
+/** Checks that the method would detect a leak, by holding some tasks on purpose. */
 async function checkThatHeldTasksAreSeen(subjects: readonly Subject[], inClient: Inspector): Promise<void> {
   await inClient.evaluate(`bench.hold(${HELD})`);
   const seen = new Map<string, number>();
@@ -91,7 +93,7 @@ async function checkThatHeldTasksAreSeen(subjects: readonly Subject[], inClient:
   say(`${HELD} held tasks are seen in every process`);
 }
 
-/** Prints what is left in a process. Returns whether that is no leak. */
+/** Prints what is left in a process. Returns true if there is no leak. */
 async function report(one: Subject): Promise<boolean> {
   const growth = await one.inspector.heapBytes() - one.before;
   const counts = await leftovers(one);
@@ -105,7 +107,7 @@ async function report(one: Subject): Promise<boolean> {
 
 const { text } = toolFlags(Deno.args, {
   tasks: { type: "string", value: "N", help: "Tasks [1000000]" },
-  protocol: { type: "string", value: "tls|tcp", help: "Scheme of all links [tls]" },
+  protocol: { type: "string", value: "tls|tcp", help: "Transport of all connections [tls]" },
 });
 const tasks = Number(text["tasks"] ?? "1000000");
 const protocol = text["protocol"] === "tcp" ? "tcp" : "tls";
@@ -127,7 +129,7 @@ const runHalf = async (from: number): Promise<void> => {
   }
 };
 const start = performance.now();
-await runHalf(0); // caches fill, up to their limits
+await runHalf(0); // fills the caches to their limits
 const subjects = [
   await subject("scheduler", await inspect(cluster.scheduler), [
     ["scheduler/state/model/task_state.ts", "TaskState"],

@@ -1,8 +1,8 @@
 /**
- * What this machine and Deno can do without this package, for comparison: a bare link, a thread, a copy.
+ * Measures a baseline without this package: a plain socket, a message to a thread, and a memory copy.
  *
- * `limits_program.ts serve CA CERT KEY` answers on a free port, which it prints; `limits_program.ts dial CA
- * CERT KEY PORT SIZES` measures, and prints seconds by name as JSON. Empty names of files: plain TCP.
+ * `limits_program.ts serve CA CERT KEY` listens on a free port, which it prints. `limits_program.ts dial CA
+ * CERT KEY PORT SIZES` measures, and prints seconds by name as JSON. With empty paths, both use plain TCP.
  *
  * @module
  */
@@ -17,9 +17,9 @@ const isTls = caFile !== "";
 const read = (path: string) => isTls ? Deno.readTextFileSync(path) : "";
 const options = { ca: [read(caFile)], cert: read(certFile), key: read(keyFile) };
 
-/** Length of a request, which asks for so many bytes, or for the request itself if that is 0. */
+/** Size of a request. Its first 8 bytes give the size of the reply; 0 asks for an echo. */
 const REQUEST_BYTES = 200;
-/** Bytes that are written at once. */
+/** Number of bytes per write. */
 const WRITE_BYTES = 256 * 1024;
 
 function print(line: string): void {
@@ -28,7 +28,7 @@ function print(line: string): void {
 
 function serve(): void {
   const answer = (socket: Socket) => {
-    let whole: Buffer = Buffer.alloc(0); // what is large to send
+    let whole: Buffer = Buffer.alloc(0); // reused for large replies
     socket.on("error", () => {});
     socket.on("data", async (request: Buffer) => {
       const wanted = request.readDoubleLE(0);
@@ -67,7 +67,7 @@ async function dial(sizes: Sizes): Promise<Measured> {
     : connect(to);
   socket.setNoDelay(true);
   await new Promise((resolve) => socket.once(isTls ? "secureConnect" : "connect", resolve));
-  /** Asks for `wanted` bytes, and keeps them in new memory. */
+  /** Requests `wanted` bytes, and copies them into a new buffer. */
   const ask = (wanted: number) => {
     const kept = new Uint8Array(wanted === 0 ? REQUEST_BYTES : wanted);
     const request = Buffer.alloc(REQUEST_BYTES);
@@ -86,13 +86,13 @@ async function dial(sizes: Sizes): Promise<Measured> {
     return promise;
   };
   const rpc = await timed(sizes.calls, () => ask(0));
-  await ask(sizes.nbytes); // the other end makes them
+  await ask(sizes.nbytes); // lets the server allocate its buffer
   const bulk = await timed(sizes.transfers, () => ask(sizes.nbytes));
   socket.destroy();
   return { rpc, bulk, thread: await thread(sizes.calls), copy: await copies(sizes) };
 }
 
-/** Messages to a thread and back. */
+/** Times round trips of a message to a thread. */
 async function thread(calls: number): Promise<number[]> {
   const code = "onmessage = (event) => postMessage(event.data)";
   const worker = new Worker(`data:text/javascript,${encodeURIComponent(code)}`, { type: "module" });
@@ -107,7 +107,7 @@ async function thread(calls: number): Promise<number[]> {
   return seconds;
 }
 
-/** Copies of a large value into new memory. */
+/** Times copies of a large array into new memory. */
 async function copies({ nbytes, transfers }: Sizes): Promise<number[]> {
   const value = new Uint8Array(nbytes).fill(7);
   return await timed(transfers, () => value.slice());

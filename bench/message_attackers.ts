@@ -1,6 +1,6 @@
 /**
- * The process of peers that attack by what they say, for `message_attacks.ts`. Its argument is a
- * {@linkcode MessageAttack} as JSON; its output is the number of attempts.
+ * The attacker process of `message_attacks.ts`, which sends malicious messages. Its argument is a
+ * {@linkcode MessageAttack} as JSON; it prints the number of attempts.
  *
  * @module
  */
@@ -24,19 +24,22 @@ export interface MessageAttack {
   readonly scheduler: string;
   /** Address of a worker. */
   readonly worker: string;
-  /** The scheduler's ports of HTTP: for visitors with a certificate, and for probes. */
+  /**
+   * The scheduler's HTTP ports: that of the dashboard, which needs a certificate, and that of the health
+   * probes.
+   */
   readonly ports: readonly number[];
-  /** Folder with `ca.pem`, and a pair for each kind of peer. */
+  /** Folder with `ca.pem`, and a certificate and key for each kind of peer. */
   readonly folder: string;
-  /** How long. */
+  /** Duration of the attack in seconds. */
   readonly seconds: number;
 }
 
-/** Peers that attack at once. */
+/** Number of peers that attack at once. */
 const PEERS = 4;
-/** Links of an observer that is told numbers. */
+/** Number of feeds that one read-only client subscribes to. */
 const FEEDS = 200;
-/** Links that registered clients hold open. */
+/** Number of clients that register and stay connected. */
 const CLIENTS = 500;
 const GRAPH_TASKS = 300_000;
 const MIB = 2 ** 20;
@@ -58,7 +61,7 @@ function greet(context: TlsContext): Promise<RawPeer> {
   return RawPeer.greet(attack.scheduler, PYTHON_HANDSHAKE, context);
 }
 
-/** Sends the same message again and again, over a new link if the old one was dropped. */
+/** Sends the same message repeatedly, and reconnects if the connection is dropped. */
 async function repeat(unit: string, wire: Uint8Array, links = PEERS): Promise<void> {
   const context = await contextOf(unit);
   await Promise.all(Array.from({ length: links }, async () => {
@@ -80,7 +83,7 @@ function wireOf(message: unknown): Uint8Array {
   return flat(encodeFrames(encodeMessage(message)));
 }
 
-/** Links on which an observer is told again and again how many tasks there are. */
+/** Opens many feeds that report the number of tasks without a pause. */
 async function feeds(): Promise<void> {
   const context = await contextOf("watchers");
   const { id: _, description: __, ...message } = loadVectors("feeds").find(({ id }) => id === "counts") ?? {};
@@ -91,7 +94,7 @@ async function feeds(): Promise<void> {
   }));
 }
 
-/** Links on which an observer is told which workers there are, and which come and go. */
+/** Subscribes repeatedly to the joining and leaving of workers. */
 async function arrivals(): Promise<void> {
   const context = await contextOf("watchers");
   await Promise.all(Array.from({ length: 40 }, async () => {
@@ -108,7 +111,7 @@ async function arrivals(): Promise<void> {
   }));
 }
 
-/** Clients that register with much beside their name, and stay. */
+/** Registers clients with an oversized `versions` field, and keeps them connected. */
 async function register(): Promise<void> {
   const context = await contextOf("watchers");
   const versions = { host: { junk: Array(9900).fill({}) } };
@@ -123,7 +126,7 @@ async function register(): Promise<void> {
   }
 }
 
-/** Sends large graphs and takes them back. */
+/** Submits large graphs, and releases them by disconnecting. */
 async function graphs(): Promise<void> {
   const context = await contextOf("users");
   const args = encodeMsgpack([1]);
@@ -135,7 +138,7 @@ async function graphs(): Promise<void> {
     await peer.read();
     const tasks = Array.from({ length: GRAPH_TASKS }, (_, i) => [`f-${attempts}-${i}`, args, []]);
     const groups = [{ function: hash, tasks }];
-    const annotations = { workers: ["nobody"] }; // nothing runs: what counts is the scheduler
+    const annotations = { workers: ["nobody"] }; // no task can run, so only the scheduler has work
     await peer.write([{
       op: "update-graph",
       groups,
@@ -149,7 +152,7 @@ async function graphs(): Promise<void> {
   }
 }
 
-/** Handshakes with a certificate that nobody signed, of 57 KB. */
+/** Makes handshakes with a 57 KB certificate from no trusted CA. */
 async function strangers(): Promise<void> {
   const { hostname: host, port } = new URL(attack.scheduler.replace("tls:", "https:"));
   const [cert, key] = ["pem", "key"].map((end) => Deno.readTextFileSync(`${attack.folder}/stranger.${end}`));
@@ -168,7 +171,7 @@ async function strangers(): Promise<void> {
   }));
 }
 
-/** Links that send the first bytes of a handshake, and no more. One that is dropped is opened again. */
+/** Opens connections that send only the first bytes of a handshake, and reopens those that are dropped. */
 async function unfinished(): Promise<void> {
   const { hostname: host, port } = new URL(attack.scheduler.replace("tls:", "https:"));
   await Promise.all(Array.from({ length: 1000 }, async (_, i) => {
@@ -187,7 +190,9 @@ async function unfinished(): Promise<void> {
   }));
 }
 
-/** Requests that come in pieces, answers that nobody reads, and questions without a pause. */
+/**
+ * Sends HTTP requests byte by byte, requests whose responses are never read, and requests without a pause.
+ */
 async function http(port: number | undefined, unit: string | undefined): Promise<void> {
   const read = (end: string) => Deno.readTextFileSync(`${attack.folder}/${unit}.${end}`);
   const pair = unit === undefined ? {} : { cert: read("pem"), key: read("key") };
@@ -235,7 +240,7 @@ const REFERENCES = flat(encodeFrames([
   encodeMsgpack({ "num-sub-frames": 0, "x": Array(35_000).fill({}) }),
 ]));
 
-/** Names that V8 all gives the same hash (`internal/collections/text_map.ts`). */
+/** Strings that all have the same hash in V8 (`internal/collections/text_map.ts`). */
 const COLLIDING = Array.from({ length: 9000 }, (_, i) => String(1_000_000_000 + 131_072 * i));
 
 const ATTACKS: Readonly<Record<string, () => Promise<void>>> = {

@@ -1,6 +1,6 @@
 /**
- * Measures what peers that attack by what they say, or show, cost others: an honest client's round trips and
- * the scheduler's memory, beside each attack. For `hostile.ts`.
+ * The part of `hostile.ts` that measures attacks with malicious messages or certificates. During each attack
+ * it records the round-trip times of a legitimate client and the scheduler's memory.
  *
  * @module
  */
@@ -44,15 +44,15 @@ const ATTACKS: readonly (readonly [name: string, title: string])[] = [
 ];
 
 const MIB = 2 ** 20;
-/** Round trips until the code is compiled. */
+/** Number of warm-up round trips, until V8 has optimized the code. */
 const WARM_UP = 500;
-/** Results that the honest client has on its workers. */
+/** Number of results that the legitimate client keeps on the workers. */
 const RESULTS = 100_000;
 const UNITS = ["schedulers", "workers", "users", "watchers"];
-/** Names in the certificate of a stranger, which make it 57 KB. */
+/** Number of alternative names in the untrusted certificate, which make it 57 KB large. */
 const NAMES = 19_000;
 
-/** A scheduler with rules and two workers, as processes, and an honest client. */
+/** A scheduler with authorization rules and two workers, as processes, and a legitimate client. */
 class RuledCluster implements AsyncDisposable {
   readonly folder: string;
   readonly scheduler: TestProcess;
@@ -132,7 +132,7 @@ async function strangersPair(): Promise<{ readonly cert: string; readonly key: s
   return { cert: certificatePem(cert), key: await keyPem(keys) };
 }
 
-/** Milliseconds of each round trip of an honest client, one after the other. */
+/** Makes round trips one after the other until `isOver`, and returns the milliseconds of each. */
 async function roundTrips(client: Client, isOver: () => boolean): Promise<number[]> {
   const times: number[] = [];
   do {
@@ -143,7 +143,7 @@ async function roundTrips(client: Client, isOver: () => boolean): Promise<number
   return times;
 }
 
-/** The most memory that a process took since it was last asked; NaN where the system does not tell. */
+/** Returns the peak memory of a process in bytes since the last call; NaN outside Linux. */
 function takePeak(pid: number): number {
   if (Deno.build.os !== "linux") return NaN;
   const [, kib] = /VmHWM:\s+(\d+) kB/.exec(Deno.readTextFileSync(`/proc/${pid}/status`)) ?? [];
@@ -151,7 +151,7 @@ function takePeak(pid: number): number {
   return Number(kib) * 1024;
 }
 
-/** Milliseconds of processor time that a process had so far; NaN where the system does not tell. */
+/** Returns the CPU time of a process in milliseconds; NaN outside Linux. */
 function processorMs(pid: number): number {
   if (Deno.build.os !== "linux") return NaN;
   let sum = 0;
@@ -171,7 +171,7 @@ export async function measureMessageAttacks(seconds: number): Promise<string> {
     "| attack | honest round trips/s | median | worst | scheduler's peak memory | attempts/s | its time for each |",
     "|---|--:|--:|--:|--:|--:|--:|",
   ];
-  let tripMs: number | undefined; // processor time for the honest client
+  let tripMs: number | undefined; // the scheduler's CPU time per legitimate round trip
   const measure = async (title: string, during: Promise<number>) => {
     let isOver = false;
     during.finally(() => isOver = true).catch(() => {});

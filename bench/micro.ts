@@ -1,5 +1,5 @@
 /**
- * A revision's own micro-benchmarks, run by `deno bench`.
+ * Runs a revision's own micro-benchmarks with `deno bench`, and parses the results.
  *
  * @module
  */

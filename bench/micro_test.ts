@@ -17,7 +17,7 @@ Deno.test("samplesOf names benchmarks by group and name, and gives seconds", () 
   ]);
 });
 
-Deno.test("samplesOf does not pass over a benchmark that failed", () => {
+Deno.test("samplesOf throws for a benchmark that failed", () => {
   const failed = { group: null, name: "b", results: [{ failed: { message: "no" } }] };
   assertThrows(() => samplesOf(JSON.stringify({ version: 1, benches: [failed] })), Error, '"b" failed');
 });

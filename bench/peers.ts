@@ -1,8 +1,9 @@
 /**
- * Compares single tasks and many small ones with other systems: Python's Dask, Ray, HyperQueue, BullMQ with
- * Redis, and a plain pool of threads in one process (piscina), the limit of one machine. Each has two workers
- * of one thread, or process. Prints a table, and writes it to `docs/performance.md`. What is not there is
- * installed: Redis by `apt-get`, all else into the user's cache. Without Redis there is no BullMQ.
+ * Compares the latency of single tasks and the throughput of small tasks with other systems: Python's Dask,
+ * Ray, HyperQueue, BullMQ with Redis, and an in-process thread pool (piscina) as the upper bound for one
+ * machine. Each has two single-threaded workers. Prints a table, and writes it to `docs/performance.md`.
+ * Missing systems are installed: Redis with `apt-get`, the others into the user's cache. BullMQ is left out
+ * if Redis is unavailable.
  *
  * `deno task bench peers [--rounds N] [--only TEXT] [--no-write]`
  *
@@ -18,11 +19,11 @@ import { cacheFolder, pythonWithDask } from "../tools/interop.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { run, say } from "../tools/run.ts";
 import { type ClusterOptions, makeCertificates, startCluster } from "./clusters.ts";
-import { circumstances, quantile, remember, replaceSection } from "./report.ts";
+import { describeEnvironment, quantile, appendHistory, replaceSection } from "./report.ts";
 
 type Command = readonly [string, ...string[]];
 
-/** Seconds of single tasks, and tasks a second of many. */
+/** The latency and throughput of one system. */
 interface Measured {
   /** Seconds of each single task, in order. */
   readonly single: readonly number[];
@@ -65,7 +66,7 @@ async function measured(command: Command): Promise<Measured> {
   const PYTHONPATH = ["graphs/", "peers/"].map((path) => new URL(path, import.meta.url).pathname).join(":");
   await using program = new TestProcess({ command, env: { PYTHONPATH } });
   const [line] = await program.line(/^\{"single".*\}\n/m, { stream: "stdout", deadline: DEADLINE });
-  await program.ended; // some end their workers
+  await program.ended; // some programs still shut down their workers
   return JSON.parse(line) as Measured;
 }
 
@@ -73,12 +74,13 @@ function pathOf(program: string): string {
   return new URL(program, programs).pathname;
 }
 
-/** Returns the program of Redis's server, which it installs if it is missing; undefined if that fails. */
+/** Returns the path of `redis-server`, which it installs if necessary; undefined if that fails. */
 async function findRedis(): Promise<string | undefined> {
   const runs = (program: string) =>
     run([program, "--version"], { quiet: true }).then(({ code }) => code === 0, () => false);
   if (await runs("redis-server")) return "redis-server";
-  // Debian's package of that name would start a service. Its program is a link to this one of the tools.
+  // Installing Debian's `redis-server` would start a service. Its binary is only a symlink to one in
+  // `redis-tools`, so create that symlink instead.
   const link = `${cacheFolder()}/dask-distributed/redis-server`;
   if (await runs(link)) return link;
   await installPackage("redis-tools");
@@ -87,7 +89,7 @@ async function findRedis(): Promise<string | undefined> {
   return await runs(link) ? link : undefined;
 }
 
-/** Returns a folder with the programs for Node and what they import. */
+/** Installs the Node programs and their dependencies into the user's cache, and returns that folder. */
 async function installForNode(): Promise<string> {
   const folder = `${cacheFolder()}/dask-distributed/peers`;
   await Deno.mkdir(folder, { recursive: true });
@@ -167,7 +169,7 @@ async function main(): Promise<void> {
   say(`\n${lines.join("\n")}`);
   if (only === undefined && on["write"] !== false) {
     const starts = rounds === 1 ? "once" : `${rounds} times`;
-    const facts = `${await circumstances(python)} Each was started ${starts}, in turn.`;
+    const facts = `${await describeEnvironment(python)} Each was started ${starts}, in turn.`;
     const page = new URL("../docs/performance.md", import.meta.url);
     await replaceSection(page, "peers", `${facts}\n\n${lines.join("\n")}`);
     const medians = Object.entries(results).map(([name, all]) => {
@@ -176,7 +178,7 @@ async function main(): Promise<void> {
         rate: all.map(({ many }) => many),
       }];
     });
-    await remember("peers", facts, Object.fromEntries(medians));
+    await appendHistory("peers", facts, Object.fromEntries(medians));
     say("\nwritten to docs/performance.md");
   }
 }

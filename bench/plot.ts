@@ -1,26 +1,26 @@
 /**
- * Plots with two logarithmic axes, as SVG that stands alone.
+ * Draws log-log line plots as standalone SVG.
  *
  * @module
  */
 
 /** A line of a plot. */
 export interface Line {
-  /** What it is. */
+  /** Label in the legend. */
   readonly name: string;
-  /** Its points; all numbers must be positive. */
+  /** The data points; all coordinates must be positive. */
   readonly points: readonly (readonly [x: number, y: number])[];
 }
 
 /** What a plot shows. */
 export interface Plot {
-  /** Above it. */
+  /** Title above the plot. */
   readonly title: string;
-  /** Of the horizontal axis. */
+  /** Label of the horizontal axis. */
   readonly x: string;
-  /** Of the vertical axis. */
+  /** Label of the vertical axis. */
   readonly y: string;
-  /** At most as many as there are colours. */
+  /** The lines. There are colours for four. */
   readonly lines: readonly Line[];
 }
 
@@ -61,7 +61,9 @@ export function plotted({ title, x, y, lines }: Plot): string {
   return `${parts.join("\n")}\n</svg>\n`;
 }
 
-/** Where values stand between `from` and `to`, and the powers of ten among them. */
+/**
+ * Returns a logarithmic scale from `values` to the pixel range `from`…`to`, with ticks at the powers of ten.
+ */
 function axis(values: readonly number[], from: number, to: number) {
   const [low, high] = [Math.log10(Math.min(...values)), Math.log10(Math.max(...values))].map((log, i) =>
     i === 0 ? Math.floor(log + 1e-9) : Math.ceil(log - 1e-9)

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { plotted } from "./plot.ts";
 
-Deno.test("A plot has its lines between the powers of ten around them", () => {
+Deno.test("A plot's axes extend to the surrounding powers of ten", () => {
   const lines = [{ name: "a < b", points: [[10, 20], [1000, 100]] as const }];
   const svg = plotted({ title: "Title", x: "tasks", y: "rate", lines });
   assertMatch(svg, /a &lt; b/);

@@ -17,7 +17,7 @@ import { quantile } from "./report.ts";
 const { text, on } = toolFlags(Deno.args, {
   workload: { type: "string", value: "CALL", help: "What the client does [mapGather(10000)]" },
   rounds: { type: "string", value: "N", help: "How often, after as many to warm up [5]" },
-  protocol: { type: "string", value: "tls|tcp", help: "Scheme of all links [tls]" },
+  protocol: { type: "string", value: "tls|tcp", help: "Transport of all connections [tls]" },
   memory: { type: "boolean", help: "Show the memory that functions take, not their time" },
   inclusive: { type: "boolean", help: "Count the time of what functions call as theirs, too" },
   top: { type: "string", value: "N", help: "Functions to show of each process [25]" },

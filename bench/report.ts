@@ -1,5 +1,6 @@
 /**
- * Evaluates the measurements of `dask.ts`: medians, ratios, and a table in `docs/performance.md`.
+ * Computes medians and ratios from the measurements of `dask.ts`, and writes the tables of all benchmarks to
+ * `docs/performance.md`.
  *
  * @module
  */
@@ -29,7 +30,7 @@ export interface Sizes {
 /** Seconds by workload, of one client program on one cluster. */
 export type Measured = Readonly<Record<string, readonly number[]>>;
 
-/** All repeats by kind and protocol; "bare" is what Deno does without this package. */
+/** All measurements by cluster kind and protocol; "bare" is the baseline without this package. */
 export type Runs = Readonly<Record<Kind | "bare", Readonly<Record<Protocol, readonly Measured[]>>>>;
 
 /** One line of the table. */
@@ -40,7 +41,7 @@ interface Row {
   readonly isRate: boolean;
   /** Returns the number to show from one cluster's measurements. */
   readonly value: (measured: Measured) => number;
-  /** Returns what a bare link does instead. */
+  /** Returns the corresponding number for a plain socket. */
   readonly bare?: (measured: Measured) => number;
 }
 
@@ -162,7 +163,7 @@ function cell(clusters: readonly Measured[], row: Row): number {
   return quantile(clusters.map(row.value));
 }
 
-/** Says what the machine does without any link. */
+/** Describes the baselines that use no socket: a message to a thread, and a memory copy. */
 function limits({ bare }: Runs, { nbytes }: Sizes): string {
   const median = (name: string) => {
     const values = [...bare.tls, ...bare.tcp].map((measured) => quantile(measured[name] ?? []));
@@ -182,7 +183,7 @@ function shown(value: number, { unit }: Row): string {
 /** The page with the tables. */
 export const PAGE: URL = new URL("../docs/performance.md", import.meta.url);
 
-/** Returns the text of a Markdown file up to a section, between its two markers, and from its end on. */
+/** Splits a Markdown file at the markers `<!-- NAME: begin -->` and `<!-- NAME: end -->`. */
 async function aroundSection(
   file: URL,
   name: string,
@@ -204,14 +205,14 @@ export async function replaceSection(file: URL, name: string, text: string): Pro
 const HISTORY = new URL("history.jsonl", import.meta.url);
 
 /** Adds results to `bench/history.jsonl`: one line for each run that wrote its table. */
-export async function remember(benchmark: string, facts: string, results: unknown): Promise<void> {
+export async function appendHistory(benchmark: string, facts: string, results: unknown): Promise<void> {
   const { output } = await run(["git", "rev-parse", "--short", "HEAD"], { quiet: true });
   const line = { date: new Date().toISOString(), revision: output.trim(), benchmark, facts, results };
   await Deno.writeTextFile(HISTORY, `${JSON.stringify(line)}\n`, { append: true });
 }
 
 /** Describes the machine and the versions. */
-export async function circumstances(python: string): Promise<string> {
+export async function describeEnvironment(python: string): Promise<string> {
   const output = await new Deno.Command(python, {
     args: ["-c", "import sys, distributed; print(sys.version.split()[0], distributed.__version__)"],
   }).output();
@@ -230,7 +231,7 @@ export async function machine(): Promise<string> {
   return `${hardware}, ${Deno.build.os}; Deno ${Deno.version.deno} (V8 ${Deno.version.v8})`;
 }
 
-/** The date. */
+/** Returns today's date as `YYYY-MM-DD`. */
 export function today(): string {
   return new Date().toISOString().slice(0, 10);
 }

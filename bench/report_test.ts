@@ -19,14 +19,14 @@ function measured(factor: number): Measured {
   );
 }
 
-Deno.test("quantile is the middle of an odd number of values, and the part below which the given part is", () => {
+Deno.test("quantile returns the median by default, and other quantiles on request", () => {
   assertEquals(quantile([3, 1, 2]), 2);
   assertEquals(quantile(Array.from({ length: 100 }, (_, i) => i), 0.99), 99);
   assertEquals(quantile([7], 0.99), 7);
   assert(Number.isNaN(quantile([])));
 });
 
-Deno.test("table tells rates and times, ratios in favour of the quicker one, and what TLS costs", () => {
+Deno.test("table shows rates, times, speed-ups and the cost of TLS", () => {
   const bare = { rpc: [0.5], bulk: [0.25], thread: [0.00005], copy: [0.2] };
   const runs = {
     python: { tcp: [measured(8)], tls: [measured(10)] },
@@ -46,7 +46,7 @@ Deno.test("table tells rates and times, ratios in favour of the quicker one, and
   assertMatch(lines.at(-2) ?? "", /a thread and back took 0\.05 ms, and a copy of 1 MiB$/);
 });
 
-Deno.test("replaceSection puts a text between its markers, wrapped, leaves the rest, and wants both markers", async () => {
+Deno.test("replaceSection replaces only the text between its markers, wraps it, and requires both markers", async () => {
   const path = await Deno.makeTempFile();
   const file = new URL(`file://${path}`);
   try {

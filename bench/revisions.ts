@@ -1,21 +1,24 @@
 /**
- * Copies of revisions of this package, to run them side by side.
+ * Copies git revisions of this package to temporary folders, so that they can be compared.
  *
  * @module
  */
 
 import { type Ran, run } from "../tools/run.ts";
 
-/** Programs that use only the public API. They replace the ones of each revision. */
+/**
+ * The benchmark programs that are copied into each revision, so that both run the same code. They use only
+ * the public API.
+ */
 const DRIVERS = ["everyday.ts", "workload_client.ts", "workloads.ts"] as const;
 
 /** A copy of a revision. */
 export interface Revision {
-  /** Title, for people. */
+  /** Description of the revision, for the report. */
   readonly title: string;
-  /** Its folder, with a slash at the end. */
+  /** Folder of the copy, with a trailing slash. */
   readonly root: URL;
-  /** Its files with benchmarks, relative to `root`. */
+  /** The `*_bench.ts` files, relative to `root`. */
   readonly benchmarks: readonly string[];
 }
 
@@ -49,7 +52,7 @@ export async function copyRevision(
   }
 }
 
-/** Adds the programs to a copy, and compiles all code, so that no round has to. */
+/** Adds the benchmark programs to a copy, and fills Deno's cache, so that no round pays for compilation. */
 export async function prepare({ root, benchmarks }: Revision): Promise<void> {
   await Deno.mkdir(new URL("bench/", root), { recursive: true });
   for (const name of DRIVERS) {

@@ -1,6 +1,6 @@
 /**
- * How times grow with tasks, bytes and workers, here and with Python's Dask, over `tls`. Writes three plots
- * to `docs/pictures/`.
+ * Measures how speed scales with the number of tasks, bytes and workers, for this package and for Python's
+ * Dask, over TLS. Writes three plots to `docs/pictures/`.
  *
  * `deno task bench scaling [--rounds N]`
  *
@@ -20,7 +20,7 @@ import { quantile } from "./report.ts";
 const MIB = 2 ** 20;
 const PICTURES = new URL("../docs/pictures/", import.meta.url);
 
-/** Largest sizes are for this package alone: Dask would take minutes. */
+/** Numbers of tasks and workers to measure. Dask skips the largest graph, which would take it minutes. */
 const SIZES: Readonly<
   Record<Kind, { readonly tasks: readonly number[]; readonly workers: readonly number[] }>
 > = {
@@ -28,7 +28,7 @@ const SIZES: Readonly<
   python: { tasks: [10, 100, 1000, 10_000], workers: [1, 2, 4, 8] },
 };
 const BYTES = [1, 4, 16, 64, 256].map((mib) => mib * MIB);
-/** Tasks of a run with each number of workers. */
+/** Number of tasks in the runs that vary the number of workers. */
 const TASKS = 2000;
 const NAMES: Readonly<Record<Kind, string>> = { python: "Python Dask", deno: "this package" };
 

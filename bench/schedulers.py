@@ -1,4 +1,4 @@
-"""The same work on two clusters in turn, by Python's client. Prints the seconds of each round as JSON."""
+"""A Python client that runs the same work alternately on two clusters. Prints each round's seconds as JSON."""
 
 import itertools
 import json

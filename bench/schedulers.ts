@@ -1,6 +1,6 @@
 /**
- * Compares this scheduler with Dask's own for programs in Python: two clusters with Python workers do the
- * same work in turn, for one Python client. Prints a table, and writes it to `docs/performance.md`.
+ * Compares this scheduler with Dask's own for Python programs: one Python client runs the same work
+ * alternately on two clusters with Python workers. Prints a table, and writes it to `docs/performance.md`.
  *
  * `deno task bench schedulers [--rounds N] [--tasks N] [--no-write]`
  *
@@ -27,15 +27,15 @@ export type Seconds = readonly [python: readonly number[], deno: readonly number
 /** All workloads of `schedulers.py`. */
 const WORKLOADS: readonly string[] = ["merge", "tree", "array"];
 
-/** What is measured. */
+/** Options of a comparison. */
 export interface Trial {
   /** Names of workloads. */
   readonly names: readonly string[];
-  /** Tasks of each. */
+  /** Number of tasks per workload. */
   readonly tasks: number;
-  /** Rounds of each. */
+  /** Number of rounds per workload. */
   readonly rounds: number;
-  /** Scheme of all links. */
+  /** The transport of all connections. */
   readonly protocol: Protocol;
   /** Certificates of the roles. */
   readonly certificates: Certificates;
@@ -54,12 +54,12 @@ async function onBothSchedulers(trial: Trial): Promise<Readonly<Record<string, S
   return await printedBy({ command: [python, program, String(tasks), String(rounds), ...links, ...names] });
 }
 
-/** Returns how many times as fast this scheduler was: the median of the rounds. */
+/** Returns the speed-up of this scheduler over Dask's: the median of the rounds' ratios. */
 function gainOf([dask, deno]: Seconds): number {
   return quantile(dask.map((seconds, i) => seconds / (deno[i] ?? NaN)));
 }
 
-/** Returns the table, with its circumstances. */
+/** Returns the table, preceded by a description of the machine and the run. */
 async function schedulersTable(
   measured: Readonly<Record<string, Seconds>>,
   { tasks, rounds, protocol }: Trial,

@@ -1,6 +1,6 @@
 /**
- * A scheduler in a process of its own, with a client and workers in this one. The workers answer at once,
- * over real links, so that only the scheduler has real work.
+ * Starts a scheduler in its own process, with a client and simulated workers in this one. The workers reply
+ * at once, over real connections, so that only the scheduler does real work.
  *
  * @module
  */
@@ -10,11 +10,11 @@ import { startRole, type TestProcess } from "../tests/support/processes.ts";
 import { SimulatedWorkers } from "../tests/support/simulated_workers.ts";
 import { type Certificates, type Protocol, securityOf, tlsFlags } from "./clusters.ts";
 
-/** A running cluster. Disposing ends all of it. */
+/** A running cluster, which is stopped on disposal. */
 export interface SimulatedCluster extends AsyncDisposable {
-  /** Its scheduler. */
+  /** The scheduler's process. */
   readonly scheduler: TestProcess;
-  /** Its client. */
+  /** A client that is connected to the scheduler. */
   readonly client: Client;
 }
 

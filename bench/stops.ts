@@ -1,9 +1,8 @@
 /**
- * Measures what is promised when a task of a worker is stopped: how soon its core is idle, and how much
- * slower other tasks of the same worker are meanwhile. Also how many calls an actor answers. All over `tls`.
+ * Measures what happens when a running task is stopped: how soon its core is idle, and how much the worker's
+ * other tasks slow down meanwhile. Also measures the rate of actor calls. Everything runs over TLS.
  *
- * `deno task bench stops [--seconds N] [--no-write]`. Needs Linux, which tells the processor time of
- * processes.
+ * `deno task bench stops [--seconds N] [--no-write]`. Needs Linux, to read the CPU time of processes.
  *
  * @module
  */
@@ -16,20 +15,20 @@ import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
 import { machine, quantile, replaceSection, today } from "./report.ts";
 
-/** Milliseconds between two looks at the processor time. */
-const LOOK_MS = 100;
-/** A worker that uses less than this part of a core is idle: it sends heartbeats. */
+/** Interval in milliseconds at which the CPU time is sampled. */
+const SAMPLE_MS = 100;
+/** A worker counts as idle below this fraction of a core. Heartbeats keep it above zero. */
 const IDLE = 0.15;
-/** Milliseconds that a task gets to begin. */
+/** Milliseconds for which a task runs before it is stopped. */
 const BEGIN_MS = 200;
 
-/** A kind of task that does not end, and what stops it. */
+/** A kind of endless task, and the way in which it is stopped. */
 interface Endless {
   readonly name: string;
   readonly executor: "threads" | "processes";
-  /** Whether it computes. */
+  /** Whether the task keeps the CPU busy. */
   readonly isBusy: boolean;
-  /** Submits one, and returns its Future and what stops it. */
+  /** Submits the task, and returns its Future and a function that stops it. */
   readonly begin: (client: Client, x: number) => readonly [Future<unknown>, () => Promise<unknown>];
 }
 
@@ -40,7 +39,7 @@ function cancelled(client: Client, task: (x: number) => unknown, x: number): Ret
   return [future, () => future.cancel()];
 }
 
-/** Text that a task evaluates has no checks, as the code of modules. */
+/** An endless loop in evaluated code, which like imported modules gets no cancellation checks. */
 const evaluated = (x: number) => new Function("x", "for (;;) x++;")(x);
 const loop = (x: number) => {
   for (;;) x++;
@@ -97,7 +96,7 @@ function cpuOf(root: number): number {
       parents.set(Number(name), Number(fields[1]));
       seconds.set(Number(name), (Number(fields[11]) + Number(fields[12])) / 100);
     } catch {
-      // It has ended.
+      // The process has exited.
     }
   }
   const isOurs = (pid: number | undefined): boolean => pid === root || (!!pid && isOurs(parents.get(pid)));
@@ -108,7 +107,7 @@ function cpuOf(root: number): number {
 async function untilIdle(pid: number): Promise<number> {
   const start = performance.now();
   for (let before = cpuOf(pid), at = start;;) {
-    await sleep(LOOK_MS);
+    await sleep(SAMPLE_MS);
     const [now, used] = [performance.now(), cpuOf(pid)];
     if ((used - before) * 1000 < IDLE * (now - at)) return (at - start) / 1000;
     [before, at] = [used, now];
@@ -136,11 +135,11 @@ async function stop(client: Client, { begin }: Endless): Promise<void> {
   const [future, end] = begin(client, used++);
   await sleep(BEGIN_MS);
   await end();
-  await future.exception().catch(() => {}); // a cancelled Future has none
+  await future.exception().catch(() => {}); // rejects for a cancelled Future
   future.release();
 }
 
-/** Runs a task that takes as long and as much of a core as one that is stopped, and ends by itself. */
+/** The control: runs a task that uses as much time and CPU as a stopped one, but finishes normally. */
 async function harmless(client: Client, isBusy: boolean): Promise<void> {
   using future = client.submit(
     async (milliseconds: number, isBusy: boolean, x: number) => {
@@ -168,7 +167,7 @@ async function measure(cluster: ProcessCluster, one: Endless, seconds: number): 
     const end = performance.now() + milliseconds;
     return () => performance.now() > end;
   };
-  await neighbours(client, until(1000)); // compiles
+  await neighbours(client, until(1000)); // warm-up
   const beside = async (other: () => Promise<unknown>) => {
     let isOver = false;
     const times = neighbours(client, () => isOver);
@@ -186,7 +185,7 @@ async function measure(cluster: ProcessCluster, one: Endless, seconds: number): 
   return `| ${one.executor} | ${one.name} | ${Math.max(...idle).toFixed(1)} s | ${ratio.toFixed(2)} × |`;
 }
 
-/** Returns the calls that an actor answers in a second: one after the other, and many at a time. */
+/** Returns the actor calls per second: sequential, and with 100 in flight. */
 async function actorCalls(cluster: ProcessCluster, seconds: number): Promise<readonly [number, number]> {
   const flags = ["--no-nanny", "--name", "actors"];
   await using _worker = await startWorkerProcess(cluster.address, cluster.certificates, ...flags);

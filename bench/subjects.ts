@@ -1,6 +1,6 @@
 /**
- * Benchmarks of two revisions: whole clusters, through the public API, and the revisions' own
- * micro-benchmarks.
+ * The benchmarks on which two revisions are compared: whole clusters through the public API, and each
+ * revision's own micro-benchmarks.
  *
  * @module
  */
@@ -19,26 +19,26 @@ export type Revisions = Readonly<Record<Side, Revision>>;
 
 /** Measurements of one revision in one round. */
 export interface Measured {
-  /** Which revision. */
+  /** The revision that was measured. */
   readonly side: Side;
-  /** Its values. */
+  /** The measured values. */
   readonly samples: readonly Sample[];
 }
 
 /** A benchmark of both revisions, measured close together in time. */
 export interface Subject {
-  /** What it is. */
+  /** Title of the benchmark. */
   readonly title: string;
   /** Measures one round; `order` says which revision goes first. */
   measure(order: readonly Side[]): Promise<Measured[]>;
 }
 
-/** Number of turns of each cluster at each workload of a round. */
+/** Number of times that each cluster runs each workload in a round. */
 const TURNS = 7;
 
 const MIB = 32;
 
-/** Sizes of one turn. */
+/** Workload sizes of one run. */
 const sizes: Sizes = {
   rounds: 1,
   tasks: 10_000,
@@ -57,7 +57,7 @@ interface Event {
   readonly p99?: boolean;
 }
 
-/** In the order in which a new cluster runs them. */
+/** The workloads, in the order in which a new cluster runs them. */
 const EVENTS: readonly Event[] = [
   { workload: "firstTask", name: "one task, new cluster", turns: 1 },
   { workload: "mapGather", name: `map + gather of ${sizes.tasks.toLocaleString("en")} tasks` },
@@ -70,7 +70,9 @@ const EVENTS: readonly Event[] = [
   { workload: "gatherBulk", name: `gather of ${MIB} MiB` },
 ];
 
-/** Starts new clusters of both revisions, which take turns at each workload. */
+/**
+ * Returns a benchmark that starts a new cluster of each revision, and runs each workload on them alternately.
+ */
 export function clusterSubject(
   revisions: Revisions,
   protocol: Protocol,
@@ -119,7 +121,7 @@ function summary(name: string, seconds: readonly number[], p99: boolean): Sample
   return [sample("median", 0.5), ...p99 ? [sample("p99", 0.99)] : []];
 }
 
-/** The workloads of `everyday.ts`, each revision on a new cluster. */
+/** Returns a benchmark that runs `everyday.ts` on a new cluster of each revision. */
 export function everydaySubject(revisions: Revisions): Subject {
   return {
     title: "everyday workloads",
@@ -140,7 +142,9 @@ export function everydaySubject(revisions: Revisions): Subject {
   };
 }
 
-/** Micro-benchmarks: files with the same name are measured in turn, in whatever folder they are. */
+/**
+ * Returns the micro-benchmarks. Files of the two revisions are paired by name, regardless of their folder.
+ */
 export function microSubjects(revisions: Revisions): Subject[] {
   const { before, now } = revisions;
   const names = new Set([...before.benchmarks, ...now.benchmarks].map(baseName));

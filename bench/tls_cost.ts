@@ -1,6 +1,7 @@
 /**
- * Measures the cost of TLS: a cluster over `tls` and one over `tcp` run the same map+gather in turn, so that
- * other load on the machine affects both. Prints a table, and writes it to `docs/performance.md`.
+ * Measures the overhead of TLS. A cluster over `tls` and one over `tcp` alternately run the same map and
+ * gather, so that other load on the machine affects both. Prints a table, and writes it to
+ * `docs/performance.md`.
  *
  * `deno task bench tls [--clusters N] [--rounds N] [--tasks N] [--no-write]`
  *
@@ -24,7 +25,7 @@ async function round(runner: WorkloadRunner): Promise<number> {
   return seconds;
 }
 
-/** Returns the table of the seconds of rounds in turn, with its circumstances. */
+/** Returns the table of results, preceded by a description of the machine and the run. */
 async function tlsTable(
   seconds: Readonly<Record<Protocol, readonly number[]>>,
   tasks: number,

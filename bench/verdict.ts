@@ -9,7 +9,7 @@ import { quantile } from "./report.ts";
 /** Which of the two revisions. */
 export type Side = "before" | "now";
 
-/** Statistic of the times of a round. Rows of `"p99"` are only shown. */
+/** The statistic that summarizes a round's times. Rows of `"p99"` are shown, but never fail a comparison. */
 export type Statistic = "median" | "p99";
 
 /** The value of one row in one round. */
@@ -18,7 +18,7 @@ export interface Sample {
   readonly name: string;
   /** Statistic of the times of this round. */
   readonly statistic: Statistic;
-  /** Its value. */
+  /** Value of the statistic, in seconds. */
   readonly seconds: number;
 }
 
@@ -42,16 +42,16 @@ export interface Row {
   readonly now: number;
   /** Median of the rounds' ratios of now to before. */
   readonly ratio: number;
-  /** Quartile distance of these ratios. */
+  /** Interquartile range of these ratios. */
   readonly quartileDistance: number;
-  /** The verdict. */
+  /** Whether the later revision is slower, faster or the same. */
   readonly verdict: Verdict;
 }
 
-/** Share by which a row may always be slower. */
+/** Relative slowdown that is always tolerated. */
 const TOLERANCE = 0.05;
 
-/** Distance between the quartiles. */
+/** Returns the interquartile range. */
 export function quartileDistance(values: readonly number[]): number {
   return quantile(values, 0.75) - quantile(values, 0.25);
 }

@@ -22,7 +22,7 @@ Deno.test("quartileDistance leaves out the lowest and the highest of five values
   assertEquals(quartileDistance([7]), 0);
 });
 
-Deno.test("judge says slower if the median is, by more than 5 % and the quartile distance", () => {
+Deno.test("judge returns slower if the median is slower by more than 5 % and the interquartile range", () => {
   const verdict = (ratio: number, distance: number) => judge(fiveRounds(ratio, distance)).verdict;
   assertEquals(verdict(1.06, 0.04), "slower");
   assertEquals(verdict(1.04, 0.01), "same", "5 % are tolerated");
@@ -37,12 +37,12 @@ Deno.test("judge says faster by the same rule", () => {
   assertEquals(verdict(0.81, 0.2), "same");
 });
 
-Deno.test("judge compares within rounds: load that changes between them hides nothing", () => {
+Deno.test("judge compares within rounds, so that changing load does not hide a slowdown", () => {
   const { ratio, before, now, verdict } = judge(fiveRounds(1.25, 0));
   assertEquals({ ratio, before, now, verdict }, { ratio: 1.25, before: 200, now: 250, verdict: "slower" });
 });
 
-Deno.test("Rounds keeps medians and p99 of one name apart, and lists what one revision alone has", () => {
+Deno.test("Rounds separates medians from p99, and lists rows that only one revision has", () => {
   const rounds = new Rounds();
   const sample = (name: string, statistic: "median" | "p99", seconds: number) => ({
     name,
@@ -67,7 +67,7 @@ Deno.test("Rounds has one value of each revision per round: a name that is used 
   assertThrows(() => rounds.rows(), Error, '"twice": 1 values before, 2 now');
 });
 
-/** Both statistics of a row that is half as slow again. */
+/** Returns both statistics of a row that is 50 % slower. */
 function slowRows(): Rounds {
   const rounds = new Rounds();
   for (const statistic of ["median", "p99"] as const) {
@@ -79,7 +79,7 @@ function slowRows(): Rounds {
   return rounds;
 }
 
-Deno.test("isSlower counts medians, and no p99", () => {
+Deno.test("isSlower considers medians, but not p99", () => {
   assertEquals(slowRows().rows().map((row) => [row.statistic, row.verdict, isSlower(row)]), [
     ["median", "slower", true],
     ["p99", "slower", false],

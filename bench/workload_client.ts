@@ -1,8 +1,8 @@
 /**
- * A client program: reads names of workloads from its stdin, one per line, runs each, and prints the line's
- * number and the seconds as a line of JSON.
+ * A client program that reads workload names from stdin, one per line, runs each, and prints the line's
+ * number and the measured seconds as JSON.
  *
- * `workload_client.ts ADDRESS CA CERT KEY SIZES`; empty names of files for `tcp://`.
+ * `workload_client.ts ADDRESS CA CERT KEY SIZES`; the three paths are empty for `tcp://`.
  *
  * @module
  */

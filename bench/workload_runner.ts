@@ -5,7 +5,7 @@
  */
 
 import { TestProcess } from "../tests/support/processes.ts";
-import { type Cluster, type ClusterOptions, startCluster } from "./clusters.ts";
+import { type ClusterOptions, startCluster } from "./clusters.ts";
 import type { Sizes } from "./report.ts";
 
 /** Time limit of a workload, in seconds. */
@@ -15,20 +15,14 @@ const DEADLINE = 600;
 export class WorkloadRunner implements AsyncDisposable {
   readonly #stack: AsyncDisposableStack;
   readonly #client: TestProcess;
-  /** The client, the scheduler and the workers. */
-  readonly processes: readonly TestProcess[];
-  /** Address of the scheduler. */
-  readonly address: string;
   #asked = 0;
 
-  private constructor(stack: AsyncDisposableStack, client: TestProcess, cluster: Cluster) {
+  private constructor(stack: AsyncDisposableStack, client: TestProcess) {
     this.#stack = stack;
     this.#client = client;
-    this.processes = [client, cluster.scheduler, ...cluster.workers];
-    this.address = cluster.address;
   }
 
-  /** Starts both. */
+  /** Starts the cluster and the client. */
   static async start(
     options: Omit<ClusterOptions, "kind" | "python">,
     sizes: Sizes,
@@ -42,7 +36,7 @@ export class WorkloadRunner implements AsyncDisposable {
       stdin: "piped",
     });
     cleanup.use(client);
-    return new WorkloadRunner(cleanup.move(), client, cluster);
+    return new WorkloadRunner(cleanup.move(), client);
   }
 
   /** Runs a workload of `workloads.ts` by name. Returns its seconds. */

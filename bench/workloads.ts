@@ -11,7 +11,7 @@
 import type { Client, Future } from "../mod.ts";
 import type { Sizes } from "./report.ts";
 
-/** Sizes for published numbers. */
+/** Workload sizes for the published numbers. */
 export const full: Sizes = {
   rounds: 2,
   tasks: 10_000,
@@ -28,7 +28,7 @@ export const CHAIN = 200;
 /** A workload: runs on a cluster, and returns seconds. */
 export type Workload = (client: Client, sizes: Sizes) => Promise<number[]>;
 
-/** Arguments that no earlier task had. */
+/** Number of arguments used so far. Each task gets a new one, so that no cached result is reused. */
 let used = 0;
 function distinct(count: number): number[] {
   const from = used;
@@ -60,34 +60,6 @@ async function mapGather(client: Client, sizes: Sizes): Promise<number[]> {
     release(futures);
   }
   return seconds;
-}
-
-/** Submits a map, and returns its Futures when the scheduler knows all tasks. */
-async function known(client: Client, inputs: readonly number[]): Promise<Future<number>[]> {
-  const futures = client.map((x: number) => x + 1, inputs);
-  await client.dataset("arrived").publish(null); // is heard after the graph
-  return futures;
-}
-
-/** Seconds until the scheduler knows all tasks of a map, and until their results are here. */
-async function arrive(client: Client, sizes: Sizes): Promise<number[]> {
-  const inputs = distinct(sizes.tasks);
-  const start = performance.now();
-  const futures = await known(client, inputs);
-  const arrived = since(start);
-  await client.gather(futures);
-  const all = since(start);
-  await client.dataset("arrived").unpublish();
-  release(futures);
-  return [arrived, all];
-}
-
-/** Seconds until the scheduler knows all tasks of a map. They go on, so this is a cluster's last workload. */
-async function announce(client: Client, sizes: Sizes): Promise<number[]> {
-  const inputs = distinct(sizes.tasks);
-  const start = performance.now();
-  await known(client, inputs);
-  return [since(start)];
 }
 
 async function tree(client: Client, sizes: Sizes): Promise<number[]> {
@@ -242,6 +214,4 @@ export const allWorkloads: Readonly<Record<string, Workload>> = {
   newFunction,
   chain,
   scatter,
-  arrive,
-  announce,
 };

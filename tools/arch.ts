@@ -1,7 +1,7 @@
 /**
- * Checks rules that the compiler does not check: imports follow the table of `docs/architecture.md` downwards
- * and form no cycle; pure folders use neither Deno nor Node nor a clock; no type is `any`;
- * no list is spread into `push`; comments and documents are at most 110 columns wide.
+ * Checks architecture rules that the compiler does not: imports go only down the layer table of
+ * `docs/architecture.md` and form no cycle; pure folders use no Deno, Node or clock API; no type is `any`; no
+ * array is spread into `push`; comments and documents are at most 110 columns wide.
  *
  * Run with `deno task test arch`.
  *
@@ -13,7 +13,10 @@ import { say } from "./run.ts";
 
 const root = new URL("../", import.meta.url);
 
-/** From the bottom up. Within a folder, any sub-folder may import another, as long as they form no cycle. */
+/**
+ * Each list is a layer plus all layers below it. Sub-folders that are not listed may import each other, as
+ * long as they form no cycle.
+ */
 const internal = ["internal", "internal/order", "internal/syntax"];
 const protocol = ["protocol", ...internal];
 const runtime = ["runtime", ...protocol];
@@ -25,7 +28,7 @@ const launcher = ["launcher", "launcher/state", ...scheduler, ...worker];
 const client = ["client", "client/state", ...launcher];
 const deploy = ["deploy", ...client];
 
-/** The table of `docs/architecture.md` as data, from the top down. */
+/** The layer table of `docs/architecture.md`, from the top down. */
 const rules: Rules = {
   layers: [
     { folder: ".", imports: ["cli", "testing", ...deploy] },
@@ -89,7 +92,7 @@ async function sources(folder: URL, prefix: string): Promise<SourceFile[]> {
   return found;
 }
 
-/** Returns all findings in the checkout. */
+/** Returns the number of checked files, and all rule violations in the checkout. */
 export async function checkCheckout(): Promise<{ files: number; problems: string[] }> {
   const files = await sources(root, "");
   const code = files.filter(({ path }) => path.endsWith(".ts"));

@@ -1,32 +1,32 @@
 /**
- * The rules of `deno task test arch`, without file access: sources in, findings out.
+ * The rules of `deno task test arch`, as pure functions from source files to violations.
  *
  * @module
  */
 
 import ts from "typescript";
 
-/** One file. */
+/** A TypeScript or Markdown file of the checkout. */
 export interface SourceFile {
-  /** Path from the root, with slashes. */
+  /** Path relative to the checkout's root, with forward slashes. */
   readonly path: string;
-  /** Its text. */
+  /** Content of the file. */
   readonly text: string;
 }
 
-/** Imports that the files of a folder may use. */
+/** A folder, and the imports that its files may use. */
 export interface Layer {
-  /** Folder, or `.` for files in the root. The longest match of a file's path counts. */
+  /** The folder, or `.` for files in the root. A file belongs to the innermost folder that is a layer. */
   readonly folder: string;
-  /** Folders and files it may import, besides itself. */
+  /** The other layers that this layer may import. */
   readonly imports: readonly string[];
-  /** Whether it uses no runtime, timer, clock or randomness. */
+  /** Whether the layer must not use runtime APIs, timers, clocks or randomness. */
   readonly pure?: boolean;
 }
 
 /** Rules of the whole checkout. */
 export interface Rules {
-  /** From the top down. */
+  /** The layers, from the top down. */
   readonly layers: readonly Layer[];
   /** Pure files in folders that are not pure. */
   readonly pureFiles: readonly string[];
@@ -58,8 +58,8 @@ const impureNames = new Set([
 const impureCalls = new Set(["Date.now", "Math.random"]);
 
 /**
- * Returns comments of code and lines of documents that are wider than `most` columns. Tables in documents may
- * be wider.
+ * Returns a violation for each comment line and Markdown line that is wider than `most` columns. Markdown
+ * tables are exempt.
  */
 export function wideText(files: readonly SourceFile[], most: number): string[] {
   return files.flatMap(({ path, text }) => {
@@ -74,8 +74,8 @@ export function wideText(files: readonly SourceFile[], most: number): string[] {
 }
 
 /**
- * Returns in what a page differs from the layers. Rows of its tables name folders, such as `comm/`, and a
- * folder imports none from a row above its own.
+ * Returns the differences between `layers` and the tables of a Markdown page. Each layer needs a row that
+ * names its folder, such as `comm/`, and must not import a folder from a row above its own.
  */
 export function misdescribed(layers: readonly Layer[], path: string, page: string): string[] {
   const rows = page.split("\n").filter((line) => line.startsWith("| `")).map((line) =>
@@ -91,11 +91,11 @@ export function misdescribed(layers: readonly Layer[], path: string, page: strin
       const place = places.get(other) ?? -1;
       return place >= 0 && place < own;
     });
-    return above.map((other) => `${path}:1: ${other}/ stands above ${folder}/, which imports it`);
+    return above.map((other) => `${path}:1: ${other}/ is listed above ${folder}/, which imports it`);
   });
 }
 
-/** Returns all violations, as `path:line: what`. */
+/** Returns all violations of `rules`, formatted as `path:line: message`. */
 export function findings(files: readonly SourceFile[], rules: Rules): string[] {
   const found: string[] = [];
   const graph = new Map<string, readonly string[]>();
@@ -180,7 +180,7 @@ function isOurs(to: string): boolean {
   return !/^[a-z@][^/]*:|^@std\/|^[a-z@][^.]*$/.test(to);
 }
 
-/** Notes the folders that the folder of `path` imports from, including type imports. */
+/** Records which folders the folder of `path` imports from, including type imports. */
 function addFolders(folders: Map<string, Set<string>>, path: string, imports: readonly Import[]): void {
   const from = folderOf(path);
   let targets = folders.get(from);
@@ -215,17 +215,17 @@ function direction(path: string, imports: readonly Import[], layer: Layer, rules
 function impurities(path: string, tree: ts.SourceFile, imports: readonly Import[]): string[] {
   const found: string[] = [];
   for (const { to, line, typeOnly } of imports) {
-    if (!typeOnly && /^node:|^npm:/.test(to)) found.push(`${path}:${line}: pure, but imports ${to}`);
+    if (!typeOnly && /^node:|^npm:/.test(to)) found.push(`${path}:${line}: must be pure, but imports ${to}`);
   }
   visit(tree, (node) => {
     if (ts.isPropertyAccessExpression(node) && impureCalls.has(node.getText(tree))) {
-      found.push(`${path}:${lineOf(tree, node)}: pure, but names ${node.getText(tree)}`);
+      found.push(`${path}:${lineOf(tree, node)}: must be pure, but uses ${node.getText(tree)}`);
     }
     if (ts.isNewExpression(node) && node.getText(tree).startsWith("new Date()")) {
-      found.push(`${path}:${lineOf(tree, node)}: pure, but reads the clock`);
+      found.push(`${path}:${lineOf(tree, node)}: must be pure, but reads the clock`);
     }
     if (ts.isIdentifier(node) && impureNames.has(node.text) && isFree(node)) {
-      found.push(`${path}:${lineOf(tree, node)}: pure, but names ${node.text}`);
+      found.push(`${path}:${lineOf(tree, node)}: must be pure, but uses ${node.text}`);
     }
   });
   return found;
@@ -235,7 +235,7 @@ function usesOfDeno(path: string, tree: ts.SourceFile): string[] {
   const found: string[] = [];
   visit(tree, (node) => {
     if (ts.isIdentifier(node) && node.text === "Deno" && isFree(node)) {
-      found.push(`${path}:${lineOf(tree, node)}: names Deno, which clients on Node and Bun have not`);
+      found.push(`${path}:${lineOf(tree, node)}: uses Deno, which clients on Node and Bun do not have`);
     }
   });
   return found;
@@ -260,7 +260,10 @@ function anyTypes(path: string, tree: ts.SourceFile): string[] {
   return found;
 }
 
-/** A call takes about 120,000 arguments. Few tests have lists that long, and clusters do. */
+/**
+ * Finds calls such as `push(...list)`, which throw above about 120,000 arguments. Real clusters have lists
+ * that long, but few tests do.
+ */
 function spreadsIntoLists(path: string, tree: ts.SourceFile): string[] {
   const found: string[] = [];
   visit(tree, (node) => {
@@ -281,7 +284,7 @@ function lineOf(tree: ts.SourceFile, node: ts.Node): number {
   return tree.getLineAndCharacterOfPosition(node.getStart(tree)).line + 1;
 }
 
-/** Returns cycles of files that import each other at run time, or of folders, each once. */
+/** Returns a violation for each cycle in an import graph of files or folders. */
 function cycles(graph: ReadonlyMap<string, Iterable<string>>): string[] {
   const found: string[] = [];
   const done = new Set<string>();
@@ -289,7 +292,7 @@ function cycles(graph: ReadonlyMap<string, Iterable<string>>): string[] {
   const walk = (file: string): void => {
     const at = path.indexOf(file);
     if (at >= 0) {
-      found.push(`${file}:1: imports itself: ${[...path.slice(at), file].join(" -> ")}`);
+      found.push(`${file}:1: import cycle: ${[...path.slice(at), file].join(" -> ")}`);
       return;
     }
     if (done.has(file)) return;

@@ -28,7 +28,7 @@ Deno.test("findings accepts imports down the table", () => {
   );
 });
 
-Deno.test("findings names an import against the direction", () => {
+Deno.test("findings reports an import that goes up the table", () => {
   assertEquals(
     check({
       "low/b.ts": `import { a } from "../top/a.ts"; export const b = a;`,
@@ -38,7 +38,7 @@ Deno.test("findings names an import against the direction", () => {
   );
 });
 
-Deno.test("findings names a list that is spread into push", () => {
+Deno.test("findings reports an array that is spread into push", () => {
   const text = "const all = [...some];\nall.push(1, ...more);";
   assertEquals(check({ "low/b.ts": text, "low/b_test.ts": text }), [
     "low/b.ts:2: spreads a list into push, which fails for a long one",
@@ -60,14 +60,14 @@ Deno.test("findings counts imports of types as imports of values", () => {
   }
 });
 
-Deno.test("findings names folders that import each other, by types alone too", () => {
+Deno.test("findings reports folders that import each other, even if only for types", () => {
   assertEquals(
     check({
       "low/b.ts": `import type { C } from "./deep/c.ts"; export type B = C;`,
       "low/deep/c.ts": `export type C = number;`,
       "low/deep/d.ts": `import type { B } from "../b.ts"; export type D = B;`,
     }),
-    ["low:1: imports itself: low -> low/deep -> low"],
+    ["low:1: import cycle: low -> low/deep -> low"],
   );
 });
 
@@ -77,15 +77,15 @@ Deno.test("findings refuses unpublished folders in published files, and not in t
   assertEquals(check({ "low/b_test.ts": text }), []);
 });
 
-Deno.test("findings names uses of Deno outside of what needs it", () => {
+Deno.test("findings reports uses of Deno outside the allowed files", () => {
   const text = `export const text: string = Deno.readTextFileSync("a");\nexport type File = Deno.FsFile;`;
   assertEquals(check({ "low/b.ts": text, "top/b.ts": text }), [
-    "low/b.ts:1: names Deno, which clients on Node and Bun have not",
-    "low/b.ts:2: names Deno, which clients on Node and Bun have not",
+    "low/b.ts:1: uses Deno, which clients on Node and Bun do not have",
+    "low/b.ts:2: uses Deno, which clients on Node and Bun do not have",
   ]);
 });
 
-Deno.test("findings names what a pure folder may not name", () => {
+Deno.test("findings reports impure APIs in a pure folder", () => {
   assertEquals(
     check({
       "top/state/s.ts":
@@ -93,16 +93,16 @@ Deno.test("findings names what a pure folder may not name", () => {
         `\nsetTimeout(() => Deno.exit(), 1);`,
     }),
     [
-      "top/state/s.ts:1: pure, but imports node:fs",
-      "top/state/s.ts:2: pure, but names Date.now",
-      "top/state/s.ts:2: pure, but names Math.random",
-      "top/state/s.ts:4: pure, but names setTimeout",
-      "top/state/s.ts:4: pure, but names Deno",
+      "top/state/s.ts:1: must be pure, but imports node:fs",
+      "top/state/s.ts:2: must be pure, but uses Date.now",
+      "top/state/s.ts:2: must be pure, but uses Math.random",
+      "top/state/s.ts:4: must be pure, but uses setTimeout",
+      "top/state/s.ts:4: must be pure, but uses Deno",
     ],
   );
 });
 
-Deno.test("findings takes comments, texts and properties for what they are", () => {
+Deno.test("findings ignores comments, strings and property names", () => {
   assertEquals(
     check({
       "top/state/s.ts":
@@ -113,10 +113,10 @@ Deno.test("findings takes comments, texts and properties for what they are", () 
   );
 });
 
-Deno.test("findings tells a cycle once, and none through types", () => {
+Deno.test("findings reports a file cycle once, and ignores cycles of type imports", () => {
   const a = `import { b } from "./b.ts"; export const a = b;`;
   assertEquals(check({ "low/a.ts": a, "low/b.ts": `import { a } from "./a.ts"; export const b = a;` }), [
-    "low/a.ts:1: imports itself: low/a.ts -> low/b.ts -> low/a.ts",
+    "low/a.ts:1: import cycle: low/a.ts -> low/b.ts -> low/a.ts",
   ]);
   assertEquals(
     check({ "low/a.ts": a, "low/b.ts": `import type { A } from "./a.ts"; export const b: A = 1;` }),
@@ -124,12 +124,12 @@ Deno.test("findings tells a cycle once, and none through types", () => {
   );
 });
 
-Deno.test("findings refuses any and unknown folders", () => {
+Deno.test("findings rejects the type any, and folders that are in no layer", () => {
   assertEquals(check({ "low/a.ts": `export const a: any = 1;` }), ["low/a.ts:1: typed any"]);
   assertEquals(check({ "new/a.ts": "" }), ["new/a.ts:1: in no layer; add its folder to tools/arch.ts"]);
 });
 
-Deno.test("wideText names wide comments and lines of documents, and lets code and tables be wide", () => {
+Deno.test("wideText reports wide comments and Markdown lines, but not code or tables", () => {
   const wide = "word ".repeat(5);
   const code = `/** ${wide}*/\nconst text = "${wide}";\ncall(); // ${wide}\nconst link = "x // ${wide}";`;
   const page = `${wide}\n\n| ${wide} |\n\n\`\`\`sh\n${wide}\n\`\`\`\n- ${wide}`;
@@ -144,13 +144,13 @@ Deno.test("wideText names wide comments and lines of documents, and lets code an
   assertEquals(wideText(files, 80), []);
 });
 
-Deno.test("misdescribed names folders that a page lacks, or has in the wrong place", () => {
+Deno.test("misdescribed reports folders that the page lacks or lists in the wrong order", () => {
   const page = (...rows: string[]) => rows.map((row) => `| ${row} | what it does |\n`).join("");
   const check = (text: string) => misdescribed(rules.layers, "a.md", text);
   assertEquals(check(page("`mod.ts`", "`top/`", "`top/state/`", "`low/`")), []);
   assertEquals(check(page("`mod.ts`", "`top/`, `top/state/`", "`low/`")), []);
   assertEquals(check(page("`mod.ts`", "`top/`", "`low/`")), ["a.md:1: no row for top/state/"]);
   assertEquals(check(page("`mod.ts`", "`top/`", "`low/`", "`top/state/`")), [
-    "a.md:1: low/ stands above top/state/, which imports it",
+    "a.md:1: low/ is listed above top/state/, which imports it",
   ]);
 });

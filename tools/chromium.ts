@@ -1,5 +1,5 @@
 /**
- * Finds Chromium, or installs it where a package manager can.
+ * Finds Chromium, or installs it with the system's package manager.
  *
  * @module
  */
@@ -7,10 +7,10 @@
 import { installPackage } from "./debian.ts";
 import { run, say } from "./run.ts";
 
-/** Environment variable that names another browser. */
+/** Environment variable with the path of the browser to use. */
 export const CHROMIUM = "DASK_CHROMIUM";
 
-/** Names under which systems have it. */
+/** The usual paths of the browser on Linux. */
 const PROGRAMS = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
 
 async function find(): Promise<string | undefined> {
@@ -22,14 +22,17 @@ async function find(): Promise<string | undefined> {
   return undefined;
 }
 
-/** Returns the path of a Chromium; undefined, after it said why, if there is none and none can be had. */
+/**
+ * Returns the path of Chromium. If it is missing and cannot be installed, prints a hint and returns
+ * undefined.
+ */
 export async function findChromium(): Promise<string | undefined> {
   const found = await find();
   if (found !== undefined) return found;
   await installPackage("chromium");
   const installed = await find();
   if (installed === undefined) {
-    say(`The tests in a browser need Chromium: install it, or name one by ${CHROMIUM}`);
+    say(`The browser tests need Chromium: install it, or set ${CHROMIUM} to its path`);
   }
   return installed;
 }

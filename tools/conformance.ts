@@ -1,12 +1,12 @@
 /**
  * Runs Dask's own tests, with Python's clients and workers, on a scheduler of this package.
  *
- * `deno task test conformance [--tests FOLDER] [--only TEXT] [--write]`: all tests of a checkout of Dask's
- * repository, in whose folder `distributed/tests` is. Without it, the tests that Debian packages, which are
- * older and fewer. `--write` writes `docs/conformance.md`.
+ * `deno task test conformance [--tests FOLDER] [--only TEXT] [--write]`. `--tests` names a checkout of Dask's
+ * repository, which contains `distributed/tests`. The default is the older and smaller set of tests that
+ * Debian packages. `--write` writes `docs/conformance.md`.
  *
  * The run fails if the tests cannot be downloaded, if a test fails that `failures.tsv` does not list, or if
- * it needs more retries than its budget.
+ * it exceeds its retry budget.
  *
  * @module
  */
@@ -24,7 +24,7 @@ import { exitWithCounts } from "./suite_runner.ts";
 import type { Counts } from "./summary.ts";
 
 const FOLDER = new URL("tests/conformance/", root);
-/** Processes that run tests; each has a cluster at a time. */
+/** Number of parallel pytest processes. Each runs one cluster at a time. */
 const LANES = 2;
 /** Time limit of a test, in seconds. */
 const SECONDS = 20;
@@ -36,7 +36,7 @@ const DEBIAN = {
   sha256: "e9c010426e74c79b4cbb01dc0b7eb0046dc152453447e0c2631750105dbcea24",
 };
 
-/** Tests in a folder from which Python can import them, and the list of those that count. */
+/** A folder with Dask's tests, and the file that lists which of them to run. */
 interface Suite {
   readonly folder: string;
   readonly list: URL;
@@ -47,7 +47,7 @@ async function lines(file: URL): Promise<string[]> {
   return (await Deno.readTextFile(file)).split("\n").filter((line) => line !== "");
 }
 
-/** Tests that fail, with the reasons. */
+/** Returns the reasons of the expected failures, by test id. */
 async function knownFailures(): Promise<Map<string, string>> {
   return new Map(
     (await lines(new URL("failures.tsv", FOLDER))).map((line) => line.split("\t") as [string, string]),
@@ -55,13 +55,15 @@ async function knownFailures(): Promise<Map<string, string>> {
 }
 
 /**
- * Puts the tests of all parts of `distributed` into one folder. Two parts have files of the same name: one
- * counts.
+ * Shell script that copies the tests of all sub-packages of `distributed` into one folder. Of two files with
+ * the same name, it keeps the first.
  */
 const COPY = `cp "$1/conftest.py" "$2/" && cp -r "$1/distributed/tests" "$2/tests" &&
   for file in "$1"/distributed/*/tests/test_*.py; do [ -e "$2/tests/\${file##*/}" ] || cp "$file" "$2/tests/"; done`;
 
-/** Copies the tests under another name than `distributed`, which is the installed package. */
+/**
+ * Copies the tests out of a checkout, so that they import the installed `distributed` and not the checkout's.
+ */
 async function fromRepository(checkout: string, work: string): Promise<Suite> {
   const { code } = await run(["bash", "-c", COPY, "copy", checkout, work]);
   if (code !== 0) throw new Error(`"${checkout}" has no conftest.py, or no folder distributed/tests`);
@@ -85,7 +87,7 @@ async function fromDebian(work: string): Promise<Suite> {
   return { folder: work, list: new URL("debian.txt", FOLDER), name: "Debian's package" };
 }
 
-/** Certificates under the names of Dask's own. */
+/** Writes new certificates under the file names that Dask's tests expect. */
 async function writeCertificates(folder: string): Promise<void> {
   await Deno.mkdir(folder);
   const ca = await TestCa.make("our-ca-server");
@@ -104,7 +106,7 @@ async function writeCertificates(folder: string): Promise<void> {
   for (const [name, text] of Object.entries(files)) await Deno.writeTextFile(`${folder}/${name}`, text);
 }
 
-/** Runs tests in one process. */
+/** Runs the tests `ids` in one pytest process. */
 async function runLane(
   ids: readonly string[],
   { folder }: Suite,
@@ -129,7 +131,7 @@ async function runLane(
     configuration,
     "--rootdir",
     folder,
-    // Rewriting all assertions takes seconds, and only serves to explain a failure, which is tried again.
+    // Assertion rewriting takes seconds and only improves failure messages, so only retries use it.
     `--assert=${lane === "again" ? "rewrite" : "plain"}`,
     ...files,
   ], {
@@ -166,13 +168,13 @@ async function runAll(
   await writeCertificates(`${suite.folder}/certificates`);
   return await runWithRetries(ids, known, async (some, isRetry) => {
     if (isRetry) return await runLane(some, suite, python, "again");
-    // Dealt out in turn, so that the slow files are shared.
+    // Round-robin, so that the tests of slow files are spread over the processes.
     const lanes = Array.from({ length: LANES }, (_, lane) => some.filter((_, i) => i % LANES === lane));
     return (await Promise.all(lanes.map((its, i) => runLane(its, suite, python, `${i}`)))).flat();
   });
 }
 
-/** The page about the results. */
+/** Returns the content of `docs/conformance.md`. */
 function report(results: readonly Result[], { name }: Suite, known: ReadonlyMap<string, string>): string {
   const byFile = Map.groupBy(results, ({ id }) => id.split("::")[0] ?? id);
   const isPassed = ({ outcome }: Result) => outcome === "passed";

@@ -1,14 +1,16 @@
 /**
- * Retries and judges the results of Dask's own tests.
+ * Retries Dask's own tests, and decides whether a conformance run passes.
  *
  * @module
  */
 
 import { type Counts, noteLine, skipLine } from "./summary.ts";
 
-/** Retries of one test. Many of Dask's tests expect an event within a fraction of a second. */
+/**
+ * Maximum number of retries of one test. Many of Dask's tests expect an event within a fraction of a second.
+ */
 const RETRIES_PER_TEST = 3;
-/** Retries of a whole run, above which it fails. */
+/** Maximum number of retries in a whole run. A run that needs more fails. */
 export const RETRY_BUDGET = 8;
 
 /** The result of one attempt at a test. */

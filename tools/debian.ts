@@ -1,12 +1,12 @@
 /**
- * Packages of Debian and its relatives, for tests and benchmarks that need a program.
+ * Installs Debian or Ubuntu packages, for tests and benchmarks that need an external program.
  *
  * @module
  */
 
 import { run, say } from "./run.ts";
 
-/** Installs a package. Where that is not possible it says so, and nothing else happens. */
+/** Installs a package with `apt-get`. If that fails, it prints a message and does not throw. */
 export async function installPackage(name: string): Promise<void> {
   const install = ["apt-get", "install", "--yes", "--no-install-recommends", name] as const;
   const env = { DEBIAN_FRONTEND: "noninteractive" };

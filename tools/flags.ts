@@ -1,5 +1,5 @@
 /**
- * Command lines of tools and benchmarks.
+ * Parses the command lines of tools and benchmarks.
  *
  * @module
  */
@@ -11,9 +11,10 @@ import { say } from "./run.ts";
 const ABOUT = "The comment at the top of that file describes it.";
 
 /**
- * Parses flags as roles do. Ends the program after `--help`, and if a flag is wrong.
+ * Parses flags with the parser of the scheduler's and worker's command lines. Exits the process after
+ * `--help`, and on an invalid flag.
  *
- * @param takesOthers Whether there may be arguments that are no flags. Default: no.
+ * @param takesOthers Whether positional arguments are allowed. Default: false.
  */
 export function toolFlags(args: readonly string[], flags: Flags, takesOthers = false): ParsedFlags {
   const all: Flags = { ...flags, help: { type: "boolean", help: "Show this text" } };

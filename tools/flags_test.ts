@@ -2,13 +2,13 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { runToEnd } from "../tests/support/processes.ts";
 
-/** Runs the simulator, which stands for all tools. */
+/** Runs the simulator, as an example of a tool that uses `toolFlags`. */
 async function simulate(flag: string): Promise<{ code: number; stdout: string; stderr: string }> {
   const path = fileURLToPath(import.meta.resolve("./simulate_clusters.ts"));
   return await runToEnd({ command: [Deno.execPath(), "run", "-A", "--no-check", path, flag] });
 }
 
-Deno.test("toolFlags lists the flags of a tool, and refuses others in a line", async () => {
+Deno.test("toolFlags prints help, and rejects unknown arguments with a one-line message", async () => {
   const help = await simulate("--help");
   assertMatch(
     help.stdout,

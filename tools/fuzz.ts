@@ -1,6 +1,6 @@
 /**
- * A long run of the fuzzer: damaged input to all code behind a socket within one process, then to live roles
- * over tcp and tls. Reports the code that was reached.
+ * A long run of the fuzzer. It feeds malformed input to all code that reads from a socket: first within one
+ * process, then to running schedulers and workers over TCP and TLS. Reports the code coverage.
  *
  * `deno task fuzz [--seed N] [--inputs N] [--live N] [--files]`
  *
@@ -17,9 +17,9 @@ import { toolFlags } from "./flags.ts";
 import { say } from "./run.ts";
 
 const { text, on } = toolFlags(Deno.args, {
-  seed: { type: "string", value: "N", help: "Which inputs [1]" },
-  inputs: { type: "string", value: "N", help: "How many in one process [1000000]" },
-  live: { type: "string", value: "N", help: "How many against live roles [40000]" },
+  seed: { type: "string", value: "N", help: "Random seed [1]" },
+  inputs: { type: "string", value: "N", help: "Number of inputs within one process [1000000]" },
+  live: { type: "string", value: "N", help: "Number of inputs to running schedulers and workers [40000]" },
   files: { type: "boolean", help: "Coverage by file" },
 });
 const seed = wholeNumber("seed", text["seed"] ?? "1", 0, 2 ** 31);
@@ -46,7 +46,7 @@ async function offline(coverage: string): Promise<OfflineReport> {
 }
 
 async function main(): Promise<void> {
-  setLogLevel("distributed", "error"); // logs of the honest client
+  setLogLevel("distributed", "error"); // hides the logs of the well-behaved client
   const coverage = await Deno.makeTempDir({ prefix: "distributed-fuzz-" });
   try {
     let started = performance.now();

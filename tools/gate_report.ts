@@ -1,31 +1,34 @@
 /**
- * Judges the steps of `.ci/run` by their output and exit codes.
+ * Decides whether `.ci/run` passes, from the output and exit codes of its steps.
  *
  * @module
  */
 
 import { closingLine, type Counts, none, sum } from "./summary.ts";
 
-/** What one step left behind. */
+/** The output and result of one step. */
 export interface StepLog {
   /** Name of the step. */
   readonly name: string;
-  /** Its stdout and stderr. */
+  /** The step's stdout and stderr. */
   readonly output: string;
-  /** Its exit code and its duration in seconds; undefined if it did not finish. */
+  /** The step's exit code and duration in seconds; undefined if it did not finish. */
   readonly end: { readonly code: number; readonly seconds: number } | undefined;
 }
 
 /** An entry of `.ci/skips.tsv`. */
 export interface AllowedSkip {
-  /** The name of a skip. If it ends in `*`, the beginning of a name. */
+  /** The name of a skipped test, or a prefix of the name followed by `*`. */
   readonly pattern: string;
   /** Why the skip is acceptable. */
   readonly reason: string;
 }
 
 const CLOSING = /^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$/gm;
-/** A skip as our tools print it, or as `deno test` does; with `--parallel`, after the module's path. */
+/**
+ * Matches a skip in the output of our tools or of `deno test`, which with `--parallel` puts the module's path
+ * first.
+ */
 const SKIP = /^skipped: (.+)$|^(?:\S+ => )? *(.+) \.\.\. ignored \(\w+\)$/gm;
 
 /**
@@ -45,7 +48,7 @@ function matches({ pattern }: AllowedSkip, skip: string): boolean {
   return pattern.endsWith("*") ? skip.startsWith(pattern.slice(0, -1)) : skip === pattern;
 }
 
-/** Returns Deno's chapter of errors if there is one, else the last lines. */
+/** Returns the ERRORS section of the output of `deno test` if there is one, else the last 40 lines. */
 function excerpt(output: string): string[] {
   const lines = output.trimEnd().split("\n");
   const errors = lines.findIndex((line) => line.startsWith(" ERRORS"));

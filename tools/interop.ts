@@ -1,5 +1,6 @@
 /**
- * Runs tests against Python's `distributed`, in an environment that it creates in the user's cache.
+ * Runs the tests against Python's `distributed`, which it installs into a virtual environment in the user's
+ * cache.
  *
  * Run with `deno task test interop`; further arguments are passed to `deno test`.
  *
@@ -14,13 +15,19 @@ import { exitWithCounts, runSuiteModules } from "./suite_runner.ts";
 
 const folder = new URL("tests/interop/", root);
 
-/** Variables with which Python starts sooner. Not for benchmarks, which measure Dask as users have it. */
+/**
+ * Environment variables that make Python start faster. Benchmarks must not use them, because they measure
+ * Dask with its defaults.
+ */
 export const QUICK_PYTHON = {
   PYTHONPATH: fileURLToPath(new URL("start", folder)),
-  OPENBLAS_NUM_THREADS: "1", // further threads spin when NumPy or SciPy is imported
+  OPENBLAS_NUM_THREADS: "1", // extra threads busy-wait when NumPy or SciPy is imported
 } as const;
 
-/** Compiles the installed packages on all cores, without their own tests; pip takes three times as long. */
+/**
+ * Python script that byte-compiles the installed packages on all cores, except their tests. pip takes three
+ * times as long.
+ */
 const COMPILE = `import compileall, re, sysconfig
 compileall.compile_dir(sysconfig.get_path("purelib"), quiet=2, workers=0, rx=re.compile(r"[/\\\\]tests?[/\\\\]"))`;
 
@@ -51,7 +58,7 @@ export async function pythonWithDask(file = "requirements.txt"): Promise<string>
   return python;
 }
 
-/** Folder of this user for what is made once. */
+/** Returns the user's cache folder. */
 export function cacheFolder(): string {
   if (Deno.build.os === "windows") return Deno.env.get("LOCALAPPDATA") ?? ".";
   return Deno.env.get("XDG_CACHE_HOME") ?? `${Deno.env.get("HOME") ?? "."}/.cache`;

@@ -1,10 +1,10 @@
 /**
- * Writes `docs/metrics.md`: each metric of a running Dask, and what it is here. It starts both, gives them
- * the same work, and reads `/metrics` of schedulers and workers.
+ * Writes `docs/metrics.md`, which lists each Prometheus metric of Dask with its equivalent here. It starts a
+ * cluster of each kind, runs the same work on both, and reads `/metrics` of their schedulers and workers.
  *
- * Run with `deno task docs metrics`; `--check` compares the page instead. Fails if a metric of Dask's is
- * missing here without a note, has another type or other labels, or if `promtool`, where it is installed,
- * complains of ours.
+ * Run with `deno task docs metrics`; `--check` compares the page instead of writing it. Fails if a metric of
+ * Dask is missing here or has another type or other labels, unless `NOTES` explains why, or if `promtool` is
+ * installed and rejects our metrics.
  *
  * @module
  */
@@ -17,11 +17,11 @@ import { run, say } from "./run.ts";
 
 const PAGE = new URL("docs/metrics.md", root);
 
-/** A metric without its numbers. */
+/** The metadata of a metric, without its samples. */
 interface Shape {
   readonly type: string;
   readonly help: string;
-  /** Undefined if it has no numbers now. */
+  /** Label names; undefined if the metric has no samples at the moment. */
   readonly labels: readonly string[] | undefined;
 }
 
@@ -33,7 +33,7 @@ const NO_PROC = "a role may not read `/proc`; a monitor of the machine has it";
 const NO_GC = "V8 does not say how long it collects garbage";
 const COUNT = "`promtool` refuses a gauge that ends so";
 
-/** Why a metric of Dask's is not here, or is otherwise. */
+/** Reasons why a metric of Dask is missing or different here, by name. */
 const NOTES: Readonly<Record<string, string>> = {
   python_gc_objects_collected_total: PYTHONS,
   python_gc_objects_uncollectable_total: PYTHONS,
@@ -53,7 +53,7 @@ const NOTES: Readonly<Record<string, string>> = {
   dask_worker_transfer_outgoing_count: `\`dask_worker_transfers_outgoing\`: ${COUNT}`,
 };
 
-/** Reads Prometheus' text format. */
+/** Parses the metadata of all metrics in Prometheus' text format. */
 export function shapesIn(text: string): Shapes {
   const shapes = new Map<string, Shape>();
   for (const [, name = "", type = ""] of text.matchAll(/^# TYPE (\S+) (\S+)$/gm)) {
@@ -65,7 +65,7 @@ export function shapesIn(text: string): Shapes {
   return shapes;
 }
 
-/** Gives a cluster of this package the same work as `parity/metrics.py`. */
+/** Runs the work of `parity/metrics.py` on a cluster of this package, and returns the cluster's metrics. */
 async function ours(): Promise<string> {
   const plain = { host: "127.0.0.1", port: 0, protocol: "tcp", dashboardAddress: ":0" } as const;
   await using scheduler = await Scheduler.start(plain);
@@ -80,7 +80,7 @@ async function ours(): Promise<string> {
   return (await Promise.all(texts)).join("\n");
 }
 
-/** Returns the page, and what is wrong. */
+/** Returns the content of the page, and the differences that `NOTES` does not explain. */
 export function metricsPage(version: string, dask: Shapes, here: Shapes): [page: string, problems: string[]] {
   const problems: string[] = [];
   const rows = Array.from(dask, ([name, { type, labels }]) => {
@@ -122,20 +122,23 @@ With TLS, both roles also have \`â€¦_certificate_expiry_timestamp_seconds\`, \`â
   return [page, problems];
 }
 
-/** Complaints of Prometheus' own checker; none where it is not installed. */
+/** Returns the output lines of a failed `promtool check metrics`; none if it passes or is not installed. */
 async function promtool(text: string): Promise<string[]> {
   const file = await Deno.makeTempFile();
   try {
     await Deno.writeTextFile(file, text);
     const { code, output } = await run(["sh", "-c", `promtool check metrics < ${file}`], { quiet: true });
-    if (code === 127) say("promtool is not installed, so it was not asked");
+    if (code === 127) say("promtool is not installed, so its check is skipped");
     return code === 0 || code === 127 ? [] : output.trim().split("\n");
   } finally {
     await Deno.remove(file);
   }
 }
 
-/** Starts both, and returns the page, and what is wrong. `python`: has `distributed`. */
+/**
+ * Starts both clusters, and returns the page and the problems found. `python` must have `distributed`
+ * installed.
+ */
 export async function compareMetrics(python: string): Promise<[page: string, problems: string[]]> {
   const script = fileURLToPath(new URL("parity/metrics.py", import.meta.url));
   const { code, output } = await run([python, script], { quiet: true });
@@ -144,7 +147,8 @@ export async function compareMetrics(python: string): Promise<[page: string, pro
   const text = await ours();
   const theirs = shapesIn(`${dask.scheduler}\n${dask.worker}`);
   const [page, problems] = metricsPage(dask.version, theirs, shapesIn(text));
-  const once = text.replace(/^(?:# (?:HELP|TYPE) )?process_.*\n/gm, ""); // both roles have these
+  // scheduler and worker both export these
+  const once = text.replace(/^(?:# (?:HELP|TYPE) )?process_.*\n/gm, "");
   return [page, [...problems, ...await promtool(once)]];
 }
 

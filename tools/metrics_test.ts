@@ -16,7 +16,7 @@ Deno.test("shapesIn reads names, types and labels", () => {
   ]);
 });
 
-Deno.test("metricsPage finds what is missing or otherwise without a note", () => {
+Deno.test("metricsPage reports missing or different metrics that have no note", () => {
   const dask = shapesIn(TEXT);
   assertEquals(metricsPage("1", dask, dask)[1], []);
   assertEquals(metricsPage("1", dask, shapesIn(TEXT.replace("state=", "kind=")))[1], [

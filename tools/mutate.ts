@@ -1,6 +1,6 @@
 /**
- * Checks that tests can fail: makes small changes to the code, one at a time, which the tests of its folder
- * have to notice.
+ * Mutation testing: makes small changes (mutants) to the code, one at a time, and checks that the tests in
+ * the same folder fail.
  *
  * `deno task mutate [--count N | --all] [--seed N] [--folder FOLDER] [--least PERCENT] [--jobs N]
  * [--longest MS]`
@@ -15,17 +15,17 @@ import { root } from "./package.ts";
 import { toolFlags } from "./flags.ts";
 import { say } from "./run.ts";
 
-/** State machines, and code that reads bytes and messages of peers. */
+/** The folders that are mutated by default: state machines, and code that parses input from peers. */
 const FOLDERS = ["protocol", "security/x509", "scheduler/state", "worker/state", "client/state"];
 
 const { text, on } = toolFlags(Deno.args, {
   count: { type: "string", value: "N", help: "Number of mutants [1000]" },
   all: { type: "boolean", help: "Every mutant" },
-  seed: { type: "string", value: "N", help: "Which mutants [1]" },
-  folder: { type: "string", value: "FOLDER", help: "Only those of this folder" },
+  seed: { type: "string", value: "N", help: "Seed of the sample [1]" },
+  folder: { type: "string", value: "FOLDER", help: "Mutate only this folder" },
   least: { type: "string", value: "PERCENT", help: "Fail below this score [85]" },
   jobs: { type: "string", value: "N", help: "Number of processes that run tests [2]" },
-  longest: { type: "string", value: "MS", help: "Tests that take longer do not judge [5000]" },
+  longest: { type: "string", value: "MS", help: "Leave out tests that take longer [5000]" },
 });
 const least = wholeNumber("least", text["least"] ?? "85", 0, 100);
 const folders = text["folder"] === undefined ? FOLDERS : [text["folder"]];

@@ -1,6 +1,6 @@
 /**
- * This package as JSR gives it to npm, bun and others: JavaScript, declarations and a `package.json`, packed
- * as `@jsr/dask__distributed`. For tests of what users of Node and Bun install; JSR makes its own
+ * Packs this package the way JSR serves it to npm and Bun: JavaScript, declarations and a `package.json`,
+ * named `@jsr/dask__distributed`. Only tests use the result; JSR builds the real package itself
  * (`api/src/npm/` in jsr-io/jsr).
  *
  * `deno run -A tools/npm.ts FOLDER` writes the tarballs of this package and of the stand-ins in `vendor/`.
@@ -20,22 +20,22 @@ import { say } from "./run.ts";
 
 /** A package for npm. */
 export interface NpmPackage {
-  /** Such as `@jsr/dask__distributed`. */
+  /** Package name, such as `@jsr/dask__distributed`. */
   readonly name: string;
-  /** Its only version. */
+  /** Package version. */
   readonly version: string;
   /** Versions of other packages, by name. */
   readonly dependencies: Readonly<Record<string, string>>;
-  /** What npm installs: a tar file, gzipped. */
+  /** The gzipped tar file that npm installs. */
   readonly tarball: Uint8Array<ArrayBuffer>;
 }
 
-/** Packs this package, and those that it needs from JSR. */
+/** Packs this package and its JSR dependencies. */
 export async function npmPackages(): Promise<NpmPackage[]> {
   return (await checkoutPackages()).map(npmPackage);
 }
 
-/** Packs a package. Modules that no export leads to stay as they are, as in JSR. */
+/** Packs one package. Like JSR, it does not transpile modules that are unreachable from the exports. */
 export function npmPackage({ name, version, exports, files }: RegistryPackage): NpmPackage {
   const packed = new Map<string, string | Uint8Array>(files);
   const dependencies: Record<string, string> = {};
@@ -77,7 +77,10 @@ const compilerOptions: ts.CompilerOptions = {
 /** Comments are copied as they are, without being parsed. */
 const jsDocParsingMode = ts.JSDocParsingMode.ParseNone;
 
-/** What can't be declared from its file alone is no part of the public API, and is left without a type. */
+/**
+ * Returns the `.d.ts` of a module. Types that cannot be inferred from this file alone are left out; the
+ * public API has none.
+ */
 function declarationsOf(fileName: string, text: string): string {
   return ts.transpileDeclaration(text, { fileName, compilerOptions, jsDocParsingMode }).outputText;
 }
@@ -86,7 +89,7 @@ function textOf(files: RegistryPackage["files"], path: string): string {
   return new TextDecoder().decode(files.get(path));
 }
 
-/** Modules that the entries import, directly or not; imports of types count. */
+/** Returns the modules that the entry points import, directly or indirectly, including type imports. */
 function reachable(entries: readonly string[], files: RegistryPackage["files"]): Set<string> {
   const found = new Set(entries.map((path) => path.replace(/^\.\//, "")));
   for (const path of found) {
@@ -100,12 +103,12 @@ function reachable(entries: readonly string[], files: RegistryPackage["files"]):
   return found;
 }
 
-/** `@dask/distributed` is `@jsr/dask__distributed` on npm's side. */
+/** Converts a JSR name such as `@dask/distributed` to its npm name, `@jsr/dask__distributed`. */
 function npmName(name: string): string {
   return `@jsr/${name.slice(1).replace("/", "__")}`;
 }
 
-/** What a specifier is on npm's side. Notes the package and version that it names. */
+/** Converts an import specifier to its npm form, and adds the package that it names to `dependencies`. */
 function npmSpecifier(
   specifier: string,
   extension: string,
@@ -122,7 +125,7 @@ function npmSpecifier(
 
 const BLOCK = 512;
 
-/** Packs files below `package/`, as npm wants them. */
+/** Returns a tar archive with the files under `package/`, as npm requires. */
 function tar(files: ReadonlyMap<string, string | Uint8Array>): Uint8Array {
   const blocks: Uint8Array[] = [];
   for (const [path, content] of files) {
@@ -134,7 +137,7 @@ function tar(files: ReadonlyMap<string, string | Uint8Array>): Uint8Array {
   return Uint8Array.from(Buffer.concat([...blocks, new Uint8Array(2 * BLOCK)]));
 }
 
-/** A header as POSIX has it (ustar). */
+/** Returns the POSIX ustar header of a file. */
 function tarHeader(path: string, size: number): Uint8Array {
   const header = new Uint8Array(BLOCK);
   const put = (at: number, text: string): void => header.set(new TextEncoder().encode(text), at);

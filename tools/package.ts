@@ -1,5 +1,5 @@
 /**
- * The published files, and a copy of exactly these in a folder.
+ * Lists the files of the checkout and of the published package, and copies the published ones to a folder.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 export interface Manifest {
   /** Scope and name. */
   readonly name: string;
-  /** Version. */
+  /** Package version. */
   readonly version: string;
   /** Modules that users import, by name. */
   readonly exports: Readonly<Record<string, string>>;
@@ -50,7 +50,7 @@ export async function publishedFiles(manifest: Manifest, folder: URL = root): Pr
   return found.sort();
 }
 
-/** Returns the paths of all files of the checkout, sorted, but those in hidden folders. */
+/** Returns the sorted paths of all files in the checkout, except hidden files and folders. */
 export async function checkoutFiles(): Promise<string[]> {
   const found: string[] = [];
   await walk(root, "", (path) => found.push(path));
@@ -67,9 +67,9 @@ async function walk(folder: URL, prefix: string, each: (path: string) => void): 
 }
 
 /**
- * Copies the published files to `folder/package/`, and the stand-ins beside it, so that a dry run finds them
- * but does not list them. Without `links`, the packages come from the registry, as for users. Returns the
- * paths of the published files.
+ * Copies the published files to `folder/package/`, and returns their paths. With `withLinks`, it copies the
+ * stand-ins of `vendor/` next to that folder, so that a dry run resolves them but does not publish them.
+ * Otherwise those packages come from the registry, as they do for users.
  */
 export async function stage(folder: URL, withLinks = true): Promise<string[]> {
   const manifest = await readManifest();

@@ -2,7 +2,7 @@ import { assert, assertEquals, assertFalse } from "@std/assert";
 import { checkoutFiles, globExpression, publishedFiles, readManifest, root } from "./package.ts";
 import { warnings } from "./stage.ts";
 
-Deno.test("globExpression knows files, folders, one star and two", () => {
+Deno.test("globExpression supports files, folders, * and **", () => {
   assert(globExpression("*.ts").test("mod.ts"));
   assertFalse(globExpression("*.ts").test("comm/core/comm.ts"));
   assert(globExpression("comm/**/*.ts").test("comm/core/comm.ts"));
@@ -11,7 +11,7 @@ Deno.test("globExpression knows files, folders, one star and two", () => {
   assert(globExpression("docs").test("docs/wire.md"));
 });
 
-Deno.test("publishedFiles holds neither tests nor what only development needs", async () => {
+Deno.test("publishedFiles excludes tests and development files", async () => {
   const files = await publishedFiles(await readManifest());
   assert(files.includes("deno.json"));
   assert(files.includes("mod.ts"));
@@ -38,7 +38,7 @@ Deno.test("warnings finds each warning and error, and nothing in a clean dry run
   ]);
 });
 
-Deno.test("checkoutFiles has none of more than 2 MB, as a scratch file would be", async () => {
+Deno.test("No file in the checkout is larger than 2 MB, which would suggest a scratch file", async () => {
   const isLarge = (path: string) => Deno.statSync(new URL(path, root)).size > 2e6;
   const made = /^(?:cov|coverage|dist)\/|\.(?:cpuprofile|heapsnapshot)$/; // git ignores these
   assertEquals((await checkoutFiles()).filter((path) => !made.test(path) && isLarge(path)), []);

@@ -1,8 +1,9 @@
 /**
- * Writes `docs/parity.md`: each public name of Dask's classes, each flag and each setting, and what it is
- * here. The names come from the installed Python package.
+ * Writes `docs/parity.md`, which lists each public member of Dask's classes, each flag and each setting, with
+ * its equivalent here. The names come from the installed Python package.
  *
- * Run with `deno task docs parity`; `--check` compares the page instead, `--offline` takes the names from it.
+ * Run with `deno task docs parity`. `--check` compares the page instead of writing it; `--offline` reads the
+ * names from the existing page.
  *
  * @module
  */
@@ -25,14 +26,14 @@ import { run, say } from "./run.ts";
 
 const PAGE = new URL("docs/parity.md", root);
 
-/** Names by class, command, or `configuration`, and the version that has them. */
+/** Dask's names, grouped by class, command or `configuration`, and Dask's version. */
 type Names = Readonly<Record<string, readonly string[]>> & { readonly version: string };
 
-/** Asks Python for Dask's names. */
+/** Reads Dask's names from the package that `python` has installed. */
 export async function namesOf(python: string): Promise<Names> {
   const script = fileURLToPath(new URL("parity/names.py", import.meta.url));
   const { code, output } = await run([python, script], { quiet: true });
-  if (code !== 0) throw new Error(`Python could not tell Dask's names: ${output}`);
+  if (code !== 0) throw new Error(`Cannot read Dask's names from Python: ${output}`);
   return JSON.parse(output.slice(output.indexOf("{")));
 }
 
@@ -54,7 +55,7 @@ function settingNote(path: string): Note {
   return ["absent", isKnown ? "has no effect, and a warning says so" : "is not read"];
 }
 
-/** Returns the page. Throws if a name has no note. */
+/** Returns the content of the page. Throws if a name has no entry in `parity/notes.ts`. */
 export function parityPage({ version, ...names }: Names): string {
   const counts: Record<State, number> = { same: 0, different: 0, needless: 0, absent: 0 };
   const sections = Object.entries(names).map(([title, all]) => {
@@ -66,7 +67,7 @@ export function parityPage({ version, ...names }: Names): string {
         : title === "dask worker"
         ? flagNote(WORKER_FLAGS, name)
         : NOTES[title]?.[name];
-      if (note === undefined) throw new Error(`tools/parity/notes.ts says nothing of ${title}.${name}`);
+      if (note === undefined) throw new Error(`tools/parity/notes.ts has no entry for ${title}.${name}`);
       counts[note[0]]++;
       return `| \`${name}\` | ${note[0]} | ${note[1].replaceAll("|", "\\|")} |`;
     });
@@ -107,7 +108,7 @@ function rowsOf(page: string): Row[] {
   return rows;
 }
 
-/** Returns Dask's names as a page has them, for where Python is not installed. */
+/** Reads Dask's names from an existing page, for use without Python. */
 export function namesIn(page: string): Names {
   const version = /`distributed` (\S+),/.exec(page)?.[1] ?? "";
   const sections = Array.from(Map.groupBy(rowsOf(page), ({ section }) => section), ([section, rows]) => {
@@ -126,7 +127,7 @@ export function countRows(page: string): Record<string, Record<State, number>> {
   return counts;
 }
 
-/** What the scheduler's state machine does otherwise than Dask's. */
+/** Returns the sections on how the scheduler's and the worker's state machines differ from Dask's. */
 function scenarioSection(): string {
   const rows = differenceRows(DIFFERENCES);
   const workerRows = differenceRows(WORKER_DIFFERENCES);

@@ -16,11 +16,11 @@ const SECTIONS = [
 
 const page = await Deno.readTextFile(new URL("docs/parity.md", root));
 
-Deno.test("docs/parity.md says what the notes, flags and settings say", () => {
+Deno.test("docs/parity.md is up to date with the notes, flags and settings", () => {
   assertEquals(parityPage(namesIn(page)), page, "run deno task docs parity");
 });
 
-Deno.test("nothing of Dask is absent without a reason", () => {
+Deno.test("No feature of Dask is absent without a reason", () => {
   const counts = countRows(page);
   for (const [section, { absent }] of Object.entries(counts)) assertEquals(absent, 0, section);
   assertEquals(Object.keys(counts), SECTIONS);

@@ -1,8 +1,8 @@
 /**
- * Makes the pictures of `docs/guides/dashboard.md`: the dashboard in Chromium, with simulated workers that do
- * a program's work.
+ * Takes the screenshots of `docs/guides/dashboard.md`: the dashboard in Chromium, while simulated workers run
+ * an example workload.
  *
- * Run with `deno task docs pictures`; `--workers 100 --folder /tmp/pictures` shows how it looks with more.
+ * Run with `deno task docs pictures`; `--workers 100 --folder /tmp/pictures` shows a larger cluster.
  *
  * @module
  */
@@ -19,20 +19,20 @@ import { root } from "./package.ts";
 import { toolFlags } from "./flags.ts";
 import { say } from "./run.ts";
 
-/** How pictures are made. */
+/** Options of {@linkcode takePictures}. */
 interface PictureOptions {
   /** Number of simulated workers. */
   readonly workers: number;
-  /** Seconds of work before the pictures. */
+  /** Seconds for which the workload runs before the first screenshot. */
   readonly seconds: number;
-  /** Folder where they go. */
+  /** Output folder. */
   readonly folder: string;
 }
 
 /** Folder of the pictures in the guide. */
 const GUIDE_PICTURES: string = new URL("docs/guides/pictures", root).pathname;
 
-/** Seconds and bytes of the program's tasks, by the names of its functions. */
+/** Duration in seconds and result size in bytes of the workload's tasks, by function name. */
 const COSTS: Readonly<Record<string, readonly [seconds: number, bytes: number]>> = {
   load: [0.9, 30e6],
   clean: [0.35, 2e6],
@@ -41,7 +41,7 @@ const COSTS: Readonly<Record<string, readonly [seconds: number, bytes: number]>>
   score: [0.12, 1e5],
 };
 
-/** How pages look: colours and size. */
+/** Colour scheme and viewport size of each variant of the page. */
 const LOOKS = {
   light: { colorScheme: "light", viewport: { width: 1280, height: 800 } },
   dark: { colorScheme: "dark", viewport: { width: 1280, height: 800 } },
@@ -49,7 +49,7 @@ const LOOKS = {
 } as const;
 type Look = keyof typeof LOOKS;
 
-/** Submits the program's tasks. Returns what keeps them. */
+/** Submits the workload. Returns the Futures that keep its results in memory. */
 function submit(client: Client, tasks: number): Future<unknown>[] {
   const load = (part: number) => part;
   const clean = (part: number) => part;
@@ -68,7 +68,7 @@ function submit(client: Client, tasks: number): Future<unknown>[] {
   ) => [model, ...parts.slice(0, 30).map((part) => client.submit(score, model, part))]);
 }
 
-/** Turns a PNG into WebP, in the browser: a third of the bytes. */
+/** Source of a browser function that converts a PNG to WebP, which is a third of the size. */
 const smaller = `async (png) => {
   const image = new Image();
   image.src = "data:image/png;base64," + png;
@@ -81,7 +81,7 @@ const smaller = `async (png) => {
 
 const sleep = (time: number) => new Promise((resolve) => setTimeout(resolve, time * 1000));
 
-/** Makes all pictures of the guide. */
+/** Takes all screenshots of the guide. */
 async function takePictures({ workers, seconds, folder }: PictureOptions): Promise<void> {
   await Deno.mkdir(folder, { recursive: true });
   await using scheduler = await Scheduler.start({
@@ -99,7 +99,8 @@ async function takePictures({ workers, seconds, folder }: PictureOptions): Promi
     security: {},
     taskOf: (key) => {
       const [time = 0, bytes = 0] = COSTS[key.split("-")[0] ?? ""] ?? [];
-      if (isLast && key.startsWith("train")) return { seconds: 60, nbytes: bytes }; // it runs in the picture
+      // still runs in the screenshot
+      if (isLast && key.startsWith("train")) return { seconds: 60, nbytes: bytes };
       const chance = Math.random();
       const fails = key.startsWith("score") && chance < 0.01;
       return { seconds: time * (0.5 + chance), nbytes: Math.round(bytes * chance), fails };
@@ -109,15 +110,15 @@ async function takePictures({ workers, seconds, folder }: PictureOptions): Promi
   await using browser = await TestBrowser.start();
   const pages = new Map<Look, Page>();
   for (const look of Object.keys(LOOKS) as Look[]) {
-    // On a part without charts: to draw these all the time would take a core.
+    // Open a view without charts, because redrawing charts all the time would take a whole core.
     pages.set(look, (await browser.open(`${scheduler.dashboardLink}#links`, undefined, LOOKS[look])).page);
   }
 
-  // Takes a picture of the part of the page that `place` names.
+  // Takes a screenshot of the dashboard view `place`.
   const take = async (name: string, place = "overview", look: Look = "light") => {
     const page = pages.get(look);
     await page?.evaluate(`location.hash = ${JSON.stringify(place)}`);
-    await page?.waitForTimeout(2000); // charts have no other sign that they are drawn
+    await page?.waitForTimeout(2000); // charts do not signal when they are drawn
     await page?.evaluate("scrollTo(0, 0)");
     const png = await page?.screenshot();
     const webp = await page?.evaluate(`(${smaller})("${png?.toString("base64")}")`) as string;
@@ -132,7 +133,7 @@ async function takePictures({ workers, seconds, folder }: PictureOptions): Promi
   await take("phone", "overview", "phone");
   await take("workers", "workers");
   for (const future of large) future.release();
-  await sleep(5); // until workers have ended what they had begun
+  await sleep(5); // lets the workers finish their running tasks
   isLast = true;
   const small = submit(client, 40);
   await sleep(3);

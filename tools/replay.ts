@@ -1,5 +1,5 @@
 /**
- * Replays a recording of `--record`: `deno task replay FILE`.
+ * Replays a recording that a scheduler wrote with `--record`: `deno task replay FILE`.
  *
  * @module
  */

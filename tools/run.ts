@@ -1,5 +1,5 @@
 /**
- * Runs commands for the tools. Output is printed line by line, and kept.
+ * Runs child processes for the tools, and prints and captures their output.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 export interface Ran {
   /** Exit code. */
   readonly code: number;
-  /** Both streams, in the order of arrival. */
+  /** stdout and stderr, interleaved in the order of arrival. */
   readonly output: string;
 }
 
@@ -18,13 +18,13 @@ export interface RunOptions {
   readonly cwd?: URL;
   /** Environment variables in addition to the inherited ones. */
   readonly env?: Readonly<Record<string, string>>;
-  /** Keep the output without printing it. */
+  /** Capture the output without printing it. */
   readonly quiet?: boolean;
-  /** Minutes after which it is killed. */
+  /** Time limit in minutes, after which the process is killed. */
   readonly limit?: number;
 }
 
-/** Flags of `deno test` with which a test that hangs fails its module, and other modules go on. */
+/** Flags of `deno test` that make a hanging test fail its module, while other modules continue. */
 export const TIME_LIMIT = ["--preload", "tests/support/time_limit.ts"] as const;
 
 /** Prints a line to stdout. */
@@ -32,7 +32,7 @@ export function say(line: string): void {
   Deno.stdout.writeSync(new TextEncoder().encode(`${line}\n`));
 }
 
-/** Runs a command until it ends. */
+/** Runs a command, and waits for it to exit. */
 export async function run(command: readonly [string, ...string[]], options: RunOptions = {}): Promise<Ran> {
   const [program, ...args] = command;
   const child = new Deno.Command(program, {

@@ -43,7 +43,7 @@ async function currentCommit(): Promise<string> {
   return hash;
 }
 
-/** Runs the rest of a series while there is time. Returns how it counts, and why. */
+/** Runs the extra seeds of a series while `hasTime` returns true. Returns the result and a message. */
 export async function runRest(
   series: Series,
   hasTime: () => boolean,
@@ -81,8 +81,8 @@ if (import.meta.main) {
       report(`seed of this commit ${series.what}`, failure === undefined ? "passed" : "failed", why);
     }
   }
-  // Beside other tests this thread gets only the time that they leave. Not by `nice`: while Deno loads
-  // modules, it holds locks of caches that they need.
+  // Lower the priority, so that the extra seeds use only idle CPU time. Starting with `nice` would not do:
+  // while Deno loads modules, it holds cache locks that the other tests need.
   setPriority(constants.priority.PRIORITY_LOW);
   for (const series of all) {
     report(
@@ -90,7 +90,7 @@ if (import.meta.main) {
       ...await runRest(series, () => performance.now() < minutes * 60_000),
     );
   }
-  for (const failure of failures) say(failure); // once more, as CI repeats the last lines
+  for (const failure of failures) say(failure); // repeated, because CI shows the last lines
   say(`\n${closingLine(counts)}`);
   Deno.exitCode = counts.failed === 0 ? 0 : 1;
 }

@@ -13,13 +13,13 @@ import { say } from "./run.ts";
 
 const { text, on } = toolFlags(Deno.args, {
   seed: { type: "string", value: "N", help: "First seed [1]" },
-  runs: { type: "string", value: "N", help: "How many seeds [10000]" },
-  steps: { type: "string", value: "N", help: "Things that happen in a run [40]" },
+  runs: { type: "string", value: "N", help: "Number of seeds [10000]" },
+  steps: { type: "string", value: "N", help: "Random events in a run [40]" },
   workers: { type: "string", value: "N", help: "Workers at a time [a few, by the seed]" },
   profile: {
     type: "string",
     value: "LIST",
-    help: "What is not left to chance, such as churn=1,latency=0.03",
+    help: "Fixed values for random parameters, such as churn=1,latency=0.03",
   },
   log: { type: "boolean", help: "Print what happens in the first run" },
   record: {

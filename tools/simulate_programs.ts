@@ -1,6 +1,6 @@
 /**
- * Runs random programs that cancel, release and submit again, and checks how their Futures end:
- * `deno task simulate programs [--seed N] [--runs N] [--live]`.
+ * Runs random client programs that cancel, release and resubmit tasks, and checks the final state of each
+ * Future: `deno task simulate programs [--seed N] [--runs N] [--live]`.
  *
  * @module
  */
@@ -14,7 +14,7 @@ import { makeProgram, type Program } from "../tests/support/programs/program.ts"
 import { toolFlags } from "./flags.ts";
 import { say } from "./run.ts";
 
-/** Most failures that are printed. */
+/** Maximum number of failures that are printed. */
 const SHOWN = 5;
 
 const { text, on } = toolFlags(Deno.args, {
@@ -43,7 +43,7 @@ async function runAll(runOne: (program: Program) => void | Promise<void>): Promi
   return failures;
 }
 
-/** Two workers at a time, which are killed and replaced as the programs say. */
+/** Runs the programs on a real cluster with two workers, which the programs kill and replace. */
 async function runLive(): Promise<number> {
   await using cluster = await ProcessCluster.start(2);
   await using stack = new AsyncDisposableStack();

@@ -1,11 +1,11 @@
 /**
- * Runs a cluster of real processes for minutes while it is harmed: workers are killed and replaced, stopped
- * for a while, and their links to the scheduler are cut, fall silent, or become slow. Every result is
- * compared with a local evaluation, and the scheduler's memory must stay flat.
+ * Soak test: runs a cluster of real processes for minutes while injecting faults. Workers are killed and
+ * replaced or suspended for a while, and their connections to the scheduler are cut, stalled or delayed.
+ * Every result is compared with a local evaluation, and the scheduler's memory must not grow.
  *
- * `deno task soak [--minutes N] [--seed N]`; with `--tasks N` it runs one graph of that many tasks instead,
- * and only kills workers, one every ten seconds. Ends with 1 if a result is wrong, a round hangs, or memory
- * grows.
+ * `deno task soak [--minutes N] [--seed N]`. With `--tasks N` it runs one graph of N tasks instead, and the
+ * only fault is that a worker is killed every ten seconds. Exits with 1 if a result is wrong, a round hangs,
+ * or memory grows.
  *
  * @module
  */
@@ -21,30 +21,33 @@ import { say } from "./run.ts";
 import { closingLine, none } from "./summary.ts";
 
 const WORKERS = 4;
-/** Tasks of a round: layers of this many. */
+/** The graph of one round: tasks per layer, and number of layers. */
 const [WIDTH, LAYERS] = [1000, 5];
-/** So many workers are lost that any task can be on several of them, one after the other. */
+/** Raises the failure limit, because a task can lose several workers in a row. */
 const SETTINGS = "{scheduler: {allowed-failures: 1000}}";
-/** A round that takes longer hangs. */
+/** A round that takes longer than this counts as hung. */
 const ROUND_MS_MAX = 600_000;
-/** Growth of the scheduler's memory that is no leak: caches fill, and the heap is not always collected. */
+/**
+ * Maximum growth of the scheduler's memory. Some growth is normal: caches fill, and garbage is collected
+ * late.
+ */
 const GROWTH_BYTES_MAX = 60e6;
 
-/** A worker, and the way by which it reaches the scheduler. */
+/** A worker process, and the proxy through which it connects to the scheduler. */
 interface Member {
   readonly name: string;
   readonly process: TestProcess;
   readonly proxy: SilentProxy;
 }
 
-/** Harms the workers of a cluster. */
+/** Injects faults into the workers of a cluster. */
 class Chaos implements AsyncDisposable {
   readonly #cluster: ProcessCluster;
   readonly #random: Random;
   readonly #members: Member[] = [];
   readonly #over = new AbortController();
   #count = 0;
-  /** How often each harm was done. */
+  /** Number of injected faults, by kind. */
   readonly done: Record<string, number> = {};
 
   constructor(cluster: ProcessCluster, random: Random) {
@@ -52,7 +55,7 @@ class Chaos implements AsyncDisposable {
     this.#random = random;
   }
 
-  /** Starts a worker that reaches the scheduler by a proxy of its own. */
+  /** Starts a worker that connects to the scheduler through its own proxy. */
   async addWorker(): Promise<void> {
     const name = `soak-${this.#count++}`;
     const proxy = new SilentProxy(this.#cluster.address);
@@ -62,9 +65,9 @@ class Chaos implements AsyncDisposable {
   }
 
   /**
-   * Harms a worker every `pauseMs` until `until` is settled. Unless it `onlyKills`, that is less and less
-   * often: a slow machine may lose results faster than it computes them. Throws if a replacement can't be
-   * started.
+   * Injects a fault every `pauseMs` until `until` settles. Unless `onlyKills` is set, the pauses get longer,
+   * because a slow machine may lose results faster than it computes them. Throws if a replacement worker
+   * cannot be started.
    */
   async harm(until: Promise<unknown>, pauseMs: number, onlyKills: boolean): Promise<void> {
     const isOver = until.then(() => true, () => true);
@@ -93,7 +96,7 @@ class Chaos implements AsyncDisposable {
     switch (harm) {
       case "kill":
         this.#members.splice(this.#members.indexOf(member), 1);
-        await this.addWorker(); // joins before the other one dies
+        await this.addWorker(); // the replacement joins before the kill
         process.kill("SIGKILL");
         await proxy[Symbol.asyncDispose]();
         return;
@@ -111,7 +114,7 @@ class Chaos implements AsyncDisposable {
     }
   }
 
-  /** Ends all workers. */
+  /** Stops all workers. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#over.abort();
     for (const { process, proxy } of this.#members) {
@@ -122,27 +125,27 @@ class Chaos implements AsyncDisposable {
   }
 }
 
-/** Layers of tasks, each of which takes two results of the layer above. */
+/** A graph of layers, in which each task depends on two tasks of the previous layer. */
 interface Layers {
   /** Makes the results of one round differ from those of others. */
   readonly salt: number;
-  /** Tasks of a layer. */
+  /** Number of tasks per layer. */
   readonly width: number;
   /** Number of layers. */
   readonly layers: number;
   /**
-   * Neighbours that take results of each other. What a lost worker had is computed again from the first layer
-   * on, as far as it hangs together.
+   * Width of the groups of neighbouring tasks that depend only on each other. When a worker is lost, the
+   * affected groups are recomputed from the first layer.
    */
   readonly block: number;
 }
 
-/** Index in the layer above of the second result that a task takes. */
+/** Returns the index, in the previous layer, of the second input of task `j`. */
 function otherInput(j: number, layer: number, block: number): number {
   return j - j % block + (j * 7 + layer) % block;
 }
 
-/** Submits them; each task takes `ms` milliseconds. Returns the last layer. */
+/** Submits the graph, with tasks of `ms` milliseconds each. Returns the Futures of the last layer. */
 function submitLayers(client: Client, { salt, width, layers, block }: Layers, ms: number): Future<number>[] {
   const begin = async (i: number, salt: number, ms: number) => {
     await new Promise((resolve) => setTimeout(resolve, ms));
@@ -165,7 +168,7 @@ function submitLayers(client: Client, { salt, width, layers, block }: Layers, ms
   return layer;
 }
 
-/** What {@linkcode submitLayers} must give. */
+/** Computes the expected results of {@linkcode submitLayers} locally. */
 function expectedLayers({ salt, width, layers, block }: Layers): number[] {
   let layer = Array.from({ length: width }, (_, i) => i + salt);
   for (let i = 1; i < layers; i++) {
@@ -174,13 +177,13 @@ function expectedLayers({ salt, width, layers, block }: Layers): number[] {
   return layer;
 }
 
-/** Bytes of memory that a process uses; on Linux. */
+/** Returns the resident memory of a process in bytes. Linux only. */
 function memoryOf({ pid }: TestProcess): number {
   const [, pages = "0"] = Deno.readTextFileSync(`/proc/${pid}/statm`).split(" ");
   return Number(pages) * 4096;
 }
 
-/** Returns the results. Each is taken as soon as it is there, so that no lost worker takes it along. */
+/** Returns the results. Each is fetched as soon as it is ready, so that it is not lost with its worker. */
 async function takeAll(futures: readonly Future<number>[]): Promise<number[]> {
   const places = new Map(futures.map(({ key }, i) => [key, i]));
   const values: number[] = [];
@@ -191,7 +194,7 @@ async function takeAll(futures: readonly Future<number>[]): Promise<number[]> {
   return values;
 }
 
-/** Runs a graph beside the harm. Returns the number of wrong results. */
+/** Runs a graph while faults are injected. Returns the number of wrong results. */
 async function round(
   cluster: ProcessCluster,
   chaos: Chaos,
@@ -211,9 +214,9 @@ async function round(
 }
 
 const { text } = toolFlags(Deno.args, {
-  minutes: { type: "string", value: "N", help: "How long [10]" },
-  seconds: { type: "string", value: "N", help: "How long, in seconds" },
-  seed: { type: "string", value: "N", help: "Which harm comes when [1]" },
+  minutes: { type: "string", value: "N", help: "Duration in minutes [10]" },
+  seconds: { type: "string", value: "N", help: "Duration in seconds" },
+  seed: { type: "string", value: "N", help: "Seed of the fault schedule [1]" },
   tasks: { type: "string", value: "N", help: "One graph of this many tasks, while workers are killed" },
 });
 const seconds = text["seconds"] === undefined
@@ -225,7 +228,7 @@ const tasks = wholeNumber("tasks", text["tasks"] ?? "0", 0, 1e7);
 await using cluster = await ProcessCluster.start(0, SETTINGS);
 await using chaos = new Chaos(cluster, random);
 const interrupted = Promise.withResolvers<never>();
-interrupted.promise.catch(() => {}); // it may come before the first round
+interrupted.promise.catch(() => {}); // a signal may arrive before the first round
 for (const signal of ["SIGINT", "SIGTERM"] as const) {
   Deno.addSignalListener(signal, () => interrupted.reject(new Error(`Ended by ${signal}`)));
 }
@@ -236,7 +239,7 @@ let [rounds, wrong] = [0, 0];
 if (tasks > 0) {
   const layers = 20;
   const width = Math.ceil(tasks / layers);
-  // Short tasks run one by one in each of the threads, and must last for three minutes and more.
+  // Choose the task duration so that the whole graph keeps the workers busy for over three minutes.
   const ms = Math.max(1, Math.ceil(200_000 * WORKERS / tasks));
   const plan = { salt: 1, width, layers, block: 10, ms, pauseMs: 10_000 };
   const running = round(cluster, chaos, { ...plan, limitMs: 3_600_000, onlyKills: true });
@@ -258,7 +261,8 @@ say(
     tasks > 0 ? tasks : WIDTH * LAYERS
   } tasks in ${took} s; ${harms}: ${wrong} results are wrong`,
 );
-// A new scheduler still grows in the second round, by some 40 MB. A busy machine has few rounds.
+// Skip the first rounds: a new scheduler still grows by about 40 MB in the second one. A busy machine
+// completes only a few rounds.
 const first = Math.max(Math.floor(memory.length / 4), 1);
 const settled = memory.slice(first);
 const growth = (settled.at(-1) ?? 0) - (settled[0] ?? 0);

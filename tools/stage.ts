@@ -26,21 +26,21 @@ export interface PublishResult {
 /**
  * Runs the dry run, or publishes. For publishing, the real packages of the registry replace the stand-ins.
  */
-export async function checkPublish(inEarnest = false): Promise<PublishResult> {
+export async function checkPublish(publishes = false): Promise<PublishResult> {
   const folder = await Deno.makeTempDir({ prefix: "dask-stage-" });
   try {
     const base = pathToFileURL(`${folder}/`);
-    const files = await stage(base, !inEarnest);
+    const files = await stage(base, !publishes);
     const { code, stderr, stdout } = await new Deno.Command(Deno.execPath(), {
       // `deno check` has checked the types of the checkout.
-      args: ["publish", "--allow-dirty", ...inEarnest ? [] : ["--dry-run", "--no-check"]],
+      args: ["publish", "--allow-dirty", ...publishes ? [] : ["--dry-run", "--no-check"]],
       cwd: new URL("package/", base),
       env: { NO_COLOR: "1" },
       stdin: "null",
     }).output();
     const decoder = new TextDecoder();
     const output = decoder.decode(stdout) + decoder.decode(stderr);
-    const downloadFailure = code === 0 || inEarnest ? undefined : failedDownload(output);
+    const downloadFailure = code === 0 || publishes ? undefined : failedDownload(output);
     const problems: string[] = [];
     if (downloadFailure === undefined) {
       problems.push(...warnings(output).filter((problem) => !isTaskLoading(problem)));
@@ -84,15 +84,15 @@ function isTaskLoading(problem: string): boolean {
 }
 
 if (import.meta.main) {
-  const inEarnest = Deno.args.includes("--publish");
-  const { files, problems: found, output, downloadFailure } = await checkPublish(inEarnest);
+  const publishes = Deno.args.includes("--publish");
+  const { files, problems: found, output, downloadFailure } = await checkPublish(publishes);
   // This command is run before a release, so a dry run that did not happen is a problem.
   const problems = downloadFailure === undefined ? found : [...found, `No dry run: ${downloadFailure}`];
-  if (problems.length > 0 || inEarnest) say(output.trimEnd());
+  if (problems.length > 0 || publishes) say(output.trimEnd());
   for (const problem of problems) say(problem);
   say(
     `${files.length} files of ${fileURLToPath(root)} ${
-      inEarnest ? "were" : "would be"
+      publishes ? "were" : "would be"
     } published, ${problems.length} problems`,
   );
   Deno.exit(problems.length === 0 ? 0 : 1);

@@ -1,23 +1,23 @@
 /**
- * Sums up test runs: from the closing lines of test runners to one closing line.
+ * Parses the output of test runners, and formats the final `N passed, N failed` line.
  *
  * @module
  */
 
 /** Number of tests by result. */
 export interface Counts {
-  /** Held. */
+  /** Number of tests that passed. */
   readonly passed: number;
-  /** Did not hold. */
+  /** Number of tests that failed. */
   readonly failed: number;
-  /** Did not run. */
+  /** Number of tests that were skipped. */
   readonly skipped: number;
 }
 
-/** Nothing ran. */
+/** The counts of an empty run. */
 export const none: Counts = { passed: 0, failed: 0, skipped: 0 };
 
-/** Both together. */
+/** Adds two counts. */
 export function sum(a: Counts, b: Counts): Counts {
   return { passed: a.passed + b.passed, failed: a.failed + b.failed, skipped: a.skipped + b.skipped };
 }
@@ -45,13 +45,13 @@ function number(text: string | undefined): number {
 
 /** How long the tests of a module took. */
 export interface ModuleTime {
-  /** Path. */
+  /** Path of the module. */
   readonly module: string;
-  /** Seconds, without those in which it was loaded. */
+  /** Duration in seconds, without the time to load the module. */
   readonly seconds: number;
 }
 
-/** Reads the times of modules from a report in the format of JUnit. */
+/** Reads the duration of each module from a JUnit report. */
 export function moduleTimes(report: string): ModuleTime[] {
   const cases = [...report.matchAll(/<testcase [^>]*classname="([^"]*)" time="([\d.]+)"/g)];
   return Array.from(
@@ -66,12 +66,12 @@ export function closingLine(counts: Counts): string {
   return `${counts.passed} passed, ${counts.failed} failed${skipped}`;
 }
 
-/** Returns the line that names one skip of a closing line. `.ci/run` fails on a skip without such a line. */
+/** Returns the line that names a skipped test. `.ci/run` fails if a counted skip has no such line. */
 export function skipLine(name: string, reason: string): string {
   return `skipped: ${name}: ${reason}`;
 }
 
-/** Returns a line that is no failure but deserves attention. `.ci/run` repeats it at its end. */
+/** Returns a line for a notice that is not a failure. `.ci/run` repeats such lines in its final report. */
 export function noteLine(text: string): string {
   return `note: ${text}`;
 }

@@ -16,13 +16,13 @@ Deno.test("denoCounts reads the closing line with steps, ignored tests and colou
   });
 });
 
-Deno.test("denoCounts takes the last closing line, and nothing for none", () => {
+Deno.test("denoCounts uses the last summary line, and returns undefined if there is none", () => {
   const nested = "ok | 1 passed | 0 failed (1ms)\nFAILED | 2 passed | 1 failed (2ms)\n";
   assertEquals(denoCounts(nested), { passed: 2, failed: 1, skipped: 0 });
   assertEquals(denoCounts("error: Module not found"), undefined);
 });
 
-Deno.test("closingLine tells skipped tests only if there are any", () => {
+Deno.test("closingLine mentions skipped tests only if there are any", () => {
   const counts = sum({ passed: 1, failed: 0, skipped: 0 }, { passed: 2, failed: 1, skipped: 0 });
   assertEquals(closingLine(counts), "3 passed, 1 failed");
   assertEquals(closingLine({ passed: 1, failed: 0, skipped: 2 }), "1 passed, 0 failed, 2 skipped");

@@ -20,9 +20,11 @@ import { MODULE_SUITES, PROGRAM_SUITES, suiteOf } from "./test_suites.ts";
 /** A named part of a run, which returns its counts. */
 type Step = readonly [name: string, run: () => Promise<Counts>];
 
-/** Steps at once, before the tests: each of them keeps one core busy. */
+/** Number of static checks that run in parallel. Each keeps one core busy. */
 const LANES = 2;
-/** Groups of test modules at once: one more than there are cores, since some of them wait for a while. */
+/**
+ * Number of test groups that run in parallel: one more than there are cores, because some tests mostly wait.
+ */
 const MODULES = Deno.env.get("DENO_JOBS") ?? String(navigator.hardwareConcurrency + 1);
 
 const PASSED: Counts = { ...none, passed: 1 };
@@ -46,8 +48,8 @@ async function documentation(): Promise<Counts> {
 }
 
 /**
- * Checks the types of the programs in README.md, in the guides, and in the comments of the published modules.
- * Tests run them.
+ * Type-checks the examples in README.md, the guides and the docstrings of published modules. The tests in
+ * `tests/docs/` run them.
  */
 async function examples(): Promise<Counts> {
   const guides = (await checkoutFiles()).filter((path) => /^docs\/guides\/.*\.md$/.test(path));
@@ -65,23 +67,25 @@ async function publish(): Promise<Counts> {
   return found(problems);
 }
 
-/** Modules that measure the whole process; no other one may run beside them. */
+/**
+ * Suffix of test modules that measure the whole process, and so must not run in parallel with other modules.
+ */
 const ALONE = "_alone_test.ts";
 
 /** How long each test module took. */
 const times: ModuleTime[] = [];
 
-/** Runs the modules that must be alone in their process, one by one. That leaves a core for other steps. */
+/** Runs the `*_alone_test.ts` modules one at a time, which leaves a core for the static checks. */
 async function testsAlone(modules: readonly string[]): Promise<Counts> {
   const alone = modules.filter((path) => path.endsWith(ALONE));
   return alone.length === 0 ? none : await testRun(...alone);
 }
 
-/** Runs all other test modules side by side. */
+/** Runs all other test modules in parallel. */
 async function tests(modules: readonly string[]): Promise<Counts> {
   const others = modules.filter((path) => !path.endsWith(ALONE));
   if (others.length === 0) return none;
-  // In the checkout: a program's lock file is looked for above its main module.
+  // The groups must be inside the checkout, because Deno looks for the lock file above the main module.
   const cache = fileURLToPath(new URL(".cache", root));
   await Deno.mkdir(cache, { recursive: true });
   const folder = await Deno.makeTempDir({ dir: cache, prefix: "tests-" });
@@ -95,22 +99,25 @@ async function tests(modules: readonly string[]): Promise<Counts> {
 /** Writes a module for each group, which imports its test modules. Returns their paths. */
 function writeGroups(folder: string, groups: readonly (readonly string[])[]): Promise<string[]> {
   return Promise.all(groups.map(async (modules, i) => {
-    const group = `${folder}/group_${String(i).padStart(2, "0")}.ts`; // no `_test`: it may be left behind
+    const group = `${folder}/group_${String(i).padStart(2, "0")}.ts`; // not `_test.ts`: a crash may leave it
     await Deno.writeTextFile(group, modules.map((path) => `import "${new URL(path, root)}";\n`).join(""));
     return group;
   }));
 }
 
-/** A test fails if it leaves a timer, an operation or a resource open. Deno looks only if it is asked. */
+/**
+ * Flags that make a test fail if it leaks a timer, an operation or a resource. Deno does not check by
+ * default.
+ */
 const LEAKS = ["--sanitize-ops", "--sanitize-resources", "--preload", "tests/support/after_each.ts"] as const;
 
-/** A child process that a test starts as `deno` is the same Deno as the test. */
+/** Search path with which a test that starts `deno` gets the same version that runs the test. */
 const PATH = [dirname(Deno.execPath()), Deno.env.get("PATH") ?? ""].join(delimiter);
 
 async function testRun(...args: readonly string[]): Promise<Counts> {
   const report = await Deno.makeTempFile({ prefix: "dask-tests-", suffix: ".xml" });
   try {
-    // The step "types" checks them.
+    // `--no-check`, because the step "types" checks the types.
     const command = [
       Deno.execPath(),
       "test",
@@ -124,7 +131,7 @@ async function testRun(...args: readonly string[]): Promise<Counts> {
     const { code, output } = await run(command, {
       cwd: root,
       env: { NO_COLOR: "1", DENO_JOBS: MODULES, PATH },
-      limit: 45, // for a test that never yields: a busy machine takes several times as long as an idle one
+      limit: 45, // minutes, for a test that never yields; generous, because a busy machine is much slower
     });
     times.push(...moduleTimes(await Deno.readTextFile(report)));
     const counts = denoCounts(output) ?? none;

@@ -1,11 +1,11 @@
 /**
- * Decides which test modules run, which share an isolate, and in which order they begin. An isolate takes
- * about a second to load the package and to optimize it, which is longer than most modules run.
+ * Groups test modules to share a V8 isolate, and orders the groups. An isolate takes about a second to load
+ * and optimize the package, which is longer than most modules run.
  *
  * @module
  */
 
-/** Modules with an isolate of their own: they measure its heap, or set hooks that all its tests would get. */
+/** Modules that need an isolate of their own, because they measure its heap or register test hooks. */
 export const ISOLATED: readonly string[] = [
   "tests/docs/guides_test.ts",
   "bench/allocations_test.ts",
@@ -16,16 +16,17 @@ export const ISOLATED: readonly string[] = [
 ];
 
 /**
- * Kinds of modules, and how many share an isolate. Long groups come first: at the end, one would run while
- * the other core has nothing to do.
+ * Path patterns, each with the number of modules per group. Slow groups come first, so that no core is idle
+ * at the end of the run.
  */
 const KINDS: readonly (readonly [paths: RegExp, together: number])[] = [
   [/^tests\/simulation\//, 30], // V8 takes ten seconds to optimize the simulator
-  [/^(?:tests|worker\/executor|deploy|launcher|tools|bench)\//, 14], // they start roles, processes or threads
+  // these start servers, processes or threads
+  [/^(?:tests|worker\/executor|deploy|launcher|tools|bench)\//, 14],
   [/^/, 24],
 ];
 
-/** Returns each of the paths of test modules in one group; the groups in the order in which they begin. */
+/** Divides test modules into groups, and returns the groups in the order in which they should start. */
 export function groupsOf(modules: readonly string[]): string[][] {
   const isolated = ISOLATED.filter((path) => modules.includes(path));
   const others = modules.filter((path) => !isolated.includes(path));
@@ -33,7 +34,7 @@ export function groupsOf(modules: readonly string[]): string[][] {
   const shared = KINDS.flatMap(([, together], kind) => {
     const paths = byKind.get(kind) ?? [];
     const count = Math.ceil(paths.length / together);
-    // Dealt like cards, since neighbours are long or short alike.
+    // Round-robin, because neighbouring modules tend to be equally slow.
     return Array.from({ length: count }, (_, group) => paths.filter((_, i) => i % count === group));
   });
   return [...isolated.map((path) => [path]), ...shared];

@@ -12,7 +12,7 @@ Deno.test("The modules in ISOLATED exist", () => {
   assertEquals(ISOLATED.filter((path) => !modules.includes(path)), []);
 });
 
-Deno.test("groupsOf keeps a module with hooks from the tests of others", () => {
+Deno.test("groupsOf isolates modules that register test hooks", () => {
   const hasHooks = (path: string) =>
     /^Deno\.test\.(?:before|after)/m.test(Deno.readTextFileSync(new URL(path, root)));
   assertEquals(groupsOf(modules).filter((group) => group.length > 1).flat().filter(hasHooks), []);

@@ -1,5 +1,5 @@
 /**
- * Paragraphs of files that tools write.
+ * Wraps the paragraphs of generated Markdown files.
  *
  * @module
  */

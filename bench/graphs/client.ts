@@ -1,8 +1,8 @@
 /**
- * A client program that runs graphs: reads names of files with graphs from its stdin, one per line, and
- * prints seconds and result of each as a line of JSON.
+ * A client program that runs graphs. It reads paths of graph files from stdin, one per line, and prints the
+ * duration and result of each graph as a line of JSON.
  *
- * `client.ts ADDRESS CA CERT KEY`; empty names of files for `tcp://`.
+ * `client.ts ADDRESS CA CERT KEY`; the three paths are empty for `tcp://`.
  *
  * @module
  */

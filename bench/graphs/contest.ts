@@ -1,5 +1,6 @@
 /**
- * Runs graphs on clusters of both kinds in turn, checks their results, and makes a table of the times.
+ * Runs graphs alternately on clusters of this package and of Dask, checks the results, and tabulates the
+ * times.
  *
  * @module
  */
@@ -13,42 +14,44 @@ import { GraphRunner, writeGraph } from "./runner.ts";
 
 const WORKERS = 2;
 
-/** Tasks that a new cluster runs first. V8 needs many to compile the code; Python only imports it. */
+/**
+ * Number of warm-up tasks on a new cluster. V8 needs many to optimize the code; Python only has to import it.
+ */
 const WARM_UP: Readonly<Record<Kind, number>> = { deno: 10_000, python: 50 };
 
-/** A graph on a cluster. */
+/** One graph to run on one kind of cluster. */
 export interface Entry {
   /** Name of the workload. */
   readonly name: string;
   /** Package of the cluster. */
   readonly kind: Kind;
-  /** Scheme of its links. */
+  /** The transport of the cluster. */
   readonly protocol: Protocol;
-  /** Part of the workload's tasks that the graph has. */
+  /** Size of the graph, as a fraction of the workload's full number of tasks. */
   readonly part: number;
 }
 
-/** What an entry took. */
+/** The measured times of an entry. */
 export interface Timing extends Entry {
-  /** Tasks of its graph. */
+  /** Number of tasks in the graph. */
   readonly tasks: number;
   /** Seconds of each round. */
   readonly seconds: readonly number[];
 }
 
-/** Clusters that are started when a graph needs them, and kept for the next. Disposing kills them. */
+/** Runs graphs on clusters that it starts on demand and reuses. Disposal kills the clusters. */
 export class Contest implements AsyncDisposable {
   readonly #certificates: Certificates;
   readonly #python: string;
   readonly #runners = new Map<string, GraphRunner>();
 
-  /** Starts nothing yet. Graphs are written beside the certificates. */
+  /** Starts no cluster yet. Graph files are written to the folder of the certificates. */
   constructor(certificates: Certificates, python: string) {
     this.#certificates = certificates;
     this.#python = python;
   }
 
-  /** Runs the entries in turn, again and again. Throws if a result is wrong. */
+  /** Runs all entries in each of `rounds` rounds. Throws if a result is wrong. */
   async run(entries: readonly Entry[], rounds: number): Promise<Timing[]> {
     const all = [];
     for (const [i, entry] of entries.entries()) {
@@ -95,26 +98,28 @@ export class Contest implements AsyncDisposable {
   }
 }
 
-/** Returns the workload of a name. */
+/** Returns the workload with the given name. */
 function workloadOf(name: string): Workload {
   const workload = workloads[name];
   if (workload === undefined) throw new Error(`There is no graph "${name}"`);
   return workload;
 }
 
-/** Returns the median of tasks a second. */
+/** Returns the median rate in tasks per second. */
 function rateOf({ tasks, seconds }: Timing): number {
   return tasks / quantile(seconds);
 }
 
-/** Returns the seconds that a graph takes if nothing but its tasks takes time; NaN if that is not known. */
+/**
+ * Returns the seconds that a graph would take without any overhead; NaN if its task duration is not fixed.
+ */
 function idealOf({ name, tasks }: Timing): number {
   return tasks * (workloadOf(name).taskSeconds ?? NaN) / WORKERS;
 }
 
-/** Returns what Dask took over the same links: for the same graph, or else for one of its shape. */
+/** Returns Dask's timing over the same transport: for the same graph, or else for one of the same shape. */
 function daskBeside(ours: Timing, timings: readonly Timing[]): Timing | undefined {
-  // The time of tasks is a part of the shape.
+  // Graphs with different task durations count as different shapes.
   const shape = ({ name }: Timing) => `${name.split("-")[0]} ${workloadOf(name).taskSeconds}`;
   const theirs = timings.filter(({ kind, protocol }) => kind === "python" && protocol === ours.protocol);
   return theirs.find(({ name }) => name === ours.name) ?? theirs.find((one) => shape(one) === shape(ours));

@@ -1,5 +1,5 @@
 /**
- * What a graph must come to.
+ * Computes the expected result of a benchmark graph locally.
  *
  * @module
  */
@@ -13,7 +13,7 @@ type AnyFunction = (...args: readonly unknown[]) => unknown;
 const atOnce = (_ms: number, i: number): number => i;
 const quickly = { ...functions, sleep: atOnce, busy: atOnce };
 
-/** Runs a graph here, in order, and returns what a client would gather. */
+/** Runs a graph's tasks in order in this process, and returns the value that a client would gather. */
 export function evaluate({ tasks, gathersAll = false }: Graph): unknown {
   const results: unknown[] = [];
   for (const [name, ...args] of tasks) {
@@ -21,7 +21,7 @@ export function evaluate({ tasks, gathersAll = false }: Graph): unknown {
     results.push(f(...args.map((arg) => {
       if (typeof arg === "number") return arg;
       const needed = "task" in arg ? [arg.task] : arg.tasks;
-      assert(needed.every((i) => i >= 0 && i < results.length), `${name} needs a task behind it`);
+      assert(needed.every((i) => i >= 0 && i < results.length), `${name} depends on a later task`);
       return "task" in arg ? results[arg.task] : arg.tasks.map((i) => results[i]);
     })));
   }

@@ -1,5 +1,5 @@
 /**
- * The functions of the graphs. They run in workers, so each names only what it gets.
+ * The task functions of the benchmark graphs. They run on workers, so each uses only its own arguments.
  *
  * @module
  */
@@ -8,7 +8,7 @@ type Person = readonly [name: number, age: number];
 type Sums = Readonly<Record<number, readonly [sum: number, count: number]>>;
 type Counts = Readonly<Record<string, number>>;
 
-/** By the names that graphs have for them. */
+/** The functions, by the names that graphs use for them. */
 export const functions = {
   nothing: (_: number): null => null,
   tenfold: (x: number): number => 10 * x,

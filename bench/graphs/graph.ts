@@ -1,30 +1,30 @@
 /**
- * Graphs that are measured with this package and with Python's Dask, in the shapes of the benchmarks of rsds
- * (Beránek, Böhm: Runtime vs Scheduler, arXiv 2010.11105). A graph names its functions; `functions.ts` and
- * `graphs.py` have their bodies, each natural to its language, with equal results.
+ * Defines the graphs that are measured with this package and with Python's Dask. Their shapes follow the
+ * benchmarks of rsds (Beránek, Böhm: Runtime vs Scheduler, arXiv 2010.11105). A graph refers to functions by
+ * name; `functions.ts` and `graph_functions.py` implement them idiomatically, with equal results.
  *
  * @module
  */
 
-/** Stands for the result of a task, or of several, by their position in the graph. */
+/** A reference to the result of one or several tasks, by their index in the graph. */
 export type Reference = { readonly task: number } | { readonly tasks: readonly number[] };
 
-/** Name of its function, and its arguments. A task needs only tasks before it. */
+/** A function name and its arguments. A task may refer only to earlier tasks. */
 export type Task = readonly [name: string, ...args: readonly (number | Reference)[]];
 
 /** A graph as data. */
 export interface Graph {
-  /** Its tasks. */
+  /** The tasks, in dependency order. */
   readonly tasks: readonly Task[];
   /** Whether all results are gathered; else only that of the last task. */
   readonly gathersAll?: boolean;
 }
 
-/** A graph with what is said of it. */
+/** A benchmark graph with its description. */
 export interface Workload {
-  /** What it does. */
+  /** Title for the table. */
   readonly title: string;
-  /** Makes it, or one of the same shape with about that part of its tasks. */
+  /** Builds the graph. With `part`, builds one of the same shape with about that fraction of the tasks. */
   readonly graph: (part?: number) => Graph;
   /** Seconds that each task takes, if that is fixed. */
   readonly taskSeconds?: number;
@@ -37,7 +37,7 @@ class Builder {
     return this.tasks.push(task) - 1;
   }
 
-  /** Joins results in pairs, the joined ones again, until one is left. */
+  /** Adds a binary reduction tree over the tasks `level`, and returns the index of its root. */
   tree(name: string, level: readonly number[]): number {
     let left = level;
     while (left.length > 1) {
@@ -67,7 +67,7 @@ export function empty(count: number): Graph {
   return build((to) => range(count).forEach((i) => to.add("nothing", i)), true);
 }
 
-/** One result of a size. */
+/** A single task with a result of `count` bytes. */
 export function bytes(count: number): Graph {
   return build((to) => to.add("bytes", count));
 }
@@ -77,12 +77,12 @@ function merge(count: number): Graph {
   return build((to) => to.add("sum", { tasks: range(count).map((i) => to.add("tenfold", i)) }));
 }
 
-/** Numbers that are added in pairs. */
+/** A binary tree that sums numbers. */
 function tree(leaves: number): Graph {
   return build((to) => to.tree("add", range(leaves).map((i) => to.add("increment", i))));
 }
 
-/** Tasks that each need the one before. */
+/** A chain in which each task depends on the previous one. */
 function chain(length: number): Graph {
   return build((to) => {
     let last = to.add("increment", 0);
@@ -98,7 +98,7 @@ function fold(count: number): Graph {
   });
 }
 
-/** Rounds of eight tasks of 10 ms, which all need the sum of the round before. */
+/** Rounds of eight parallel tasks of 10 ms, each of which depends on the sum of the previous round. */
 function forkJoin(rounds: number): Graph {
   return build((to) => {
     let last = to.add("increment", 0);
@@ -108,7 +108,7 @@ function forkJoin(rounds: number): Graph {
   });
 }
 
-/** A task of 10 ms that two others need, each of them two more, and so on. */
+/** A binary tree of 10 ms tasks that fans out from one root. */
 function split(count: number): Graph {
   return build((to) => {
     to.add("sleep", 10, 1);
@@ -116,7 +116,7 @@ function split(count: number): Graph {
   }, true);
 }
 
-/** Tasks that sleep in their thread, or keep it busy. */
+/** Independent tasks that sleep or busy-wait for `ms` milliseconds. */
 function timed(name: "sleep" | "busy", count: number, ms: number): Workload {
   return {
     title: `${count.toLocaleString("en")} tasks that ${name === "sleep" ? "sleep" : "are busy for"} ${ms} ms`,
@@ -125,7 +125,7 @@ function timed(name: "sleep" | "busy", count: number, ms: number): Workload {
   };
 }
 
-/** Filtered partitions, the pairs of all records of any two of them, and the number of pairs. */
+/** Filters partitions of records, joins every pair of partitions, and counts the matches. */
 function bag(records: number, partitions: number): Graph {
   return build((to) => {
     const parts = range(partitions).map((i) => {
@@ -139,7 +139,7 @@ function bag(records: number, partitions: number): Graph {
   });
 }
 
-/** Readings of each second, by hour; the mean of each sensor over all days. */
+/** A group-by: computes the mean of each sensor from hourly partitions with one reading per second. */
 function groupby(days: number): Graph {
   return build((to) => {
     const sums = range(24 * days).map((hour) =>
@@ -160,7 +160,7 @@ function shuffle(partitions: number): Graph {
   });
 }
 
-/** Words are counted over all texts; then each text is rated by how common its words are. */
+/** Counts the words in all texts, then scores each text by the frequency of its words. */
 function wordbag(texts: number, partitions: number): Graph {
   return build((to) => {
     const made = range(partitions).map((i) => to.add("texts", i, texts / partitions));
@@ -169,7 +169,7 @@ function wordbag(texts: number, partitions: number): Graph {
   });
 }
 
-/** A graph whose tasks grow in number with its size, or with this power of it. */
+/** Returns a workload whose number of tasks is proportional to `size ** power`. */
 function sized(title: string, size: number, make: (size: number) => Graph, power = 1): Workload {
   return { title, graph: (part = 1) => make(Math.ceil(size * part ** (1 / power))) };
 }

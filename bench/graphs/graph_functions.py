@@ -1,4 +1,4 @@
-"""The functions of functions.ts. Workers import them, which is Dask's quickest way."""
+"""The Python versions of the functions in functions.ts. Workers import them, which is fastest in Dask."""
 
 import itertools
 import time

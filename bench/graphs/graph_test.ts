@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { evaluate } from "./evaluate.ts";
 import { workloads } from "./graph.ts";
 
-Deno.test("Graphs of the benchmarks can run in their order, and come to known results", () => {
+Deno.test("The benchmark graphs are in dependency order, and evaluate to known results", () => {
   const known = {
     "merge-10k": 10 * 9999 * 5000,
     "tree-13": 2 ** 12 * (2 ** 13 + 1),
@@ -21,7 +21,7 @@ Deno.test("Graphs of the benchmarks can run in their order, and come to known re
   }
 });
 
-Deno.test("Workload.graph makes about the part of its tasks that is asked for", () => {
+Deno.test("Workload.graph builds about the requested fraction of the tasks", () => {
   for (const name of ["merge-10k", "tree-13", "busy-1", "bag-20", "groupby-30", "shuffle-60"]) {
     const [whole = NaN, quarter = NaN] = [1, 0.25].map((part) => workloads[name]?.graph(part).tasks.length);
     assert(Math.abs(quarter / whole - 0.25) < 0.03, `${name}: ${quarter} of ${whole}`);

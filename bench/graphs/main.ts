@@ -1,6 +1,6 @@
 /**
- * Runs graphs of many shapes on clusters of this package and of Python's Dask, in turn, and compares their
- * results and times. Prints a table, and writes it to `docs/performance.md`, with a plot beside it.
+ * Runs graphs of many shapes alternately on clusters of this package and of Python's Dask, and compares their
+ * results and times. Prints a table, and writes it to `docs/performance.md`.
  *
  * `deno task bench graphs [NAME…] [--rounds N] [--protocol tls|tcp] [--json FILE] [--no-write]`; the names
  * are those of `graph.ts`.
@@ -15,9 +15,9 @@ import { say } from "../../tools/run.ts";
 import { makeCertificates, type Protocol } from "../clusters.ts";
 import { Contest, graphsTable, type Timing } from "./contest.ts";
 import { workloads } from "./graph.ts";
-import { circumstances, PAGE, remember, replaceSection } from "../report.ts";
+import { describeEnvironment, PAGE, appendHistory, replaceSection } from "../report.ts";
 
-/** Larger graphs take Dask minutes, so they run here alone. */
+/** Maximum number of tasks in a graph that also runs on Dask. Larger graphs would take it minutes. */
 const DASK_TASKS = 20_000;
 
 const { text, on, positional } = toolFlags(Deno.args, {
@@ -57,7 +57,7 @@ for (const name of names) {
 }
 
 const table = graphsTable(timings);
-const facts = `${await circumstances(python)} Medians of ${rounds}, in turn; load before: ${
+const facts = `${await describeEnvironment(python)} Medians of ${rounds}, in turn; load before: ${
   loadBefore.toFixed(2)
 }.`;
 say(`\n${table}`);
@@ -66,6 +66,6 @@ if (text["json"] !== undefined) {
 }
 if (on["write"] ?? positional.length === 0) {
   await replaceSection(PAGE, "graphs", `${facts}\n\n${table}`);
-  await remember("full", facts, seconds);
+  await appendHistory("full", facts, seconds);
   say("\nwritten to docs/performance.md");
 }

@@ -1,5 +1,5 @@
 /**
- * Clusters whose client runs graphs on request.
+ * Controls a cluster and a client process that runs graphs on request.
  *
  * @module
  */
@@ -12,11 +12,11 @@ import type { Graph } from "./graph.ts";
 /** Time limit of a graph, in seconds. */
 const DEADLINE = 600;
 
-/** What a client program says of a graph that it ran. */
+/** The client program's report on a graph that it ran. */
 export interface Answer {
-  /** From the first call to the last result. */
+  /** Seconds from the first call to the last result. */
   readonly seconds: number;
-  /** What the graph came to; of bytes only their number. */
+  /** The graph's result; for a byte array, only its length. */
   readonly result: unknown;
 }
 
@@ -33,7 +33,7 @@ export class GraphRunner implements AsyncDisposable {
     this.#cluster = cluster;
   }
 
-  /** Starts both. */
+  /** Starts the cluster and the client. */
   static async start(options: ClusterOptions): Promise<GraphRunner> {
     await using cleanup = new AsyncDisposableStack();
     const cluster = cleanup.use(await startCluster(options));
@@ -53,12 +53,12 @@ export class GraphRunner implements AsyncDisposable {
     return JSON.parse(text) as Answer;
   }
 
-  /** Resolves when the scheduler has cleared away the last graph. */
+  /** Resolves when the scheduler has released the last graph and is idle. */
   async settle(): Promise<void> {
     if (CAN_SEE_CPU) await untilIdle(this.#cluster.scheduler.pid);
   }
 
-  /** Stops all processes until the next graph. Dask's take processor time from others even when idle. */
+  /** Suspends all processes until the next graph, because Dask's use CPU time even when idle. */
   pause(): void {
     this.#signal("SIGSTOP");
   }

@@ -1,6 +1,6 @@
 /**
- * Runs one idiom, after a smaller round for practice, and prints its seconds. `client.py` is the same for
- * Python.
+ * Runs one usage pattern (idiom) after a smaller warm-up round, and prints its duration in seconds.
+ * `client.py` is the equivalent for Python.
  *
  * @module
  */
@@ -16,14 +16,19 @@ import {
 } from "../../mod.ts";
 import { connectByArguments } from "../connect.ts";
 
-/** Does something `count` times. What it does before it calls `start` is not timed. */
+/**
+ * Runs a usage pattern `count` times, and returns whether the results are right. Work before it calls `start`
+ * is not timed.
+ */
 type Idiom = (client: Client, count: number, start: () => void) => Promise<boolean>;
 
-/** Numbers that no earlier task had. */
+/** Returns numbers that no earlier task had as arguments. */
 const distinct = (length: number) => Array.from({ length }, () => Math.random());
 const indices = (length: number) => Array.from({ length }, (_, i) => i);
 
-/** Returns bytes that begin with a 7, and that LZ4 can't compress: it looks back less than a block. */
+/**
+ * Returns bytes that start with a 7 and that LZ4 cannot compress: they repeat only beyond its 64 KiB window.
+ */
 function noise(_: number, length: number): Uint8Array {
   const block = crypto.getRandomValues(new Uint8Array(Math.min(length, 65_536)));
   const bytes = new Uint8Array(length);
@@ -264,7 +269,7 @@ function sumOf(array: Float64Array): number {
   return sum;
 }
 
-/** Returns an idiom that makes arrays, increases each three times, and adds it up. */
+/** Returns an idiom that creates arrays, increments each three times, and sums it. */
 function pipelines(addOne: typeof increased, addUp: typeof sumOf, lengthOf = (_i: number) => 1_000_000) {
   const full = delayed((length: number, i: number) => new Float64Array(length).fill(i), { pure: false });
   const make = (i: number) => full(lengthOf(i), i);

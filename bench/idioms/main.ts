@@ -1,6 +1,6 @@
 /**
- * Compares with Dask what programs do besides running graphs: many calls at once, locks, tables, errors,
- * results on disk. Prints a table, and writes it to `docs/performance.md`.
+ * Compares common usage patterns (idioms) with Dask: many concurrent calls, locks, shared tables, errors and
+ * spilling. Prints a table, and writes it to `docs/performance.md`.
  *
  * `deno task bench idioms [--rounds N] [--only NAME] [--no-write]`
  *
@@ -14,10 +14,13 @@ import { say } from "../../tools/run.ts";
 import { type Cluster, makeCertificates, printedBy, startCluster } from "../clusters.ts";
 import { machine, PAGE, quantile, replaceSection, today } from "../report.ts";
 
-/** Its name in `client.ts` and `client.py`, perhaps with `-fused`; how often it is done; and what it is. */
+/**
+ * An idiom's name in `client.ts` and `client.py`, optionally with `-fused`; its number of repetitions; and
+ * its description.
+ */
 type Idiom = readonly [name: string, count: number, what: string, memoryLimit?: string];
 
-/** One with a memory limit gets clusters of its own. */
+/** The idioms to measure. An idiom with a memory limit gets its own clusters. */
 const IDIOMS: readonly Idiom[] = [
   ["results", 500, "results of 20 kB, each asked for by itself, at once"],
   ["limited", 2000, "such results, each with a time-out of its own"],

@@ -1,6 +1,6 @@
 /**
- * Takes the steps of `main.ts` in order, and prints their seconds as JSON. `client.py` is the same for
- * Python.
+ * Runs the steps that `main.ts` lists, and prints their durations in seconds as JSON. `client.py` is the
+ * equivalent for Python.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Compares with Dask what a client waits for if its cluster is far away, in round trips. Prints a table, and
- * writes it to `docs/performance.md`.
+ * Compares with Dask how many round trips common operations take when the client has a high latency to its
+ * cluster. Prints a table, and writes it to `docs/performance.md`.
  *
  * `deno task bench network [--rounds N] [--ms N] [--cluster-ms N] [--no-write]`
  *
@@ -12,7 +12,7 @@ import { toolFlags } from "../../tools/flags.ts";
 import { pythonWithDask } from "../../tools/interop.ts";
 import { say } from "../../tools/run.ts";
 import { makeCertificates, printedBy, startCluster } from "../clusters.ts";
-import { circumstances, PAGE, quantile, remember, replaceSection } from "../report.ts";
+import { describeEnvironment, PAGE, quantile, appendHistory, replaceSection } from "../report.ts";
 import { startNetwork } from "./network.ts";
 
 /** Steps by their names in `client.ts` and `client.py`. */
@@ -76,10 +76,10 @@ const table = [
 ].join("\n");
 say(`\n${table}`);
 if (on["write"] !== false) {
-  const facts = `${await circumstances(
+  const facts = `${await describeEnvironment(
     python,
   )} Medians of ${rounds}, in turn; ${clusterMs} ms in the cluster.`;
   await replaceSection(PAGE, "network", `${facts}\n\n${table}`);
-  await remember("network", facts, { ms, clusterMs, trips });
+  await appendHistory("network", facts, { ms, clusterMs, trips });
   say("\nwritten to docs/performance.md");
 }

@@ -1,6 +1,6 @@
 /**
- * Machines with delays between them, on one Linux host. Needs `unshare`, `nsenter`, `ip`, and the right to
- * make namespaces.
+ * Emulates several machines with network latency between them, on one Linux host. Needs `unshare`, `nsenter`,
+ * `ip`, and permission to create namespaces.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import type { Machine } from "../clusters.ts";
 /** Names of machines, as in `relay.py`. `firewalled` is a client whose packets to workers are dropped. */
 type Name = "scheduler" | "worker-0" | "worker-1" | "client" | "firewalled";
 
-/** Milliseconds of round trips. */
+/** Round-trip times in milliseconds. */
 export interface Delays {
   /** Between a client and the cluster. */
   readonly client: number;
@@ -19,13 +19,13 @@ export interface Delays {
   readonly cluster: number;
 }
 
-/** Disposing ends the network. */
+/** An emulated network, which is shut down on disposal. */
 export interface Network extends AsyncDisposable {
-  /** Returns one of its machines. */
+  /** Returns the machine with the given name. */
   machine(name: Name): Machine;
 }
 
-/** Starts a relay, which passes on all packets. */
+/** Creates the network namespaces, and starts the relay that forwards and delays their packets. */
 export async function startNetwork(python: string, { client, cluster }: Delays): Promise<Network> {
   await using cleanup = new AsyncDisposableStack();
   const program = new URL("relay.py", import.meta.url).pathname;

@@ -1,4 +1,4 @@
-// What all peers are asked: single tasks, one after the other, and many at once. Prints seconds as JSON.
+// The workload of every system: single tasks one after the other, then many at once. Prints seconds as JSON.
 
 const SINGLE = 500;
 const MANY = 10_000;

@@ -1,4 +1,4 @@
-"""What all peers are asked, as in measure.mjs: single tasks, one after the other, and many at once."""
+"""The workload of every system, as in measure.mjs: single tasks one after the other, then many at once."""
 
 import itertools
 import json

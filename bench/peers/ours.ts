@@ -1,5 +1,6 @@
 /**
- * Measures this package as the peers: `ours.ts ADDRESS CA CERT KEY`; empty names of files for `tcp://`.
+ * Measures this package in the same way as the other systems: `ours.ts ADDRESS CA CERT KEY`. The three paths
+ * are empty for `tcp://`.
  *
  * @module
  */

@@ -1,5 +1,6 @@
 /**
- * A whole mutation run: creates mutants, draws a sample, and judges each by the tests of its folder.
+ * A whole mutation run: creates the mutants, draws a random sample, and runs the tests of each mutant's
+ * folder.
  *
  * @module
  */
@@ -12,24 +13,24 @@ import { readFolder, Tree } from "./tree.ts";
 
 /** Options of a run. */
 export interface CampaignOptions {
-  /** The checkout. */
+  /** Root of the checkout. */
   readonly root: URL;
-  /** Folders whose files are mutated, and whose tests judge. */
+  /** Folders whose files are mutated and whose tests are run. */
   readonly folders: readonly string[];
-  /** Number of mutants. */
+  /** Number of mutants in the sample. */
   readonly count: number;
   /** Seed of the sample. */
   readonly seed: number;
   /** Number of processes that run tests. */
   readonly jobs: number;
-  /** Milliseconds; tests that take longer without a mutant are not used. */
+  /** Tests that take more milliseconds than this without a mutant are not used. */
   readonly longest: number;
-  /** Called with lines about the progress. */
+  /** Receives progress messages. */
   readonly log: (line: string) => void;
 }
 
 /**
- * Creates mutants and judges them.
+ * Creates the mutants, and returns the outcome of each one in the sample.
  *
  * @throws {Error} If a test fails without a mutant.
  */

@@ -56,7 +56,7 @@ async function judge(
   }
 }
 
-Deno.test("runCampaign tells mutants that tests notice from those that they don't", async () => {
+Deno.test("runCampaign distinguishes killed mutants from surviving ones", async () => {
   const found = await outcomes(
     `export function least(a: number, b: number): number { return a < b ? a : b; }
      export function never(): number { return 1 + 1; }`,
@@ -69,7 +69,7 @@ Deno.test("runCampaign tells mutants that tests notice from those that they don'
   assertEquals(found.get("1 + 1 → 1 - 1"), "not reached");
 });
 
-Deno.test("runCampaign notices loops that do not end, within and around the mutant", async () => {
+Deno.test("runCampaign detects endless loops, inside and around the mutant", async () => {
   const found = await outcomes(
     `export function count(most: number): number {
        let n = 0;
@@ -82,7 +82,7 @@ Deno.test("runCampaign notices loops that do not end, within and around the muta
   assertEquals(found.get("n < most → false"), "killed");
 });
 
-Deno.test("runCampaign judges what is made once, at load or at first use, in processes of their own", async () => {
+Deno.test("runCampaign tests mutants in one-time initialisation in new processes", async () => {
   const found = await outcomes(
     `export const names = new Set(["a"]);
      let made: number | undefined;
@@ -94,7 +94,7 @@ Deno.test("runCampaign judges what is made once, at load or at first use, in pro
   assertEquals(found.get("2 * 3 → 2 / 3"), "killed");
 });
 
-Deno.test("runCampaign does not blame a mutant for what an earlier one left behind", async () => {
+Deno.test("runCampaign does not blame a mutant for state that an earlier one corrupted", async () => {
   const found = await outcomes(
     `const seen: string[] = [];
      export function note(name: string): number {
@@ -109,7 +109,7 @@ Deno.test("runCampaign does not blame a mutant for what an earlier one left behi
   assertEquals(found.get("n > 0 → false"), "survived"); // equivalent
 });
 
-Deno.test("runCampaign runs steps and waits for tests, and takes uncaught errors for failures", async () => {
+Deno.test("runCampaign runs steps and async tests, and counts uncaught errors as failures", async () => {
   const found = await outcomes(
     `export const stepped = (): number => 1 + 2;
      export const waited = (): number => 1 + 3;
@@ -124,7 +124,7 @@ Deno.test("runCampaign runs steps and waits for tests, and takes uncaught errors
   assertEquals(found.get("1 + 4 → 1 - 4"), "killed");
 });
 
-Deno.test("runCampaign leaves out texts of errors, and checks of what holds anyway", async () => {
+Deno.test("runCampaign skips error messages and assertions", async () => {
   const found = await outcomes(
     `function assert(held: boolean, why: string): void { if (!held) throw new Error("wrong: " + why); }
      function unreachable(value: never): never { throw new Error(String(value)); }
@@ -147,7 +147,7 @@ Deno.test("runCampaign leaves out texts of errors, and checks of what holds anyw
   }
 });
 
-Deno.test("runCampaign does without tests that take too long", async () => {
+Deno.test("runCampaign skips tests that take too long", async () => {
   const found = await outcomes(
     `export const slow = (): number => 1 + 2;`,
     `Deno.test("slow is 3", () => {
@@ -159,13 +159,13 @@ Deno.test("runCampaign does without tests that take too long", async () => {
   assertEquals(found.get("1 + 2 → 1 - 2"), "not reached");
 });
 
-Deno.test("runCampaign refuses tests that fail anyway", async () => {
+Deno.test("runCampaign rejects tests that fail without a mutant", async () => {
   const source = "export const one = (): number => 1 + 0;";
   const test = `Deno.test("one is two", () => equal(part.one(), 2));`;
   await assertRejects(() => judge(source, test), Error, "one is two: Error: 1 is not 2");
 });
 
-Deno.test("runCampaign draws as many mutants as asked, by the seed; the report counts and names them", async () => {
+Deno.test("runCampaign draws a seeded sample of the given size, and the report lists it", async () => {
   const source = "export const sum = (a: number, b: number): number => a + b + (a > b ? 0 : 0);";
   const test = `Deno.test("sum adds", () => equal(part.sum(1, 2), 3));`;
   const drawn = async (seed: number): Promise<string[]> =>

@@ -1,6 +1,6 @@
 /**
- * The process that runs tests: `child.ts [--mutant ID] TEST-FILE…`. With an id, that mutant is active from
- * the loading of the modules on.
+ * The child process that runs tests for `deno task mutate`: `child.ts [--mutant ID] TEST-FILE…`. With an id,
+ * that mutant is already active while the modules load.
  *
  * @module
  */
@@ -11,22 +11,22 @@ import type { Hits, Notes, PlannedTest, Reply, Request, TimedTest, Times, Verdic
 import { Switches } from "./switches.ts";
 
 /**
- * A test that takes this many times too long is not tried again: one-time initialisation does not take so
- * long.
+ * A test that exceeds the time limit by this factor is not measured again, because one-time initialisation
+ * cannot explain the delay.
  */
 const RETRIED = 3;
 
 const switches = new Switches();
 Reflect.set(globalThis, "mutationSwitches", switches);
 
-function tell(message: Reply): void {
+function send(message: Reply): void {
   process.send?.(message);
 }
 
 async function time(longest: number): Promise<Times> {
   const tests: TimedTest[] = [];
   for (const [index, test] of collected.entries()) {
-    tell({ is: "begun", test: index });
+    send({ is: "begun", test: index });
     let { ms, failure } = await timed(test);
     const isDoubtful = ms > longest && ms < RETRIED * longest;
     if (failure === undefined && isDoubtful) ({ ms, failure } = await timed(test));
@@ -44,7 +44,7 @@ async function timed(test: CollectedTest): Promise<{ ms: number; failure: string
 async function note(tests: readonly number[]): Promise<Notes> {
   const byTest: [number, Hits][] = [];
   for (const index of tests) {
-    tell({ is: "begun", test: index });
+    send({ is: "begun", test: index });
     const hits: Hits = switches.notes = {};
     await runTest(testAt(index));
     switches.notes = undefined;
@@ -58,7 +58,7 @@ async function judge(mutant: string, tests: readonly PlannedTest[]): Promise<Ver
   let wasReached = stays;
   for (const { index, mostHits } of tests) {
     const test = testAt(index);
-    tell({ is: "begun", test: index });
+    send({ is: "begun", test: index });
     Object.assign(switches, { active: mutant, hits: 0, mostHits });
     const failure = await runTest(test);
     const { hits } = switches;
@@ -91,7 +91,7 @@ async function answer(request: Request): Promise<Reply> {
   }
 }
 
-/** Makes a failing property test stop at once, without looking for a smaller case, which takes time. */
+/** Makes a failing property test stop at once, without the slow shrinking of its counterexample. */
 async function endPropertiesEarly(): Promise<void> {
   const { default: fc } = await import("fast-check");
   fc.configureGlobal({ endOnFailure: true });
@@ -103,4 +103,4 @@ await endPropertiesEarly();
 const reachedAtLoad: Hits = switches.notes = {};
 await collectTests(files);
 switches.notes = undefined;
-process.on("message", async (request: Request) => tell(await answer(request)));
+process.on("message", async (request: Request) => send(await answer(request)));

@@ -1,5 +1,5 @@
 /**
- * Replaces `Deno.test`: tests are collected, and can run several times, without sanitizers.
+ * Replaces `Deno.test` by a collector, so that tests can run several times, without sanitizers.
  *
  * @module
  */
@@ -8,9 +8,9 @@ type Body = (t: Deno.TestContext) => void | Promise<void>;
 
 /** A collected test. */
 export interface CollectedTest {
-  /** Name. */
+  /** Name of the test. */
   readonly name: string;
-  /** Its function. */
+  /** Body of the test. */
   readonly fn: Body;
 }
 
@@ -32,7 +32,7 @@ export async function collectTests(files: readonly string[]): Promise<void> {
   for (const file of files) await import(file);
 }
 
-/** All forms of `Deno.test`'s arguments. */
+/** Registers a test. Accepts every overload of `Deno.test`. */
 function collect(...args: readonly unknown[]): void {
   const test: { name?: string; fn?: Body; ignore?: boolean } = {};
   for (const arg of args) {
@@ -50,7 +50,7 @@ export async function runTest(test: CollectedTest): Promise<string | undefined> 
   uncaught.length = 0;
   try {
     await runBody(test.name, test.fn);
-    await new Promise((resolve) => setTimeout(resolve, 0)); // work that it left running may fail now
+    await new Promise((resolve) => setTimeout(resolve, 0)); // lets pending work of the test throw
   } catch (error) {
     return brief(error);
   }

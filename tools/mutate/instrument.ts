@@ -9,7 +9,7 @@ import { Instrumenter } from "@stryker-mutator/instrumenter";
 
 /** A change to one place of one file. */
 export interface Mutant {
-  /** Name of its switch. */
+  /** Id by which the mutant is activated. */
   readonly id: string;
   /** Path of the file from the root, with slashes. */
   readonly path: string;
@@ -17,7 +17,7 @@ export interface Mutant {
   readonly line: number;
   /** Column, from 1. */
   readonly column: number;
-  /** Which kind of change, in Stryker's words. */
+  /** Name of the Stryker mutator that made the change. */
   readonly kind: string;
   /** Original code. */
   readonly original: string;
@@ -29,7 +29,7 @@ export interface Mutant {
 export interface Instrumented {
   /** Path of the file from the root, with slashes. */
   readonly path: string;
-  /** Its text. */
+  /** Source code of the file. */
   readonly text: string;
 }
 
@@ -54,13 +54,14 @@ const logger = {
 };
 
 /**
- * First line of each instrumented file: Stryker's names for the functions of {@linkcode "./switches.ts"}. In
- * threads and processes that a test starts there are no switches, so no mutants.
+ * First line of each instrumented file. It binds Stryker's hooks to the functions of
+ * {@linkcode "./switches.ts"}. Threads and processes that a test starts have no switches, and so run the
+ * original code.
  */
 const HEADER = "const { isActive: stryMutAct_9fa48, cover: stryCov_9fa48 } = " +
   "globalThis.mutationSwitches ?? { isActive: () => false, cover() {} };\n";
 
-/** Creates all mutants of files, except those that tests can't or need not notice. */
+/** Creates all mutants of the source files, except those that tests cannot or need not detect. */
 export async function instrument(
   sources: readonly Source[],
 ): Promise<{ files: Instrumented[]; mutants: Mutant[] }> {
@@ -96,7 +97,7 @@ function between(lines: readonly string[], { start, end }: { start: Position; en
     .join("\n");
 }
 
-/** The used parts of Babel's nodes. */
+/** The fields of Babel's syntax nodes that this module reads. */
 interface Node {
   readonly type: string;
   readonly name?: string;
@@ -109,12 +110,12 @@ interface Node {
   readonly consequent?: readonly Node[];
 }
 
-/** Checks of invariants: without one, correct code behaves the same. */
+/** Functions that check invariants. Removing a call does not change the behaviour of correct code. */
 const CHECKS: ReadonlySet<string> = new Set(["assert", "assertTask", "unreachable"]);
 
 /**
- * Returns why the mutants inside a piece of code are left out. Texts of errors are for people: tests only
- * check the important words.
+ * Returns the reason to skip the mutants inside a syntax node, or undefined to keep them. Error messages are
+ * skipped because tests check only their important words.
  */
 function whyIgnored(path: object): string | undefined {
   const { node } = path as { node: Node };
@@ -128,7 +129,7 @@ function calledName({ callee }: Node): string {
   return callee?.name ?? callee?.property?.name ?? "";
 }
 
-/** `assert(…)`, also as a statement, and `default: return unreachable(…)`. */
+/** Whether a node is a call of one of `CHECKS`, alone or as in `default: return unreachable(…)`. */
 function isCheck(node: Node): boolean {
   switch (node.type) {
     case "CallExpression":
@@ -144,7 +145,7 @@ function isCheck(node: Node): boolean {
   }
 }
 
-/** Whether a node is a function or method `validate…`, which only checks. */
+/** Whether a node is a function or method named `validate…`, which only checks invariants. */
 function isValidation({ type, id, key }: Node): boolean {
   const isFunction = ["FunctionDeclaration", "ClassMethod", "ClassPrivateMethod"].includes(type);
   const name = id?.name ?? key?.name ?? key?.id?.name ?? "";

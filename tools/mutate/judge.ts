@@ -1,5 +1,5 @@
 /**
- * Judges mutants: runs the tests that reach a mutant, the fastest first, until one fails.
+ * Determines the outcome of mutants: runs the tests that reach a mutant, the fastest first, until one fails.
  *
  * @module
  */
@@ -13,9 +13,9 @@ export type Outcome = "killed" | "timed out" | "survived" | "not reached";
 
 /** A mutant and its outcome. */
 export interface Judged {
-  /** The change. */
+  /** The mutant. */
   readonly mutant: Mutant;
-  /** The outcome. */
+  /** Whether and how the tests detected the mutant. */
   readonly outcome: Outcome;
   /** Name of the test that failed. */
   readonly by?: string;
@@ -23,35 +23,38 @@ export interface Judged {
   readonly why?: string;
 }
 
-/** The mutants to judge. */
+/** Options of {@linkcode judgeMutants}. */
 export interface JudgeOptions {
   /** Folder with the instrumented files. */
   readonly root: URL;
-  /** Paths of the test files that judge. */
+  /** Paths of the test files to run. */
   readonly tests: readonly string[];
-  /** The mutants to judge. */
+  /** The mutants to test. */
   readonly mutants: readonly Mutant[];
-  /** Number of processes. */
+  /** Number of parallel test processes. */
   readonly jobs: number;
-  /** Milliseconds; tests that take longer without a mutant are not used. */
+  /** Tests that take more milliseconds than this without a mutant are not used. */
   readonly longest: number;
-  /** Called for each mutant as soon as it is judged. */
+  /** Called for each mutant as soon as its outcome is known. */
   readonly onJudged?: (judged: Judged) => void;
 }
 
 /**
- * Time limit of a test with a mutant: a multiple of its time without a mutant, plus milliseconds for a busy
- * machine.
+ * The time limit of a test with a mutant is `TIMES_LONGER` times its normal duration, plus `GRACE`
+ * milliseconds for a busy machine.
  */
 const TIMES_LONGER = 10;
 const GRACE = 5000;
 
-/** Limit of how often a test may reach the mutant: a multiple of the number without it, plus a constant. */
+/**
+ * A test counts as an endless loop if it reaches the mutant more than `TIMES_MORE` times as often as normal,
+ * plus `MORE`.
+ */
 const TIMES_MORE = 100;
 const MORE = 1000;
 
 /**
- * Judges mutants.
+ * Returns the outcome of each mutant.
  *
  * @throws {Error} If a test fails without a mutant.
  */
@@ -80,7 +83,7 @@ async function makePlan(options: RunnerOptions, longest: number): Promise<Plan> 
     throw new Error(`tests fail without any mutant:\n${lines.join("\n")}`);
   }
   const short = tests.filter(({ ms }) => ms <= longest).sort((a, b) => a.ms - b.ms);
-  // In a new process, in which one-time initialisation has not happened yet.
+  // Coverage is recorded in a new process, so that it includes one-time initialisation.
   const notes = await asked(options, (runner) => runner.note(short.map(({ index }) => index)));
   return new Plan(short, notes);
 }
@@ -97,7 +100,7 @@ class Plan {
   readonly #all: readonly PlannedTest[];
   readonly #ms: ReadonlyMap<number, number>;
 
-  /** @param tests The fastest first. */
+  /** @param tests Sorted by duration, the fastest first. */
   constructor(tests: readonly TimedTest[], { atLoad, byTest }: Notes) {
     this.#atLoad = new Set(atLoad);
     this.#ms = new Map(tests.map(({ index, ms }) => [index, ms]));
@@ -111,12 +114,12 @@ class Plan {
     }
   }
 
-  /** Whether it was reached while the modules loaded. */
+  /** Whether the mutant's code ran while the modules loaded. */
   isAtLoad(mutant: string): boolean {
     return this.#atLoad.has(mutant);
   }
 
-  /** Returns the tests that reach it, the fastest first. */
+  /** Returns the tests that reach the mutant, the fastest first. */
   reaching(mutant: string): readonly PlannedTest[] {
     return this.#reaching.get(mutant) ?? [];
   }
@@ -132,7 +135,7 @@ class Plan {
 
 type Found = Omit<Judged, "mutant">;
 
-/** Judges one mutant at a time, most of them in a reused process. */
+/** Tests one mutant at a time, in a reused process where possible. */
 class Judge implements AsyncDisposable {
   readonly #plan: Plan;
   readonly #options: RunnerOptions;
@@ -152,7 +155,7 @@ class Judge implements AsyncDisposable {
     return verdict;
   }
 
-  /** Judges a mutant in the reused process. Returns `again` if the result is unclear. */
+  /** Tests a mutant in the reused process. Returns `again` if the result is inconclusive. */
   async #among(mutant: string, tests: readonly PlannedTest[]): Promise<Found | "again"> {
     this.#kept ??= new Runner(this.#options);
     const found = await outcome(this.#kept.judge(mutant, tests, this.#plan.limit));
@@ -161,11 +164,11 @@ class Judge implements AsyncDisposable {
     return typeof found === "string" ? "again" : found;
   }
 
-  /** Judges a mutant in a new process, in which it is active from the start. */
+  /** Tests a mutant in a new process, in which it is active from the start. */
   async #alone(mutant: string, tests: readonly PlannedTest[]): Promise<Found> {
     await using runner = new Runner({ ...this.#options, mutant });
     const found = await outcome(runner.judge(mutant, tests, this.#plan.limit));
-    if (typeof found === "string") throw new Error(`a process of its own can't be ${found}`);
+    if (typeof found === "string") throw new Error(`Unexpected verdict from a new test process: ${found}`);
     return found;
   }
 

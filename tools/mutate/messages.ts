@@ -6,7 +6,7 @@
 
 /** A test to run with a mutant. */
 export interface PlannedTest {
-  /** Its index among all registered tests. */
+  /** Index of the test among all registered tests. */
   readonly index: number;
   /** Number of times that the mutant may be reached before the test counts as endless. */
   readonly mostHits: number;
@@ -14,9 +14,11 @@ export interface PlannedTest {
 
 /** Requests to the process, one at a time. */
 export type Request =
-  /** Runs all tests without a mutant, and measures them. A test that takes longer is tried again. */
+  /**
+   * Runs and times all tests without a mutant. A test that takes more than `longest` ms is measured again.
+   */
   | { readonly do: "time"; readonly longest: number }
-  /** Runs tests without a mutant, and notes the mutants that they reach. */
+  /** Runs tests without a mutant, and records which mutants they reach. */
   | { readonly do: "note"; readonly tests: readonly number[] }
   /** Runs tests with a mutant, until one fails. */
   | { readonly do: "judge"; readonly mutant: string; readonly tests: readonly PlannedTest[] };
@@ -30,13 +32,13 @@ export interface Begun {
 
 /** Duration of a test without a mutant. */
 export interface TimedTest {
-  /** Its index among all registered tests. */
+  /** Index of the test among all registered tests. */
   readonly index: number;
-  /** Name. */
+  /** Name of the test. */
   readonly name: string;
-  /** Milliseconds. */
+  /** Duration in milliseconds. */
   readonly ms: number;
-  /** Why it failed; absent if it passed. */
+  /** The test's error; absent if it passed. */
   readonly failure?: string;
 }
 
@@ -65,9 +67,9 @@ export type Verdict =
   /** A loop did not end. */
   | { readonly is: "endless" }
   | { readonly is: "survived" }
-  /** No test reached it, although one did before: the code runs only once per process. */
+  /** No test reached the mutant, although one did before: its code runs only once per process. */
   | { readonly is: "unreached" }
-  /** The test also fails without the mutant, because an earlier mutant left changes. */
+  /** The test also fails without the mutant, because an earlier mutant corrupted global state. */
   | { readonly is: "dirty" };
 
 /** Messages from the process. */

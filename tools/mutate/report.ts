@@ -1,22 +1,22 @@
 /**
- * Reports of a mutation run.
+ * Formats the results of a mutation run.
  *
  * @module
  */
 
 import type { Judged, Outcome } from "./judge.ts";
 
-/** Whether a test noticed the mutant. */
+/** Whether a test detected the mutant. */
 export function isNoticed({ outcome }: Judged): boolean {
   return outcome === "killed" || outcome === "timed out";
 }
 
-/** Share of noticed mutants, from 0 to 1. */
+/** Returns the fraction of mutants that were detected, from 0 to 1. */
 export function score(judged: readonly Judged[]): number {
   return judged.length === 0 ? 1 : judged.filter(isNoticed).length / judged.length;
 }
 
-/** A table: a row per folder, and one for all. */
+/** Formats the counts as a table with one row per folder and one for the total. */
 export function table(judged: readonly Judged[], folders: readonly string[]): string {
   const header = ["folder", "mutants", "killed", "timed out", "survived", "not reached", "score"];
   const rows = folders.map((folder) =>
@@ -35,7 +35,7 @@ function row(name: string, judged: readonly Judged[]): string[] {
   return [name, String(judged.length), ...counts, `${(100 * score(judged)).toFixed(1)} %`];
 }
 
-/** Mutants that no test noticed, in the order of the files. */
+/** Returns a line for each mutant that no test detected, sorted by file and position. */
 export function survivors(judged: readonly Judged[]): string[] {
   const left = judged.filter((one) => !isNoticed(one));
   left.sort(({ mutant: a }, { mutant: b }) =>
@@ -44,7 +44,7 @@ export function survivors(judged: readonly Judged[]): string[] {
   return left.map(describe);
 }
 
-/** A mutant in one line. */
+/** Describes a mutant in one line. */
 export function describe({ mutant, outcome }: Judged): string {
   const { path, line, column, kind, original, replacement } = mutant;
   const change = `${short(original)} → ${short(replacement) || "nothing"}`;

@@ -9,13 +9,13 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import type { Begun, Notes, PlannedTest, Reply, Request, Times, Verdict } from "./messages.ts";
 
-/** Milliseconds for a test without any mutant. */
+/** Time limit of a test without a mutant, in milliseconds. */
 const UNHURRIED = 600_000;
 
-/** Milliseconds for loading the modules. */
+/** Time limit for loading the modules, in milliseconds. */
 const LOAD_LIMIT = 60_000;
 
-/** Milliseconds for a test, by its index. */
+/** Returns the time limit in milliseconds of the test with the given index. */
 export type Limit = (test: number) => number;
 
 /** The process did not answer in time. */
@@ -47,7 +47,7 @@ export interface RunnerOptions {
 export class Runner implements AsyncDisposable {
   readonly #child: ChildProcess;
 
-  /** Starts one. */
+  /** Starts the process. */
   constructor({ root, tests, mutant }: RunnerOptions) {
     const command = ["run", "--allow-all", "--no-check", "--config", new URL("deno.json", root).pathname];
     const program = new URL("child.ts", import.meta.url).href;
@@ -60,15 +60,15 @@ export class Runner implements AsyncDisposable {
   }
 
   /**
-   * Measures all tests without a mutant.
+   * Times all tests without a mutant.
    *
-   * @param longest Milliseconds; tests that take longer are tried again.
+   * @param longest A test that takes more milliseconds than this is measured again.
    */
   async time(longest: number): Promise<Times> {
     return await this.#ask({ do: "time", longest }, () => UNHURRIED) as Times;
   }
 
-  /** Notes the mutants that tests reach, by the tests' indexes. */
+  /** Records which mutants the tests with the given indexes reach. */
   async note(tests: readonly number[]): Promise<Notes> {
     return await this.#ask({ do: "note", tests }, () => UNHURRIED) as Notes;
   }
@@ -84,15 +84,15 @@ export class Runner implements AsyncDisposable {
 
   async #ask(request: Request, limit: Limit): Promise<Answer> {
     const { promise, resolve, reject } = Promise.withResolvers<Answer>();
-    const end = (): void => reject(new Gone("the process ended"));
-    const late = (): void => reject(new NoAnswer("the process does not answer"));
+    const end = (): void => reject(new Gone("the test process exited"));
+    const late = (): void => reject(new NoAnswer("the test process timed out"));
     let timer = setTimeout(late, LOAD_LIMIT);
-    const hear = (message: Reply): void => {
+    const onMessage = (message: Reply): void => {
       clearTimeout(timer);
       if (message.is === "begun") timer = setTimeout(late, limit(message.test));
       else resolve(message);
     };
-    this.#child.on("message", hear);
+    this.#child.on("message", onMessage);
     this.#child.once("exit", end);
     try {
       if (this.#child.exitCode !== null) end();
@@ -100,12 +100,12 @@ export class Runner implements AsyncDisposable {
       return await promise;
     } finally {
       clearTimeout(timer);
-      this.#child.off("message", hear);
+      this.#child.off("message", onMessage);
       this.#child.off("exit", end);
     }
   }
 
-  /** Kills it. */
+  /** Kills the process. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
     const gone = once(this.#child, "exit");

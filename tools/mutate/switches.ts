@@ -1,18 +1,19 @@
 /**
- * The switches of instrumented modules, which access them as `globalThis.mutationSwitches`.
+ * Activates mutants and counts how often they are reached. Instrumented modules access this state as
+ * `globalThis.mutationSwitches`.
  *
  * @module
  */
 
 import type { Hits } from "./messages.ts";
 
-/** The switches of one process. */
+/** The mutation state of one process. */
 export class Switches {
   /** The active mutant. */
   active: string | undefined;
   /** Number of times that the active mutant was reached. */
   hits = 0;
-  /** Maximum of that number. */
+  /** Value of `hits` above which the mutant throws, to end an endless loop. */
   mostHits = Infinity;
   /** Counts of reached mutants; if undefined, nothing is counted. */
   notes: Hits | undefined;

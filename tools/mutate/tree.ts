@@ -7,9 +7,9 @@
 import { pathToFileURL } from "node:url";
 import type { Instrumented, Source } from "./instrument.ts";
 
-/** A copy of a folder. Disposing of it removes it. */
+/** A temporary copy of a folder, which is deleted on disposal. */
 export class Tree implements AsyncDisposable {
-  /** Its URL, with a slash at the end. */
+  /** URL of the copy, with a trailing slash. */
   readonly url: URL;
 
   private constructor(url: URL) {
@@ -28,7 +28,7 @@ export class Tree implements AsyncDisposable {
     for (const { path, text } of files) await Deno.writeTextFile(new URL(path, this.url), text);
   }
 
-  /** Removes it. */
+  /** Deletes the copy. */
   async [Symbol.asyncDispose](): Promise<void> {
     await Deno.remove(this.url, { recursive: true });
   }
@@ -44,7 +44,7 @@ async function copyFolder(from: URL, to: URL): Promise<void> {
   }
 }
 
-/** Files that only check or measure other code. */
+/** Files that are not mutated, because they only validate or benchmark other code. */
 const NO_SOURCE = /(?:^validate|_bench)\.ts$/;
 
 /** Returns the TypeScript files below a folder of `root`, sorted by path: sources and tests. */

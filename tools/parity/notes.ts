@@ -1,17 +1,17 @@
 /**
- * What each public name of Dask's classes is here. `tools/parity.ts` makes a page of it, and fails if a name
- * of the installed Python package is missing.
+ * The equivalent here of each public member of Dask's classes. `tools/parity.ts` generates a page from these
+ * notes, and fails if a name of the installed Python package has none.
  *
  * @module
  */
 
 /**
- * How a name of Dask's compares. `"needless"` is what there is no use for here: it is Python's own,
- * deprecated by Dask, or replaced by a standard of the web that the note names. `"absent"` is missing.
+ * How a feature of Dask compares with this package. `"needless"`: specific to Python, deprecated by Dask, or
+ * replaced by a web standard that the note names. `"absent"`: missing.
  */
 export type State = "same" | "different" | "needless" | "absent";
 
-/** State, and what it is here, or why it is not. */
+/** The state, and a description of the equivalent here or the reason why there is none. */
 export type Note = readonly [state: State, text: string];
 
 const PYTHON = "Python's own";

@@ -1,28 +1,28 @@
 /**
- * What this package's scheduler and workers do otherwise than Dask's, in the recorded scenarios of
- * `tests/vectors/scheduler-state.json` and `worker-state.json`. Tests replay the others; `docs/parity.md` has
- * these rows.
+ * Lists the recorded scenarios of `tests/vectors/scheduler-state.json` and `worker-state.json` in which this
+ * package behaves differently from Dask. Tests replay the other scenarios exactly; `docs/parity.md` shows
+ * these differences.
  *
  * @module
  */
 
-/** What is compared after each step. */
+/** The fields of a recording that are compared after each step. */
 export type Compared = "messages" | "transitions" | "after";
 
-/** What is done otherwise in a scenario. */
+/** A difference from Dask in one scenario. */
 export interface Difference {
-  /** Where Dask does it: file, line and function of the version that `docs/parity.md` names. */
+  /** File, line and function in Dask's source, in the version that `docs/parity.md` names. */
   readonly source: string;
   /** What Dask does. */
   readonly dask: string;
-  /** What is done here, and why. */
+  /** What this package does, and why. */
   readonly here: string;
 }
 
 /** Number of recorded scenarios of schedulers. */
 export const SCENARIOS = 50;
 
-/** Those of schedulers that do not replay equal, by their ids; `fields` are not compared. */
+/** The scheduler scenarios that replay differently, by id. Their `fields` are not compared. */
 export const DIFFERENCES: Readonly<Record<string, Difference & { readonly fields: readonly Compared[] }>> = {
   "cancel": {
     fields: ["messages"],
@@ -68,7 +68,7 @@ const CHOICE: Difference = {
   here: "chooses by others, so that not all workers ask the same peer",
 };
 
-/** Those of workers that are not replayed, by their ids. */
+/** The worker scenarios that are not replayed, by id. */
 export const WORKER_DIFFERENCES: Readonly<Record<string, Difference>> = {
   "actor": {
     source: "`worker_state_machine.py:2404`, `_put_key_in_memory`",

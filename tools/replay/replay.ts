@@ -1,5 +1,5 @@
 /**
- * Feeds a recorded run to a fresh machine.
+ * Replays a scheduler's recorded stimuli in a new state machine, and validates its state.
  *
  * @module
  */
@@ -16,26 +16,29 @@ import type { SchedulerState } from "../../scheduler/state/scheduler_state.ts";
 export interface ReplayReport {
   /** Number of stimuli. */
   readonly stimuli: number;
-  /** Number of digests that were equal. */
+  /** Number of recorded state digests that matched. */
   readonly digests: number;
   /** Number of transitions. */
   readonly transitions: number;
-  /** The version that wrote the recording, if it is not this one. The stimuli were then only read. */
+  /**
+   * The version that wrote the recording, if it is not this version. In that case the stimuli were parsed but
+   * not replayed.
+   */
   readonly otherVersion: string | undefined;
 }
 
-/** A recorded run that can't be replayed: the place and the reason. */
+/** Reports where and why the replay of a recording failed. */
 export class ReplayError extends Error {
   /** Class name. */
   override readonly name = "ReplayError";
-  /** Number of the stimulus, from 1. Of stimuli that were handled together, the number of the last one. */
+  /** Number of the failing stimulus, from 1. For a batch of stimuli, the number of the last one. */
   readonly stimulus: number;
   /** Number of the line, from 1. */
   readonly line: number;
-  /** Number of stimuli after which all invariants still held. */
+  /** Number of stimuli up to which all invariants are known to hold. */
   readonly soundUntil: number;
 
-  /** Puts the place into the message. */
+  /** Creates an error whose message names the stimulus and the line. */
   constructor(stimulus: number, line: number, soundUntil: number, cause: unknown) {
     const what = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
     super(`Stimulus ${stimulus} (line ${line}): ${what}`, { cause });
@@ -49,17 +52,18 @@ type Lines = AsyncIterable<string> | Iterable<string>;
 type MakeState = (options: SchedulerStateOptions) => SchedulerState;
 
 /**
- * Replays a journal. After each stimulus the machine checks the tasks that it touched; after each hundredth
- * it checks the whole state, which takes time in proportion to the number of tasks. If that fails, the
- * journal is replayed again, and the whole state is checked after each of the last stimuli.
+ * Replays a recording. The state machine validates the affected tasks after each stimulus, and its whole
+ * state after every hundredth, which takes time proportional to the number of tasks. If a check fails, the
+ * recording is replayed again with a full validation after each of the last stimuli, to find the one at
+ * fault.
  *
- * A journal of another version is read to its end, but not replayed: its stimuli are the answers of workers
- * to decisions that this version may not make.
+ * A recording of another version is parsed to its end, but not replayed: its stimuli are the workers'
+ * responses to decisions that this version might not make.
  *
- * @param lines The journal. Iterated over twice if a check fails.
- * @param makeState Creates the machine. Default: the machine of a scheduler.
- * @throws {ReplayError} If a line can't be read, an invariant broke, or the state differs from the recorded
- * one.
+ * @param lines The recording. Iterated twice if a check fails.
+ * @param makeState Creates the state machine. Default: the standard one of a scheduler.
+ * @throws {ReplayError} If a line cannot be parsed, an invariant is violated, or the state differs from the
+ * recorded one.
  */
 export async function replay(lines: Lines, makeState: MakeState = recordedState): Promise<ReplayReport> {
   try {
@@ -74,14 +78,14 @@ function recordedState(options: SchedulerStateOptions): SchedulerState {
   return standardState({ ...options, encodeError });
 }
 
-/** @param closelyFrom Number of the stimulus from which on the whole state is checked after each stimulus. */
+/** @param closelyFrom From this stimulus number on, the whole state is validated after every stimulus. */
 async function pass(lines: Lines, makeState: MakeState, closelyFrom: number): Promise<ReplayReport> {
   const run = new Run(makeState, closelyFrom);
   for await (const text of lines) run.at(() => run.take(text));
   return run.at(() => run.end());
 }
 
-/** One pass over a journal. */
+/** One pass over a recording. */
 class Run {
   readonly #makeState: MakeState;
   readonly #closelyFrom: number;
@@ -97,7 +101,7 @@ class Run {
     this.#closelyFrom = closelyFrom;
   }
 
-  /** Calls `act`; an error gets the current place. */
+  /** Calls `act`, and wraps its errors in a `ReplayError` with the current position. */
   at<Result>(act: () => Result): Result {
     try {
       return act();
@@ -119,10 +123,10 @@ class Run {
       if ("stimuli" in entry) this.#stimuli += entry.stimuli.length;
       return;
     }
-    if (this.#state === undefined) throw new SyntaxError("The first line of a journal is missing");
+    if (this.#state === undefined) throw new SyntaxError("The header line of the recording is missing");
     if ("digest" in entry) {
       if (digestOf(this.#state.snapshot()) !== entry.digest) {
-        throw new Error("The state is not what it was here");
+        throw new Error("The state differs from the recorded digest");
       }
       this.#digests++;
       return;
@@ -135,7 +139,7 @@ class Run {
   }
 
   end(): ReplayReport {
-    if (this.#state === undefined && this.#otherVersion === undefined) throw new SyntaxError("It is empty");
+    if (this.#state === undefined && this.#otherVersion === undefined) throw new SyntaxError("The recording is empty");
     this.#state?.validateState();
     return {
       stimuli: this.#stimuli,

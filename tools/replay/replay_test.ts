@@ -29,7 +29,7 @@ import type { SchedulerStateOptions } from "../../scheduler/state/model/machine.
 import { machineOf, SchedulerState } from "../../scheduler/state/scheduler_state.ts";
 import type { SchedulerStimulus } from "../../scheduler/state/model/stimulus.ts";
 
-/** What goes through the door of a machine, and dumps of the machine after every hundredth stimulus. */
+/** The stimuli that a state machine handled, and a dump of its state after every hundredth stimulus. */
 class Recording {
   readonly lines: string[] = [];
   readonly dumps: string[] = [];
@@ -65,7 +65,7 @@ class RecordingParts extends Parts {
   }
 }
 
-/** A cluster to which a good deal happens, from a seed. */
+/** Runs a cluster through many random events, from a seed. */
 function recordedRun(seed: number): Recording {
   const random = new Random(seed);
   const driver = new SchedulerDriver({ validate: true });
@@ -101,7 +101,7 @@ function recordedRun(seed: number): Recording {
   return recording;
 }
 
-Deno.test("replay of recorded runs makes the same state at every hundredth stimulus", async () => {
+Deno.test("replay reproduces the recorded state at every hundredth stimulus", async () => {
   for (let seed = 1; seed <= 5; seed++) {
     const run = recordedRun(seed);
     const { stimuli, digests, transitions } = await replay(run.lines, standardState);
@@ -111,16 +111,16 @@ Deno.test("replay of recorded runs makes the same state at every hundredth stimu
   }
 });
 
-Deno.test("replay names the stimulus after which the state is another than it was", async () => {
+Deno.test("replay names the stimulus after which the state differs from the recording", async () => {
   const { lines } = recordedRun(1);
   const lost = lines.findIndex((line) => line.includes("update-graph"));
   const error = await assertRejects(() => replay(lines.toSpliced(lost, 1)), ReplayError);
-  assertEquals(error.message.includes("The state is not what it was here"), true, error.message);
+  assertEquals(error.message.includes("The state differs from the recorded digest"), true, error.message);
   assertEquals(error.stimulus % 100, 99, "one is missing before the first digest that differs");
 });
 
 Deno.test("replay names the stimulus that broke an invariant", async () => {
-  /** Forgets that a client wants something, at the 321st stimulus. */
+  /** Plants a bug: drops a client's reference to a key at the 321st stimulus. */
   class BrokenState extends SchedulerState {
     #count = 0;
 
@@ -139,10 +139,10 @@ Deno.test("replay names the stimulus that broke an invariant", async () => {
   assertEquals(error.stimulus, 321, error.message);
 });
 
-Deno.test("replay names the stimulus that broke what no transition checks", async () => {
+Deno.test("replay names the stimulus that broke an invariant that only full validation checks", async () => {
   const { lines } = recordedRun(3);
   for (const wrong of [1, 99, 100, 157, 200, 299]) {
-    /** Miscounts threads. */
+    /** Plants a bug: miscounts threads. */
     class MiscountingState extends SchedulerState {
       #count = 0;
 
@@ -161,7 +161,9 @@ Deno.test("replay names the stimulus that broke what no transition checks", asyn
   }
 });
 
-/** Replays a run, and compares everything in the machine at every hundredth stimulus. Returns how often. */
+/**
+ * Replays a run, and compares the whole state at every hundredth stimulus. Returns the number of comparisons.
+ */
 async function compareDumps(
   { lines, dumps, encodeError }: Recording,
 ): Promise<number> {
@@ -183,7 +185,7 @@ async function compareDumps(
   return dumps.length;
 }
 
-Deno.test("replay makes everything in the machine of simulated clusters again", async () => {
+Deno.test("replay reproduces the whole scheduler state of simulated clusters", async () => {
   let compared = 0;
   for (let seed = 1; seed <= 4; seed++) {
     const parts = new RecordingParts();
@@ -194,7 +196,7 @@ Deno.test("replay makes everything in the machine of simulated clusters again", 
   assert(compared >= 16, `Only ${compared} dumps were compared`);
 });
 
-Deno.test("JournalFile ends the recording, not the scheduler, if it can't write", async () => {
+Deno.test("JournalFile stops the recording, not the scheduler, if a write fails", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-record-" });
   try {
     const path = `${folder}/run.jsonl`;
@@ -220,7 +222,7 @@ Deno.test("JournalFile ends the recording, not the scheduler, if it can't write"
   }
 });
 
-Deno.test("Recorder ends the recording, not the scheduler, at what can't be written down", () => {
+Deno.test("Recorder stops the recording, not the scheduler, if a stimulus cannot be encoded", () => {
   const lines: string[] = [];
   const recorder = new Recorder({}, (line) => lines.push(line));
   const state = new SchedulerDriver();
@@ -235,7 +237,7 @@ Deno.test("Recorder ends the recording, not the scheduler, at what can't be writ
   assert(log[0]?.includes("Cannot record any longer"), log[0]);
 });
 
-Deno.test("Recorder and replay take integers of workers that no number holds", async () => {
+Deno.test("Recorder and replay handle integers from workers that exceed the safe range", async () => {
   const lines: string[] = [];
   const recorder = new Recorder({}, (line) => lines.push(line));
   const state = new SchedulerDriver();
@@ -257,7 +259,7 @@ Deno.test("Recorder and replay take integers of workers that no number holds", a
   assertEquals((await replay(lines)).digests, 1);
 });
 
-Deno.test("Recorder takes digests more seldom among many tasks", () => {
+Deno.test("Recorder takes digests less often when there are many tasks", () => {
   let digests = 0;
   const machine = { snapshot: () => (digests++, { tasks: new Array(5000) } as unknown as SchedulerSnapshot) };
   const recorder = new Recorder({}, () => {});
@@ -265,7 +267,7 @@ Deno.test("Recorder takes digests more seldom among many tasks", () => {
   assertEquals(digests, 10);
 });
 
-Deno.test("replay only reads a recording of another version, and still finds a damaged line", async () => {
+Deno.test("replay only parses a recording of another version, and still finds a corrupt line", async () => {
   const { lines } = recordedRun(1);
   const other = lines.with(0, lines[0]?.replace(/"version":"[^"]+"/, '"version":"9.0.0"') ?? "");
   const { stimuli } = await replay(lines);
@@ -273,7 +275,7 @@ Deno.test("replay only reads a recording of another version, and still finds a d
   await assertRejects(() => replay([...other, "nonsense"]), ReplayError, `line ${lines.length + 1}`);
 });
 
-Deno.test("replay refuses what is no journal, with the line", async () => {
+Deno.test("replay rejects a file that is not a recording, and names the line", async () => {
   const [first = ""] = recordedRun(1).lines;
   for (
     const [lines, expected] of [
@@ -281,7 +283,7 @@ Deno.test("replay refuses what is no journal, with the line", async () => {
       [["{}"], /Stimulus 0 \(line 1\).*no entry/],
       [[first, "nonsense"], /line 2.*SyntaxError/],
       [[first.replace(`"journal":2`, `"journal":9`)], /version 9, and this reads 2/],
-      [[`{"now":1,"stimuli":[]}`], /first line of a journal is missing/],
+      [[`{"now":1,"stimuli":[]}`], /header line of the recording is missing/],
     ] as const
   ) {
     const error = await assertRejects(() => replay(lines), ReplayError);
@@ -289,7 +291,7 @@ Deno.test("replay refuses what is no journal, with the line", async () => {
   }
 });
 
-Deno.test("a journal holds every value of a message exactly", () => {
+Deno.test("A recording preserves every value of a message exactly", () => {
   const bytes = fc.uint8Array({ maxLength: 8 });
   const header = fc.dictionary(fc.string(), fc.oneof(fc.string(), fc.integer(), bytes));
   const special = fc.oneof(
@@ -330,7 +332,7 @@ Deno.test("a journal holds every value of a message exactly", () => {
   assertThrows(() => decodeEntry(`{"now":1,"stimuli":[{"$what":1}]}`), SyntaxError, `no "$what"`);
 });
 
-/** A value without the prototypes of its plain objects, which are not written down. */
+/** Returns a value without the prototypes of its plain objects, which are not recorded. */
 function shape(value: unknown): unknown {
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return value;
   if (Array.isArray(value)) return value.map(shape);
@@ -338,7 +340,7 @@ function shape(value: unknown): unknown {
   return [name, Object.entries(value).map(([field, item]) => [field, shape(item)])];
 }
 
-Deno.test("Scheduler.start records a live scheduler, readable by its account alone, and deno task replay takes it", async () => {
+Deno.test("Scheduler.start writes a recording that only its owner can read, and deno task replay accepts it", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-record-" });
   try {
     const record = `${folder}/run.jsonl`;
@@ -367,7 +369,7 @@ Deno.test("Scheduler.start records a live scheduler, readable by its account alo
   }
 });
 
-Deno.test("A scheduler that can't listen leaves the recording of another one as it was", async () => {
+Deno.test("A scheduler that cannot listen does not overwrite an existing recording", async () => {
   const record = await Deno.makeTempFile({ prefix: "dask-record-" });
   try {
     const options = { host: "127.0.0.1", protocol: "tcp", record } as const;
@@ -382,7 +384,7 @@ Deno.test("A scheduler that can't listen leaves the recording of another one as 
   }
 });
 
-Deno.test("scheduler --record refuses to record where it may not write, and names the flag", async () => {
+Deno.test("scheduler --record fails without write permission, and names the flag", async () => {
   const program = new URL("../../scheduler.ts", import.meta.url).href;
   const { code, stderr } = await runToEnd({
     command: [
