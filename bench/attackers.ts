@@ -131,7 +131,10 @@ async function refused(target: Target, perSecond: number): Promise<void> {
   await Promise.race([Promise.all(all), pause(1000)]);
 }
 
-function tlsConnection(target: Target, pair: { readonly cert?: string; readonly key?: string }): Promise<void> {
+function tlsConnection(
+  target: Target,
+  pair: { readonly cert?: string; readonly key?: string },
+): Promise<void> {
   const localAddress = sourceHost();
   attempts++;
   return new Promise((resolve) => {

@@ -16,8 +16,8 @@ import { say } from "../tools/run.ts";
 import { makeCertificates } from "./clusters.ts";
 import { machine, today } from "./report.ts";
 import { copyRevision, prepare, type Revision } from "./revisions.ts";
-import { clusterSubject, everydaySubject, microSubjects, type Subject } from "./subjects.ts";
-import { isSlower, Rounds, type Row, type Side, verdictTable } from "./verdict.ts";
+import { clusterSubject, everydaySubject, microSubjects, type Subject } from "./revision_benchmarks.ts";
+import { isSlower, Rounds, type Row, type Side, verdictTable } from "./regression.ts";
 
 /** A row whose interquartile range exceeds this fraction is reported as noisy. */
 const NOISE_MAX = 0.25;

@@ -25,11 +25,11 @@ import {
   startCluster,
 } from "./clusters.ts";
 import {
+  appendHistory,
   describeEnvironment,
   type Measured,
   numbers,
   PAGE,
-  appendHistory,
   replaceSection,
   type Runs,
   type Sizes,
@@ -90,7 +90,7 @@ async function measure(kind: Kind, protocol: Protocol, comparison: Comparison): 
 
 /** Measures the baseline: what this machine and Deno achieve without this package. */
 async function measureBare(protocol: Protocol, certificates: Certificates, sizes: Sizes): Promise<Measured> {
-  const program = new URL("limits_program.ts", import.meta.url).href;
+  const program = new URL("baseline.ts", import.meta.url).href;
   const files = (role: string) => filesOf(certificates, role, protocol);
   const command = [Deno.execPath(), "run", "--allow-net", "--allow-read", program] as const;
   await using server = new TestProcess({
@@ -129,7 +129,8 @@ async function writeComparison(
   loadBefore: number,
 ): Promise<void> {
   const [tasks, leaves] = [sizes.python.tasks, sizes.python.leaves].map((n) => n.toLocaleString("en"));
-  const facts = `${await describeEnvironment(python)} Clusters of each kind: ${repeats}, in turn; load before: ` +
+  const facts =
+    `${await describeEnvironment(python)} Clusters of each kind: ${repeats}, in turn; load before: ` +
     `${loadBefore.toFixed(2)}. Dask's rates are those of ${tasks} tasks and of ${leaves} numbers.`;
   await replaceSection(PAGE, "compare", `${facts}\n\n${table(runs, sizes.deno, sizes.python)}`);
   await appendHistory("compare", facts, numbers(runs, sizes.deno, sizes.python));

@@ -28,12 +28,14 @@ export const BENCHMARKS = {
     "Two git revisions of this package; fails if the newer is slower",
   ),
   micro: { help: "The micro-benchmarks in *_bench.ts", args: ["bench", "-A"] },
-  core: program("bench/core.ts", "The scheduler's state machine, without I/O", ["--v8-flags=--expose-gc"]),
+  core: program("bench/scheduler_state.ts", "The scheduler's state machine, without I/O", [
+    "--v8-flags=--expose-gc",
+  ]),
   profile: program("bench/profile.ts", "CPU and allocation profiles of scheduler, worker and client"),
   leak: program("bench/leak.ts", "Memory that is retained after a million tasks"),
   tls: program("bench/tls_cost.ts", "The overhead of TLS for map and gather"),
   hostile: program("bench/hostile.ts", "The slowdown of a cluster under attack"),
-  stops: program("bench/stops.ts", "The time to stop a running task, and the rate of actor calls"),
+  stops: program("bench/stopping_tasks.ts", "The time to stop a running task, and the rate of actor calls"),
   dashboard: program("bench/dashboard.ts", "The scheduler's CPU time for open dashboards"),
   page: program("bench/dashboard_page.ts", "Load time and memory of the dashboard in Chromium"),
 } as const;

@@ -6,7 +6,7 @@
 
 import { runToEnd } from "../tests/support/processes.ts";
 import type { Revision } from "./revisions.ts";
-import type { Sample } from "./verdict.ts";
+import type { Sample } from "./regression.ts";
 
 /** The used part of the output of `deno bench --json`; times are in nanoseconds. */
 interface BenchOutput {

@@ -19,7 +19,7 @@ import { cacheFolder, pythonWithDask } from "../tools/interop.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { run, say } from "../tools/run.ts";
 import { type ClusterOptions, makeCertificates, startCluster } from "./clusters.ts";
-import { describeEnvironment, quantile, appendHistory, replaceSection } from "./report.ts";
+import { appendHistory, describeEnvironment, quantile, replaceSection } from "./report.ts";
 
 type Command = readonly [string, ...string[]];
 

@@ -6,7 +6,7 @@
  */
 
 import { run } from "../tools/run.ts";
-import { wrapped } from "../tools/wrapped.ts";
+import { wrapped } from "../tools/wrap_text.ts";
 import type { Kind, Protocol } from "./clusters.ts";
 
 /** Sizes of the workloads. */

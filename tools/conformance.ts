@@ -17,7 +17,7 @@ import { pythonWithDask, QUICK_PYTHON } from "./interop.ts";
 import { root } from "./package.ts";
 import { toolFlags } from "./flags.ts";
 import { run, say } from "./run.ts";
-import { wrapped } from "./wrapped.ts";
+import { wrapped } from "./wrap_text.ts";
 import { judge, type Result, type Results, RETRY_BUDGET, runWithRetries } from "./conformance_results.ts";
 import { download } from "./download.ts";
 import { exitWithCounts } from "./suite_runner.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertFalse } from "@std/assert";
 import { checkoutFiles, globExpression, publishedFiles, readManifest, root } from "./package.ts";
-import { warnings } from "./stage.ts";
+import { warnings } from "./publish.ts";
 
 Deno.test("globExpression supports files, folders, * and **", () => {
   assert(globExpression("*.ts").test("mod.ts"));

@@ -11,7 +11,7 @@ import { wholeNumber } from "../cli/flags.ts";
 import { checkoutFiles, publishedFiles, readManifest, root } from "./package.ts";
 import { toolFlags } from "./flags.ts";
 import { run, say, TIME_LIMIT } from "./run.ts";
-import { checkPublish } from "./stage.ts";
+import { checkPublish } from "./publish.ts";
 import { listNames, runSubcommand, USAGE_ERROR } from "./subcommands.ts";
 import { closingLine, type Counts, denoCounts, type ModuleTime, moduleTimes, none, sum } from "./summary.ts";
 import { groupsOf, testModules } from "./test_groups.ts";

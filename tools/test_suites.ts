@@ -19,8 +19,7 @@ export const MODULE_SUITES = {
     folders: ["tests/api", "tests/compat", "tests/http", "tests/support"],
   },
   integration: {
-    help:
-      "Slow tests: clusters, executors, failures, TLS, simulation, fuzzing, guides",
+    help: "Slow tests: clusters, executors, failures, TLS, simulation, fuzzing, guides",
     folders: ["tests", "deploy", "worker/executor"],
   },
 } as const;

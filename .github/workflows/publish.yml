@@ -30,4 +30,4 @@ jobs:
       - run: deno task test integration
       - run: deno task test compat
       - run: deno task test seeds
-      - run: deno run -A tools/stage.ts --publish
+      - run: deno run -A tools/publish.ts --publish

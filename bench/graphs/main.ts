@@ -13,9 +13,9 @@ import { pythonWithDask } from "../../tools/interop.ts";
 import { toolFlags } from "../../tools/flags.ts";
 import { say } from "../../tools/run.ts";
 import { makeCertificates, type Protocol } from "../clusters.ts";
-import { Contest, graphsTable, type Timing } from "./contest.ts";
+import { GraphComparison, graphsTable, type Timing } from "./comparison.ts";
 import { workloads } from "./graph.ts";
-import { describeEnvironment, PAGE, appendHistory, replaceSection } from "../report.ts";
+import { appendHistory, describeEnvironment, PAGE, replaceSection } from "../report.ts";
 
 /** Maximum number of tasks in a graph that also runs on Dask. Larger graphs would take it minutes. */
 const DASK_TASKS = 20_000;
@@ -44,13 +44,13 @@ const [loadBefore = 0] = Deno.loadavg();
 const timings: Timing[] = [];
 /** Seconds by graph, protocol and kind. */
 const seconds: Record<string, Record<string, Record<string, readonly number[]>>> = {};
-await using contest = new Contest(certificates, python);
+await using comparison = new GraphComparison(certificates, python);
 for (const name of names) {
   const isForDask = (workloads[name]?.graph().tasks.length ?? 0) <= DASK_TASKS;
   const kinds = isForDask ? ["deno", "python"] as const : ["deno"] as const;
   const entries = protocols.flatMap((protocol) => kinds.map((kind) => ({ name, kind, protocol, part: 1 })));
   say(name);
-  for (const timing of await contest.run(entries, rounds)) {
+  for (const timing of await comparison.run(entries, rounds)) {
     timings.push(timing);
     ((seconds[name] ??= {})[timing.protocol] ??= {})[timing.kind] = timing.seconds;
   }

@@ -12,7 +12,7 @@ import { toolFlags } from "../../tools/flags.ts";
 import { pythonWithDask } from "../../tools/interop.ts";
 import { say } from "../../tools/run.ts";
 import { makeCertificates, printedBy, startCluster } from "../clusters.ts";
-import { describeEnvironment, PAGE, quantile, appendHistory, replaceSection } from "../report.ts";
+import { appendHistory, describeEnvironment, PAGE, quantile, replaceSection } from "../report.ts";
 import { startNetwork } from "./network.ts";
 
 /** Steps by their names in `client.ts` and `client.py`. */

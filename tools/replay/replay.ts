@@ -139,7 +139,9 @@ class Run {
   }
 
   end(): ReplayReport {
-    if (this.#state === undefined && this.#otherVersion === undefined) throw new SyntaxError("The recording is empty");
+    if (this.#state === undefined && this.#otherVersion === undefined) {
+      throw new SyntaxError("The recording is empty");
+    }
     this.#state?.validateState();
     return {
       stimuli: this.#stimuli,

@@ -1,5 +1,13 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { duration, isSlower, judge, quartileDistance, Rounds, type Series, verdictTable } from "./verdict.ts";
+import {
+  duration,
+  isSlower,
+  judge,
+  quartileDistance,
+  Rounds,
+  type Series,
+  verdictTable,
+} from "./regression.ts";
 
 /**
  * Five rounds of a machine that is busier from round to round. `ratio` is the median of the rounds' ratios,

@@ -1,7 +1,7 @@
 /**
  * Measures a baseline without this package: a plain socket, a message to a thread, and a memory copy.
  *
- * `limits_program.ts serve CA CERT KEY` listens on a free port, which it prints. `limits_program.ts dial CA
+ * `baseline.ts serve CA CERT KEY` listens on a free port, which it prints. `baseline.ts dial CA
  * CERT KEY PORT SIZES` measures, and prints seconds by name as JSON. With empty paths, both use plain TCP.
  *
  * @module

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { failedDownload } from "./stage.ts";
+import { failedDownload } from "./publish.ts";
 
 Deno.test("failedDownload gives the reason why Deno could not get the jsr CLI", () => {
   const unresolved =

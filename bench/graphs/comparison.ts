@@ -40,7 +40,7 @@ export interface Timing extends Entry {
 }
 
 /** Runs graphs on clusters that it starts on demand and reuses. Disposal kills the clusters. */
-export class Contest implements AsyncDisposable {
+export class GraphComparison implements AsyncDisposable {
   readonly #certificates: Certificates;
   readonly #python: string;
   readonly #runners = new Map<string, GraphRunner>();

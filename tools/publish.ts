@@ -2,7 +2,8 @@
  * Copies the files that would be published to a folder, and runs a dry run of publishing there. Only
  * warnings about the dynamic imports that load tasks are accepted.
  *
- * Run with `deno task publish:check`; `deno run -A tools/stage.ts --publish` publishes (`docs/releasing.md`).
+ * Run with `deno task publish:check`; `deno run -A tools/publish.ts --publish` publishes
+ * (`docs/releasing.md`).
  *
  * @module
  */

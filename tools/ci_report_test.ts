@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
-import { gateReport, parseAllowedSkips, type StepLog } from "./gate_report.ts";
+import { gateReport, parseAllowedSkips, type StepLog } from "./ci_report.ts";
 import { root } from "./package.ts";
 import { run } from "./run.ts";
 import { closingLine, denoCounts, none } from "./summary.ts";

@@ -10,7 +10,7 @@ import type { Certificates, Protocol } from "./clusters.ts";
 import { runBenchmarks } from "./micro.ts";
 import { quantile, type Sizes } from "./report.ts";
 import { type Revision, succeeded } from "./revisions.ts";
-import type { Sample, Side, Statistic } from "./verdict.ts";
+import type { Sample, Side, Statistic } from "./regression.ts";
 import { WorkloadRunner } from "./workload_runner.ts";
 import { CHAIN } from "./workloads.ts";
 

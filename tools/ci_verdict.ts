@@ -1,11 +1,11 @@
 /**
- * Prints the verdict of `.ci/run`: `deno run -A tools/gate.ts FOLDER`. For each step, the folder has its
- * output in `NAME.log`, and, once it has finished, its exit code and seconds in `NAME.end`.
+ * Prints the verdict of `.ci/run`: `deno run -A tools/ci_verdict.ts FOLDER`. For each step, the folder has
+ * its output in `NAME.log`, and, once it has finished, its exit code and seconds in `NAME.end`.
  *
  * @module
  */
 
-import { gateReport, parseAllowedSkips, type StepLog } from "./gate_report.ts";
+import { gateReport, parseAllowedSkips, type StepLog } from "./ci_report.ts";
 import { root } from "./package.ts";
 import { say } from "./run.ts";
 
