@@ -27,7 +27,9 @@ export function rowsOfGraphs(args: Serialized, catalogue: Catalogue): Serialized
   const given = decodePickle(decodePickle(pickle, buffers) as Uint8Array);
   const [packed, ...large] = given instanceof PyTuple ? given.items : [];
   check(packed instanceof Uint8Array, () => "A Python worker is given no graphs");
-  const graphs = decodeMsgpack(packed) as readonly Question[];
+  const graphs = (decodeMsgpack(packed) as readonly Uint8Array[]).map((graph) =>
+    decodeMsgpack(graph) as Question
+  );
   return new Serialized({}, [encodeMsgpack(graphs.map((graph) => rowsOf(graph, large, catalogue)))]);
 }
 
