@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { gateReport, parseAllowedSkips, type StepLog } from "./ci_report.ts";
-import { root } from "./package.ts";
+import { checkoutFiles, root } from "./package.ts";
 import { run } from "./run.ts";
 import { closingLine, denoCounts, none } from "./summary.ts";
 
@@ -78,4 +78,12 @@ Deno.test("gateReport reads the ignored tests and steps in the real output of de
 Deno.test("parseAllowedSkips refuses a skip without a reason, and accepts the committed list", async () => {
   assertThrows(() => parseAllowedSkips("needs root\n"), Error, 'The skip "needs root" has no reason');
   assert(parseAllowedSkips(await Deno.readTextFile(new URL(".ci/skips.tsv", root))).length > 0);
+});
+
+Deno.test("Every test name in .ci/skips.tsv is the name of an existing test", async () => {
+  const read = (path: string) => Deno.readTextFileSync(new URL(path, root));
+  const sources = (await checkoutFiles()).filter((path) => /^tests\/.*\.ts$|_test\.ts$/.test(path)).map(read);
+  const names = parseAllowedSkips(read(".ci/skips.tsv")).map(({ pattern }) => pattern);
+  const isStale = (name: string) => !name.endsWith("*") && !sources.some((source) => source.includes(name));
+  assertEquals(names.filter(isStale), []);
 });
