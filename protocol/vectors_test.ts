@@ -78,7 +78,7 @@ Deno.test("encodeFrames writes the bytes that Dask writes, but for the hint of t
   assert(exact >= 9, `${exact}`);
 });
 
-Deno.test("splitFrame cuts as Dask does", () => {
+Deno.test("splitFrame splits as Dask does", () => {
   for (const vector of loadVectors("framing")) {
     if (vector["kind"] !== "frame_split_size") continue;
     const parts = splitFrame(

@@ -1,9 +1,9 @@
-/** What announced lengths cost in memory. */
+/** Tests how much memory the frame lengths that a peer announces make the reader allocate. */
 
 import { assert, assertEquals } from "@std/assert";
 import { FrameReader } from "./frames.ts";
 
-/** Returns the beginning of a message, which announces frames. */
+/** Returns a message header that announces frames. */
 function head(count: number, lengths: readonly number[]): Uint8Array {
   const words = [8 * (1 + lengths.length), count, ...lengths];
   return new Uint8Array(BigUint64Array.from(words, BigInt).buffer);
@@ -27,7 +27,7 @@ Deno.test("FrameReader spends no memory on announced lengths", () => {
   assert(Deno.memoryUsage().rss - before < 2 ** 30, "less than 16 MiB for each announced 512 GiB");
 });
 
-Deno.test("FrameReader takes one piece of memory for a gigabyte of shards if it asked for them, else for one", () => {
+Deno.test("FrameReader allocates a gigabyte of shards at once only on an outgoing connection", () => {
   const shard = 64 * 2 ** 20;
   const asked = [true, false].map((readsAnswers) => {
     const sizes: number[] = [];
@@ -52,7 +52,7 @@ Deno.test("FrameReader moves the first shard of a long run, so that no copy is n
     reader.push(Uint8Array.of(index + 1));
     reader.next();
     assertEquals(sizes, index === 0 ? [shard] : [shard, 8 * shard + 2 ** 20]);
-    reader.push(reader.room as Uint8Array); // as if the link had written zeros there
+    reader.push(reader.room as Uint8Array); // as if the socket had read zeros into it
     frames = reader.next();
   }
   assertEquals(
@@ -61,7 +61,7 @@ Deno.test("FrameReader moves the first shard of a long run, so that no copy is n
   );
 });
 
-Deno.test("FrameReader reserves no more than 64 times what has arrived of a run", () => {
+Deno.test("FrameReader allocates at most 64 times the bytes of a run that have arrived", () => {
   const shard = 64 * 2 ** 20;
   const sizes: number[] = [];
   const reader = new FrameReader(undefined, (bytes) => new Uint8Array(sizes[sizes.push(bytes) - 1] ?? 0));

@@ -91,7 +91,7 @@ Deno.test("FrameReader keeps what is left of a chunk when the next one comes ear
   assertEquals(reader.next(), undefined);
 });
 
-Deno.test("FrameReader says whether a link that ends was cut inside a message", () => {
+Deno.test("FrameReader reports whether a connection closed in the middle of a message", () => {
   const reader = new FrameReader();
   assertEquals(reader.isInside, false);
   for (const end of [1, 15, 16, 20, 24, 25]) {
@@ -102,7 +102,7 @@ Deno.test("FrameReader says whether a link that ends was cut inside a message", 
   }
 });
 
-Deno.test("FrameReader gives a big frame memory of its own, and small frames no more than their message's", () => {
+Deno.test("FrameReader gives a big frame its own buffer, and small frames a buffer no larger than their message", () => {
   const [frames] = readPieces(concat(encodeFrames(sample[4] ?? [])), [20, 1000]);
   assert(frames !== undefined);
   assertEquals(frames[1]?.buffer.byteLength, big.byteLength);
@@ -134,7 +134,7 @@ Deno.test("encodeFrames ends the first read before the second big buffer, and no
   assertEquals(firstRead(parts), BigInt(8 + 24 + whole.byteLength));
 });
 
-Deno.test("FrameReader refuses too many frames as soon as their number is there", () => {
+Deno.test("FrameReader rejects too many frames as soon as their count arrives", () => {
   for (const count of [500_001n, 2n ** 32n, 2n ** 60n, 2n ** 64n - 1n]) {
     const reader = new FrameReader();
     reader.push(head(count, []));
@@ -161,7 +161,7 @@ Deno.test("FrameReader refuses too long frames, also when their sum alone is too
   }
 });
 
-Deno.test("FrameReader with tight limits takes a handshake and refuses more, until they are lifted", () => {
+Deno.test("FrameReader with tight limits accepts a handshake, and rejects more until they are lifted", () => {
   const handshake = encodeFrames([new Uint8Array(150)]);
   const large = encodeFrames([new Uint8Array(5000)]);
   const reader = new FrameReader(tightLimits);
@@ -177,7 +177,7 @@ Deno.test("FrameReader with tight limits takes a handshake and refuses more, unt
   assertThrows(() => many.next(), FrameError, "9 frames");
 });
 
-Deno.test("FrameReader takes what is no Dask at all for what it is", () => {
+Deno.test("FrameReader rejects bytes of other protocols", () => {
   for (
     const text of [
       "GET / HTTP/1.1\r\nHost: scheduler\r\n\r\n",
@@ -190,7 +190,7 @@ Deno.test("FrameReader takes what is no Dask at all for what it is", () => {
   }
 });
 
-Deno.test("FrameReader gathers a frame that is longer than it takes at its word", () => {
+Deno.test("FrameReader grows the buffer of a frame that is too long to preallocate", () => {
   const size = 65 * 2 ** 20 + 17;
   const piece = new Uint8Array(2 ** 20);
   const reader = new FrameReader();
@@ -212,7 +212,7 @@ Deno.test("FrameReader gathers a frame that is longer than it takes at its word"
   }
 });
 
-Deno.test("FrameReader takes messages of exactly the bytes and frames that are allowed, in one piece and in many", () => {
+Deno.test("FrameReader accepts messages exactly at the byte and frame limits, whole or in chunks", () => {
   const frames = Array.from({ length: 8 }, (_, i) => new Uint8Array(512).fill(i));
   const wire = concat(encodeFrames(frames));
   for (const step of [wire.length, 100]) {
@@ -250,7 +250,7 @@ Deno.test("FrameReader reads many small frames into memory of at most 1 MiB each
   ]);
 });
 
-Deno.test("encodeFrames writes sizes of 64 bit, and no chunk of nothing", () => {
+Deno.test("encodeFrames writes 64-bit sizes, and no empty chunks", () => {
   const none = encodeFrames([new Uint8Array(0), big, new Uint8Array(0), big, new Uint8Array(0)]);
   assertEquals(none.map(({ byteLength }) => byteLength), [16 + 8 * 5, big.byteLength, big.byteLength]);
   assertEquals(encodeFrames([]), [head(0, [])]);
@@ -260,7 +260,7 @@ Deno.test("encodeFrames writes sizes of 64 bit, and no chunk of nothing", () => 
   assertEquals(view.getBigUint64(0, true), 2n ** 33n + 5n + 16n);
 });
 
-Deno.test("FrameReader takes bytes of a big frame that were written to where they belong", () => {
+Deno.test("FrameReader accepts bytes that were read directly into a big frame", () => {
   const value = new Uint8Array(5 * BIG_FRAME_BYTES).map((_, i) => i % 251);
   const wire = concat(encodeFrames([Uint8Array.of(1), value, Uint8Array.of(2)]));
   const memory: Uint8Array[] = [];

@@ -52,7 +52,7 @@ Deno.test("lz4Decompress refuses damaged blocks, and never fails otherwise", () 
   assertThrows(() => lz4Decompress(Uint8Array.of(255, 255, 255, 255, 0)), SerializationError, "can't hold");
 });
 
-Deno.test("maybeCompress leaves what does not shrink enough, or on a sample alone", () => {
+Deno.test("maybeCompress skips frames that don't shrink enough, or whose sample doesn't", () => {
   assert(maybeCompress(new Uint8Array(200_000), "lz4") !== undefined);
   assertEquals(maybeCompress(new Uint8Array(200_000), null), undefined);
   const halfNoise = new Uint8Array(200_000);
@@ -66,7 +66,7 @@ Deno.test("maybeCompress leaves what does not shrink enough, or on a sample alon
   assertEquals(maybeCompress(halfNoise, "lz4"), undefined);
 });
 
-Deno.test("maybeCompress judges a long frame by five parts of it, from its begin to its end", () => {
+Deno.test("maybeCompress judges a long frame by five samples, from its start to its end", () => {
   const [size, part] = [400_000, 10_000];
   const frame = new Uint8Array(size);
   const starts = [0, 1, 2, 3, 4].map((i) => i * (size - part) / 4);
@@ -76,13 +76,13 @@ Deno.test("maybeCompress judges a long frame by five parts of it, from its begin
   assert((maybeCompress(frame, "lz4")?.byteLength ?? size) < 2 * part);
 });
 
-Deno.test("maybeCompress returns bytes that stay as they are", () => {
+Deno.test("maybeCompress returns bytes that later calls don't overwrite", () => {
   const frames = [1, 2].map((byte) => new Uint8Array(100_000).fill(byte));
   const packed = frames.map((frame) => maybeCompress(frame, "lz4") ?? frame);
   assertEquals(packed.map((bytes) => lz4Decompress(bytes)), frames);
 });
 
-Deno.test("maybeCompress leaves frames of 2 GiB, which LZ4 can't say the size of", () => {
+Deno.test("maybeCompress skips frames of 2 GiB, whose size LZ4 can't represent", () => {
   const huge = Object.defineProperty(new Uint8Array(0), "byteLength", { value: 2 ** 31 });
   assertEquals(maybeCompress(huge, "lz4"), undefined);
 });
@@ -111,7 +111,7 @@ Deno.test("lz4Compress writes long lengths in bytes of 255", () => {
   }
 });
 
-Deno.test("lz4Decompress copies matches that overlap what they make, and those that do not", () => {
+Deno.test("lz4Decompress copies both overlapping and non-overlapping matches", () => {
   assertEquals(lz4Decompress(block(9, 0x14, 1, 1, 0, 0x00)), new Uint8Array(9).fill(1));
   assertEquals(lz4Decompress(block(8, 0x40, 1, 2, 3, 4, 4, 0)), Uint8Array.of(1, 2, 3, 4, 1, 2, 3, 4));
   assertEquals(lz4Decompress(block(6, 0x20, 1, 2, 2, 0)), Uint8Array.of(1, 2, 1, 2, 1, 2));
@@ -135,7 +135,7 @@ Deno.test("lz4Decompress says what is wrong with a block", () => {
   for (const [bytes, words] of damaged) assertThrows(() => lz4Decompress(bytes), SerializationError, words);
 });
 
-Deno.test("maybeCompress looks at frames of 10,000 bytes and more, and at all parts of a long one", () => {
+Deno.test("maybeCompress tries frames of 10,000 bytes and more, and samples all of a long one", () => {
   assertEquals(maybeCompress(new Uint8Array(9_999), "lz4"), undefined);
   assert(maybeCompress(new Uint8Array(10_000), "lz4") !== undefined);
   const noise = new Uint8Array(200_000);
@@ -145,7 +145,7 @@ Deno.test("maybeCompress looks at frames of 10,000 bytes and more, and at all pa
   assertEquals(maybeCompress(zerosFirst, "lz4"), undefined);
 });
 
-Deno.test("lz4Decompress gives as many bytes as are allowed, and not one more", () => {
+Deno.test("lz4Decompress enforces its size limit to the byte", () => {
   const packed = lz4Compress(new Uint8Array(100));
   assertEquals(lz4Decompress(packed, 100), new Uint8Array(100));
   assertThrows(() => lz4Decompress(packed, 99), SerializationError, "at most 99");

@@ -19,13 +19,13 @@ function inSlices(frames: readonly Uint8Array[], limits = LIMITS): readonly [val
   }
 }
 
-/** What both ways of decoding say to the same frames. */
+/** Asserts that both decoders, direct and sliced, reject the frames. */
 function bothRefuse(frames: readonly Uint8Array[], message: string): void {
   assertThrows(() => decodeMessage(frames, LIMITS), MsgpackError, message);
   assertThrows(() => inSlices(frames), MsgpackError, message);
 }
 
-/** A header as a frame, with that many values in it. */
+/** Returns a header frame with the given number of values. */
 function header(values: number): Uint8Array {
   return encodeMsgpack({ "num-sub-frames": 0, "x": Array(values).fill({}) });
 }
@@ -57,7 +57,7 @@ Deno.test("decodeMessage does not look for payloads in headers", () => {
   }
 });
 
-Deno.test("encodeMessage refuses payloads in headers, and decodeMessage takes no payload for the message itself", () => {
+Deno.test("encodeMessage rejects payloads in headers, and decodeMessage does not mistake the body for a payload", () => {
   const nested = new Serialized({ inner: new Serialized({}, []) }, []);
   assertThrows(() => encodeMessage([nested]), MsgpackError, "has a payload in it");
   for (const marked of [{ __Serialized__: 0 }, { __Pickled__: 0 }]) {
@@ -65,11 +65,11 @@ Deno.test("encodeMessage refuses payloads in headers, and decodeMessage takes no
   }
 });
 
-Deno.test("decodeMessage takes little memory for maps whose keys are numbers as text", () => {
+Deno.test("decodeMessage uses little memory for maps whose keys are numeric strings", () => {
   const maps = encodeMessage(Array(5000).fill({ 1000: 1, 2500: 1 }));
   for (const decode of [() => decodeMessage(maps), () => inSlices(maps)]) {
     const bytes = heapBytes(decode);
-    assert(bytes < 10 * 2 ** 20, `${bytes} bytes for 5000 maps`); // it was 150 MB
+    assert(bytes < 10 * 2 ** 20, `${bytes} bytes for 5000 maps`); // 150 MB without dictionary-mode elements
   }
   assertEquals(decodeMessage(encodeMessage({ b: 1, 7: 2, 0: 3, 99999999999: 4 })), {
     0: 3,
@@ -79,10 +79,10 @@ Deno.test("decodeMessage takes little memory for maps whose keys are numbers as 
   });
 });
 
-Deno.test("decodeMessage takes little memory for short texts that are all different", () => {
+Deno.test("decodeMessage uses little memory for many distinct short strings", () => {
   const texts = encodeMessage(Array.from({ length: 5000 }, (_, i) => `${i}`.padStart(64, "x")));
   const bytes = heapBytes(() => decodeMessage(texts));
-  assert(bytes < 6 * 2 ** 20, `${bytes} bytes for 5000 texts`); // it was 8.5 MB
+  assert(bytes < 6 * 2 ** 20, `${bytes} bytes for 5000 texts`);
 });
 
 Deno.test("decodeMessage refuses many numbers as keys, which can be chosen to collide", () => {
@@ -104,7 +104,7 @@ Deno.test("decodeMessage refuses many numbers as keys, which can be chosen to co
   assertEquals(decodeMessage(encodeMessage(some), LIMITS), some);
 });
 
-Deno.test("decodeMessage refuses maps and sets that would grow in long steps, and texts that take long", () => {
+Deno.test("decodeMessage rejects maps, sets and strings that are too large to decode without blocking", () => {
   const limits = decodeLimits({ mapEntries: 3 });
   const names = ["a", "b", "c", "d"];
   for (const value of [Object.fromEntries(names.map((name) => [name, 1])), new Set(names)]) {
@@ -160,7 +160,7 @@ Deno.test("decodeMessageInSlices pauses among many payloads, though each header 
   assert(slices >= 4, `${slices} slices`);
 });
 
-Deno.test("decodeMessageInSlices lets others decode in between, and forgets what is not read to the end", () => {
+Deno.test("decodeMessageInSlices allows interleaved decodes, and cleans up after an abandoned one", () => {
   const large = encodeMessage({ lists: Array(5).fill(Array(10_000).fill("x")), end: new Serialized({}, []) });
   const [expected, slices] = inSlices(large);
   assert(slices >= 4, `${slices} slices`);
@@ -203,7 +203,7 @@ Deno.test("encodeMessage counts values as decodeMessage does", () => {
   }
 });
 
-Deno.test("checkMessageSize names what is too much, and the setting", () => {
+Deno.test("checkMessageSize names the exceeded limit and its setting", () => {
   const frames = [new Uint8Array(3), new Uint8Array(2)];
   checkMessageSize(frames, 4, { bytes: 5, frames: 2, values: 4 });
   const cases = [["bytes", 5], ["frames", 2], ["values", 4]] as const;
@@ -230,7 +230,7 @@ Deno.test("decodeMessage refuses a payload whose header is no map", () => {
   for (const odd of [null, 5, [1]]) bothRefuse([body, encodeMsgpack(odd)], "is not a map");
 });
 
-Deno.test("encodeMessage sends no payload of an earlier message that it could not write", () => {
+Deno.test("encodeMessage sends no payload left over from a message that failed to encode", () => {
   const secret = new Serialized({}, [Uint8Array.of(7)]);
   assertThrows(() => encodeMessage({ secret, odd: Symbol() }), MsgpackError);
   assertEquals(encodeMessage({ op: "next" }), [encodeMsgpack({ op: "next" })]);
@@ -243,7 +243,7 @@ Deno.test("decodeMessageInSlices pauses within a map that has only plain values"
   assert(slices > 3, `${slices} slices`);
 });
 
-Deno.test("decodeMessage refuses many long texts as keys, which collide if they are equally long", () => {
+Deno.test("decodeMessage rejects many long string keys, which collide if they have equal length", () => {
   const texts = (count: number, length = 16_384) =>
     Array.from({ length: count }, (_, i) => `${i}`.padStart(length, "k"));
   const record = (keys: readonly string[]) => Object.fromEntries(keys.map((key) => [key, 0]));

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { isBorrowed } from "./payload_copies.ts";
 import { serializeValue } from "../values/values.ts";
 
-Deno.test("isBorrowed tells whether a payload changes with the buffers of its value", () => {
+Deno.test("isBorrowed detects payloads that alias the buffers of their value", () => {
   const shapes: ((array: Float64Array<ArrayBuffer>) => unknown)[] = [
     (array) => array,
     (array) => array.buffer,

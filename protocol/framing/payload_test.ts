@@ -35,7 +35,7 @@ function marked(length: number): Uint8Array {
   return bytes;
 }
 
-Deno.test("FrameReader puts the shards of a value side by side, so that nothing is copied to join them", () => {
+Deno.test("FrameReader stores the shards of a value contiguously, so that joining them needs no copy", () => {
   const sent = marked(SHARD_BYTES + 100_000);
   const { values } = received({ values: [serializeValue(sent), serializeValue(marked(70_000))] }) as {
     values: Serialized[];
@@ -52,7 +52,7 @@ Deno.test("FrameReader puts the shards of a value side by side, so that nothing 
   assertEquals(small.frames[0]?.buffer.byteLength, 70_000);
 });
 
-Deno.test("rejoined undoes splitPayload where shards lie side by side, and leaves every other payload", () => {
+Deno.test("rejoined reverses splitPayload for contiguous shards, and leaves other payloads unchanged", () => {
   const payload = serializeValue(new Uint8Array([1, 2, 3, 4, 5]));
   const split = splitPayload(payload, null, 2);
   assertEquals(split.frames.length, 3);
@@ -64,7 +64,7 @@ Deno.test("rejoined undoes splitPayload where shards lie side by side, and leave
   assertStrictEquals(rejoined(damaged), damaged);
 });
 
-Deno.test("joinBytes copies parts that do not lie side by side", () => {
+Deno.test("joinBytes copies parts that are not contiguous", () => {
   const bytes = new Uint8Array([1, 2, 3, 4]);
   const [one, two] = [bytes.subarray(0, 1), bytes.subarray(1)];
   assertStrictEquals(joinBytes([one, two]).buffer, bytes.buffer);
@@ -74,7 +74,7 @@ Deno.test("joinBytes copies parts that do not lie side by side", () => {
   assertEquals(joinBytes([]), new Uint8Array(0));
 });
 
-Deno.test("needsSplit asks for what is too large or can be compressed, unless it came so", () => {
+Deno.test("needsSplit is true for large or compressible payloads, unless they are already split", () => {
   const of = (header: Record<string, unknown>, ...sizes: readonly number[]): Serialized =>
     new Serialized(header, sizes.map((size) => new Uint8Array(size)));
   assertEquals(needsSplit(of({}, 5, 100), null, 100), false);
@@ -87,7 +87,7 @@ Deno.test("needsSplit asks for what is too large or can be compressed, unless it
   assertEquals(needsSplit(of({}), "lz4", 2 ** 20), false);
 });
 
-Deno.test("splitFrame cuts between items, and never into nothing", () => {
+Deno.test("splitFrame splits between items, and makes no empty shards", () => {
   const frame = Uint8Array.from({ length: 10 }, (_, i) => i);
   const lengths = (limit: number, itemBytes?: number): number[] =>
     splitFrame(frame, limit, itemBytes).map(({ length }) => length);
@@ -98,7 +98,7 @@ Deno.test("splitFrame cuts between items, and never into nothing", () => {
   assertStrictEquals(splitFrame(frame, 3)[1]?.buffer, frame.buffer);
 });
 
-Deno.test("splitPayload says in its header what it did, and joinFrames undoes it", () => {
+Deno.test("splitPayload records the split in the header, and joinFrames reverses it", () => {
   const frames = [new Uint8Array(5).fill(1), new Uint8Array(25_000), new Uint8Array(0)];
   const payload = new Serialized({ "serializer": "x", "num-sub-frames": 3 }, frames);
   const split = splitPayload(payload, "lz4", 10_000);
@@ -114,7 +114,7 @@ Deno.test("splitPayload says in its header what it did, and joinFrames undoes it
   assertEquals(joinFrames(new Serialized(rest, split.frames)).length, 5); // compressed, but not cut
 });
 
-Deno.test("rejoined leaves payloads that are compressed, lie apart, or are damaged", () => {
+Deno.test("rejoined leaves compressed, non-contiguous and damaged payloads unchanged", () => {
   const split = splitPayload(serializeValue(new Uint8Array(100)), null, 30);
   const whole = rejoined(split);
   assertEquals([whole.frames.length, whole.header["num-sub-frames"]], [1, 1]);
@@ -144,7 +144,7 @@ Deno.test("joinBytes and ownBytes copy only where they must", () => {
   assert(ownBytes(shared).buffer instanceof ArrayBuffer);
 });
 
-Deno.test("joinFrames refuses a header that makes more frames of a payload than it has", () => {
+Deno.test("joinFrames rejects a header that claims more frames than the payload has", () => {
   const header = { "split-num-sub-frames": [0, 0, 1], "split-offsets": [0, 0, 0] };
   const payload = new Serialized(header, [Uint8Array.of(1)]);
   assertThrows(() => joinFrames(payload), SerializationError, '"split-num-sub-frames" of its header');

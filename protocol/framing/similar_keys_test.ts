@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { canonicalKey } from "../msgpack/keys.ts";
 import { similarKeys } from "./similar_keys.ts";
 
-Deno.test("similarKeys prefers keys that begin as typed, and takes Python's keys as they are shown", () => {
+Deno.test("similarKeys prefers prefix matches, and matches Python's keys in their display form", () => {
   const tuple = canonicalKey(["load", 3]) ?? "";
   const keys = ["reload-1", "load-1", "load-2", "sum-1", tuple];
   assertEquals(similarKeys(keys, "load"), ["load-1", "load-2"]);

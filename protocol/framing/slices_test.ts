@@ -6,7 +6,7 @@ import { Entries, isLong, writeInSlices } from "./slices.ts";
 const MANY = Array.from({ length: 1234 }, (_, i) => i);
 const byName = (item: (i: number) => unknown) => MANY.map((i) => [`name-${i}`, item(i)] as const);
 
-/** Returns the answer as its reader gets it, and the number of slices. */
+/** Returns the response as its receiver decodes it, and the number of slices. */
 function arrived(answer: unknown): [value: unknown, slices: number] {
   const writing = writeInSlices(answer);
   for (let slices = 0;; slices++) {
@@ -15,7 +15,7 @@ function arrived(answer: unknown): [value: unknown, slices: number] {
   }
 }
 
-Deno.test("writeInSlices writes what encodeMessage writes, and lets others have their turn", () => {
+Deno.test("writeInSlices writes the same value as encodeMessage, and yields between slices", () => {
   const answers: readonly (readonly [answer: unknown, slices: number])[] = [
     [MANY, 3],
     [MANY.map((i) => ({ key: `x-${i}`, steps: [{ start: 0.5, stop: i }] })), 3],
@@ -32,7 +32,7 @@ Deno.test("writeInSlices writes what encodeMessage writes, and lets others have 
   assertEquals(new Entries(entries).whole(), Object.fromEntries(entries));
 });
 
-Deno.test("isLong leaves short answers alone, and what is no plain container", () => {
+Deno.test("isLong is false for short responses, and for values other than plain containers", () => {
   const short = [
     null,
     5,

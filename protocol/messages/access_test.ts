@@ -1,5 +1,4 @@
-// Who may use what, written out a second time for what matters most; that nothing is left out is checked
-// below.
+// Restates who may use the most important operations. A test below checks that no operation is left out.
 import { assertEquals } from "@std/assert";
 import { CLIENT_STREAM } from "./streams/client_scheduler.ts";
 import { CLIENT_REPORTS } from "./streams/scheduler_client.ts";
@@ -12,7 +11,7 @@ import { NANNY_OPERATIONS } from "./requests/nanny_operations.ts";
 import { WORKER_COMMANDS } from "./streams/scheduler_worker.ts";
 import { WORKER_STREAM } from "./streams/worker_scheduler.ts";
 
-/** Everybody who may, shortest first: `O`bserve, `S`ubmit, `A`dminister, `w`orker, `s`cheduler. */
+/** The permitted peers, one letter each: `O`bserve, `S`ubmit, `A`dminister, `w`orker, `s`cheduler. */
 const PEERS: readonly (readonly [letter: string, grant: Grant])[] = [
   ["O", { role: "client", access: "observe" }],
   ["S", { role: "client", access: "submit" }],
@@ -21,7 +20,7 @@ const PEERS: readonly (readonly [letter: string, grant: Grant])[] = [
   ["s", { role: "scheduler", access: "submit" }],
 ];
 
-/** Who may use what a role has. */
+/** Returns who may use each operation of a table. */
 function lettersOf(table: OperationTable | StreamTable): Record<string, string> {
   const rows = Object.values(table).filter((row) => !isLacking(row));
   return Object.fromEntries(rows.map(({ op, access }) => {
@@ -31,8 +30,8 @@ function lettersOf(table: OperationTable | StreamTable): Record<string, string> 
 }
 
 /**
- * What clients coordinate with is for those who may submit tasks. Tasks of Python's workers ask for
- * semaphores by their worker, and for all else by a client of their own. Nannies log an event.
+ * Coordination requests are for clients that may submit tasks. Python tasks use semaphores through their
+ * worker, and everything else through their own client. Nannies log events.
  */
 const COORDINATION_FOR = {
   SAw: Object.keys(COORDINATION).filter((op) => op.startsWith("semaphore_") || op === "log_event"),
@@ -59,7 +58,7 @@ const COORDINATION_FOR = {
   w: ["set_resources", "shuffle_get", "shuffle_get_or_create", "shuffle_restrict_task", "shuffle_barrier"],
 };
 
-Deno.test("SCHEDULER_OPERATIONS gives operations of a scheduler to whom they are for", () => {
+Deno.test("SCHEDULER_OPERATIONS grants each operation to the intended peers", () => {
   const coordinate = Object.keys(COORDINATION);
   const letters = lettersOf(SCHEDULER_OPERATIONS);
   const others = Object.entries(letters).filter(([op]) => !coordinate.includes(op));
@@ -117,7 +116,7 @@ Deno.test("SCHEDULER_OPERATIONS gives operations of a scheduler to whom they are
   });
 });
 
-Deno.test("WORKER_OPERATIONS gives operations of a worker to whom they are for", () => {
+Deno.test("WORKER_OPERATIONS grants each operation to the intended peers", () => {
   assertEquals(lettersOf(WORKER_OPERATIONS), {
     "benchmark_disk": "As",
     "benchmark_memory": "As",
@@ -186,14 +185,14 @@ Deno.test("CLIENT_STREAM lets observers listen only", () => {
   });
 });
 
-Deno.test("WORKER_STREAM is for workers alone, and what streams bring back for the scheduler", () => {
+Deno.test("Only workers may send WORKER_STREAM messages, and only the scheduler the reverse streams", () => {
   assertEquals(new Set(Object.values(lettersOf(WORKER_STREAM))), new Set(["w"]));
   for (const table of [CLIENT_REPORTS, WORKER_COMMANDS]) {
     assertEquals(new Set(Object.values(lettersOf(table))), new Set(["s"]));
   }
 });
 
-Deno.test("mayUse leaves operations that a role lacks to administrators", () => {
+Deno.test("mayUse restricts unimplemented operations to administrators", () => {
   for (const table of [SCHEDULER_OPERATIONS, WORKER_OPERATIONS, CLIENT_STREAM, WORKER_STREAM]) {
     for (const row of Object.values<OperationTable[string] | StreamTable[string]>(table)) {
       if (isLacking(row)) assertEquals(row.access, ADMINISTER, row.op);

@@ -1,4 +1,4 @@
-// Each message on a stream, in both directions: what its receiver reads, and what it refuses.
+// Tests each stream message, in both directions: what its parser accepts, and what it rejects.
 import { assertEquals, assertThrows } from "@std/assert";
 import {
   ABSENT,
@@ -33,7 +33,7 @@ import { parseWorkerStreamMessage, type WORKER_STREAM } from "./streams/worker_s
 const ARGS = Uint8Array.of(0x90);
 const GROUP = { function: "f", tasks: [["a", ARGS, []], ["b", ARGS, [["a", 0, "rows", 1]]]] };
 
-/** What only some messages have. */
+/** Fields that only some messages have. */
 const CUT_TEXT = kind([...same("r", long(10_000)), [long(10_001), long(10_000)]], [ABSENT, 1]);
 const BYTES = kind(same(ARGS, ABSENT), ["text", [1], null]);
 const NUMBERED = or(ABSENT, INTEGER);
@@ -199,11 +199,11 @@ const DIRECTIONS = [
 
 for (const [from, to, rows, parse] of DIRECTIONS) {
   for (const [op, fields] of Object.entries<Fields>(rows)) {
-    Deno.test(`${op} from ${from} to ${to} takes its fields`, () => assertFields(op, fields, parse));
+    Deno.test(`${op} from ${from} to ${to} parses its fields`, () => assertFields(op, fields, parse));
   }
 }
 
-Deno.test("parse functions return the message itself where nothing has to be changed", () => {
+Deno.test("parse functions return the message itself if nothing needs converting", () => {
   const graph = { op: "update-graph", groups: [GROUP], functions: [], annotations: {}, fifo_timeout: 0 };
   const compute = {
     op: "compute-task",
@@ -222,7 +222,7 @@ Deno.test("parse functions return the message itself where nothing has to be cha
   assertEquals(parseWorkerStreamMessage(finished) === finished as unknown, true);
 });
 
-Deno.test("Streams pass over operations that their receiver does not know, as Dask does; a worker's does not", () => {
+Deno.test("Streams ignore unknown operations, as in Dask, except for the stream to a worker", () => {
   const newer = { op: "newer-than-this", key: "x" };
   const lacking = { op: "error", status: "x" };
   assertEquals([parseClientStreamMessage(newer), parseWorkerStreamMessage(newer)], [undefined, undefined]);
@@ -232,7 +232,7 @@ Deno.test("Streams pass over operations that their receiver does not know, as Da
   }
 });
 
-Deno.test("checkNumber shows what it refuses", () => {
+Deno.test("checkNumber shows the rejected value", () => {
   for (
     const [value, shown] of [[NaN, "NaN"], [-Infinity, "-Infinity"], ["1", '"1"'], [null, "nil"], [5n, "5n"]]
   ) {
@@ -258,8 +258,8 @@ Deno.test("update-graph: each task is a key, arguments and references", () => {
     ["a", ARGS, [], 1],
     [null, ARGS, []],
     [long(10_001), ARGS, []],
-    [Uint8Array.of(1), ARGS, []], // a key of Python's, which is a text here
-    // Workers would refuse to run these, and end.
+    [Uint8Array.of(1), ARGS, []], // a Python bytes key, which must be a string here
+    // Workers would reject these and shut down.
     ["a", [1], []],
     ["a", { a: 1 }, []],
     ["a", "text", []],

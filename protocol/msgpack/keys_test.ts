@@ -32,7 +32,7 @@ Deno.test("canonicalKey gives different keys different forms", () => {
   assertNotEquals(canonicalKey(["x", [0]]), canonicalKey([["x"], 0]));
 });
 
-Deno.test("canonicalKey refuses what is no key in Dask", () => {
+Deno.test("canonicalKey rejects values that are not keys in Dask", () => {
   const deep = Array.from({ length: 40 }).reduce<unknown>((inner) => [inner], 1);
   const noText = Uint8Array.of(255);
   const values = [null, undefined, NaN, [null], { x: 1 }, new Map(), deep, [], [[], 1], noText, [noText, 1]];
@@ -111,7 +111,7 @@ Deno.test("keyText shows keys as Python does", () => {
   ]);
 });
 
-Deno.test("keysWritten finds the keys that a text can mean", () => {
+Deno.test("keysWritten finds the keys that a typed string can mean", () => {
   const keys = [["x", 0], ["x"], [["a(b", 1.5], -2], ["it's, (here)"], [`'"\\`], 7, "inc-1f"];
   for (const key of keys) {
     const form = canonicalKey(key) as string;

@@ -16,7 +16,7 @@ Deno.test("KnownStrings returns what is in the bytes, however many strings there
   }
 });
 
-Deno.test("KnownStrings tells strings of one hash apart, and leaves others than ASCII to others", () => {
+Deno.test("KnownStrings distinguishes strings with the same hash, and skips non-ASCII strings", () => {
   const strings = new KnownStrings();
   for (
     const text of [

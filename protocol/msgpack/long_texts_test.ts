@@ -5,7 +5,7 @@ import { deserializeValue, serializeValue } from "../values/values.ts";
 
 const TEXT = "some words ".repeat(1000);
 
-Deno.test("serializeValue writes a long text once, in matches and in plain rows, also for Python", () => {
+Deno.test("serializeValue writes a long string once, in matches and in plain rows, also for Python", () => {
   const rows = Array.from({ length: 1000 }, (_, id) => ({ id, text: id % 3 + "€".repeat(5000) }));
   const matches = [...TEXT.matchAll(/words/g)];
   const payloads = [serializeValue(matches), serializeValue(rows), payloadForPython(serializeValue(rows))];
@@ -13,11 +13,11 @@ Deno.test("serializeValue writes a long text once, in matches and in plain rows,
   assertEquals(payloads.map((payload) => deserializeValue(payload)), [matches, rows, rows]);
 });
 
-Deno.test("serializeValue leaves data plain that repeats little, also in many values in a row", () => {
+Deno.test("serializeValue keeps data with few repeated strings plain, also over many consecutive values", () => {
   for (let i = 0; i < 200; i++) assertEquals(serializeValue([TEXT, TEXT]).header["serializer"], "msgpack");
 });
 
-Deno.test("serializeValue tells texts with one signature apart, wherever they first occur", () => {
+Deno.test("serializeValue tells strings with one signature apart, wherever they first occur", () => {
   for (const letter of ["b", "\ud800"]) {
     const [a = "", b = ""] = ["a", letter].map((one) => one.padStart(20).padEnd(LONG_TEXT_LENGTH));
     assertEquals(signatureOf(a), signatureOf(b));
@@ -30,7 +30,7 @@ Deno.test("serializeValue tells texts with one signature apart, wherever they fi
   assertEquals(deserializeValue(payloadForPython(serializeValue(texts))), texts);
 });
 
-Deno.test("signatureOf is never the same for texts of different lengths", () => {
+Deno.test("signatureOf is never the same for strings of different lengths", () => {
   const signatures = Array.from({ length: 100 }, (_, i) => signatureOf(TEXT.slice(0, LONG_TEXT_LENGTH + i)));
   assertEquals(signatures, signatures.toSorted((a, b) => a - b));
 });

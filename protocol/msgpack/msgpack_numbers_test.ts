@@ -28,7 +28,7 @@ Deno.test("decodeMsgpack refuses a list of numbers that is cut anywhere", () => 
   }
 });
 
-Deno.test("decodeMsgpack gives lists of numbers the compact forms of V8, whatever became of earlier ones", async () => {
+Deno.test("decodeMsgpack gives number arrays V8's specialized kinds, however earlier arrays were used", async () => {
   const printed = await printedWithNatives(`
     import { decodeMsgpack, encodeMsgpack } from "${import.meta.resolve("./msgpack.ts")}";
     const formOf = new Function("list", "return %HasDoubleElements(list) ? 'floats' : %HasSmiElements(list)");

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { decodeMsgpack, encodeMsgpack, MsgpackError } from "./msgpack.ts";
 import { isOneValue } from "./msgpack_skip.ts";
 
-Deno.test("isOneValue takes each value, and no part of one, nor one with more behind it", () => {
+Deno.test("isOneValue accepts a whole value, but not a truncated one or one with trailing bytes", () => {
   const leaf = fc.oneof(fc.jsonValue(), fc.uint8Array({ maxLength: 300, size: "max" }), fc.maxSafeInteger());
   const values = fc.oneof(
     leaf,

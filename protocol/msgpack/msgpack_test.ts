@@ -6,7 +6,7 @@ import { EnumMember, Float, Serialized } from "./serialized.ts";
 
 const seed = 20260802;
 
-Deno.test("encodeMsgpack and decodeMsgpack give back every integer of 64 bit", () => {
+Deno.test("encodeMsgpack and decodeMsgpack restore every integer of 64 bit", () => {
   const edges = [
     0,
     31,
@@ -38,14 +38,14 @@ Deno.test("encodeMsgpack and decodeMsgpack give back every integer of 64 bit", (
   }
 });
 
-Deno.test("encodeMsgpack writes doubles that are no integers as doubles, -0 and NaN included", () => {
+Deno.test("encodeMsgpack writes non-integers as doubles, including -0 and NaN", () => {
   for (const value of [-0, NaN, Infinity, -Infinity, 0.5, 2 ** 53, 1e300]) {
     assert(Object.is(decodeMsgpack(encodeMsgpack(value)), value), String(value));
   }
   assertEquals(encodeMsgpack(new Float(1)).byteLength, 9);
 });
 
-Deno.test("decodeMsgpack gives back plain data", () => {
+Deno.test("decodeMsgpack restores plain data", () => {
   const plain = fc.letrec((tie) => ({
     value: fc.oneof(
       { maxDepth: 4 },
@@ -70,7 +70,7 @@ Deno.test("decodeMsgpack gives back plain data", () => {
   );
 });
 
-Deno.test("decodeMsgpack never fails but with a MsgpackError, whatever the bytes", () => {
+Deno.test("decodeMsgpack throws only MsgpackError, whatever the bytes", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       try {
@@ -93,7 +93,7 @@ Deno.test("decodeMsgpack refuses every truncation of a message", () => {
   }
 });
 
-Deno.test("decodeMsgpack refuses lengths that the bytes can't hold, before it makes anything", () => {
+Deno.test("decodeMsgpack rejects lengths that exceed the input before it allocates", () => {
   const hostile = [[0xdd, 255, 255, 255, 255], [0xdf, 255, 255, 255, 255], [0xc6, 255, 255, 255, 255], [
     0xdb,
     255,
@@ -151,7 +151,7 @@ Deno.test("decodeMsgpack makes a plain property of __proto__", () => {
   assertEquals(encodeMsgpack(decoded), encoded);
 });
 
-Deno.test("decodeMsgpack makes a Map where keys are no strings, with all entries", () => {
+Deno.test("decodeMsgpack makes a Map with all entries if some keys are not strings", () => {
   const map = new Map<unknown, unknown>([["a", 1], [["x", 0], 2], [1, 3], [null, 4], ["b", 5]]);
   assertEquals(decodeMsgpack(encodeMsgpack(map)), map);
   assertEquals(decodeMsgpack(encodeMsgpack(new Map([["a", 1]]))), { a: 1 });
@@ -197,7 +197,7 @@ Deno.test("encodeMsgpack leaves out fields without a value, and writes sets and 
   assertEquals(decodeMsgpack(encodeMsgpack([member])), [member]);
 });
 
-Deno.test("encodeMsgpack refuses what has no form, cycles included, and goes on working", () => {
+Deno.test("encodeMsgpack rejects unsupported values and cycles, and stays usable", () => {
   const cycle: unknown[] = [];
   cycle.push({ cycle });
   assertThrows(() => encodeMsgpack(cycle), MsgpackError, "contains itself");
@@ -210,7 +210,7 @@ Deno.test("encodeMsgpack refuses what has no form, cycles included, and goes on 
   assertEquals(encodeMsgpack([1]), Uint8Array.of(0x91, 1));
 });
 
-Deno.test("encodePlain says no to anything that would come back changed", () => {
+Deno.test("encodePlain rejects any value that would not round-trip", () => {
   class Point {
     x = 1;
   }
@@ -248,7 +248,7 @@ Deno.test("encodePlain says no to anything that would come back changed", () => 
   assertEquals(encodePlain([row, [1]]), encodeMsgpack([[1], [1]]));
 });
 
-Deno.test("encodeMsgpack gives up a buffer that one large message needed, and its results stay", () => {
+Deno.test("encodeMsgpack releases the buffer of a large message, without affecting earlier results", () => {
   const large = "é".repeat(2 ** 20);
   const first = encodeMsgpack(large);
   const second = encodeMsgpack("x");
@@ -352,7 +352,7 @@ Deno.test("decodeMsgpack leaves maps that only look like a set, an enumeration o
   for (const record of records) assertEquals(decodeMsgpack(encodeMsgpack(record)), record);
 });
 
-Deno.test("encodePlain leaves it to others to write maps that Dask would take for something else", () => {
+Deno.test("encodePlain rejects maps that contain one of Dask's markers", () => {
   for (const key of ["__Set__", "__Enum__", "__Serialized__", "__Pickled__"]) {
     assertEquals(encodePlain({ [key]: 1 }), undefined, key);
   }
@@ -361,14 +361,14 @@ Deno.test("encodePlain leaves it to others to write maps that Dask would take fo
   }
 });
 
-Deno.test("encodeMsgpack takes objects without a prototype and of another realm", () => {
+Deno.test("encodeMsgpack accepts objects without a prototype and of another realm", () => {
   const bare = Object.assign(Object.create(null), { a: [1] });
   const foreign: unknown = runInNewContext("({ a: [1] })");
   assertEquals(encodePlain(foreign), encodeMsgpack({ a: [1] }));
   assertEquals(encodeMsgpack(bare), encodeMsgpack({ a: [1] }));
 });
 
-Deno.test("decodeMsgpack reads texts that are no ASCII, whatever their length, and refuses half ones", () => {
+Deno.test("decodeMsgpack reads non-ASCII strings of any length, and rejects truncated characters", () => {
   for (const text of ["\u00e9", "\u00e9".repeat(16), "a".repeat(47) + "\u00e9", "\u{1f600}".repeat(20)]) {
     const encoded = encodeMsgpack(text);
     assertEquals(decodeMsgpack(encoded), text);
@@ -404,7 +404,7 @@ Deno.test("decodeMsgpack reads arrays that begin with floats, whatever follows, 
   );
 });
 
-Deno.test("decodeMsgpack takes the texts that a strict decoder takes, also from shared memory", () => {
+Deno.test("decodeMsgpack accepts the same strings as a strict decoder, also from shared memory", () => {
   const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
   const edges = [0x41, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0, 0xc2, 0xe0, 0xed, 0xef, 0xf0, 0xf4, 0xf5];
   const texts = ["\ufffd", "\ufeff", "é", "漢", "😀", "x".repeat(70), "y".repeat(20_000)];
@@ -429,7 +429,7 @@ Deno.test("decodeMsgpack takes the texts that a strict decoder takes, also from 
   fc.assert(isSame, { seed, numRuns: 2000 });
 });
 
-Deno.test("decodeMsgpack keeps texts off the slow ways of TextDecoder: strict, and from shared memory", () => {
+Deno.test("decodeMsgpack avoids TextDecoder's slow paths: strict mode and shared memory", () => {
   const texts = ["größer", "x".repeat(100), "Привет ".repeat(100)];
   const encoded = encodeMsgpack(texts);
   const shared = new Uint8Array(new SharedArrayBuffer(encoded.length));

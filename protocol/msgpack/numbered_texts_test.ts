@@ -37,8 +37,8 @@ function assertArrives(...batch: unknown[]): void {
   assertEquals(slice.value, batch);
 }
 
-Deno.test("A batch with numbered texts arrives as it was, whatever is between them", () => {
-  // All that end alike have one slot.
+Deno.test("A batch that uses the string table round-trips, whatever lies between the strings", () => {
+  // Strings with the same ending share a hash slot.
   const texts = [30, 31, 63, 64].flatMap((length) =>
     ["a", "b", "é"].flatMap((one) => [one + "x".repeat(length), "x".repeat(length) + one])
   );
@@ -46,7 +46,7 @@ Deno.test("A batch with numbered texts arrives as it was, whatever is between th
     { arbitrary: fc.constantFrom(...texts), weight: 10 },
     fc.constantFrom(...texts).map((text) => ({ [text]: text })),
     fc.constantFrom(...texts).map((serializer) => new Serialized({ serializer, "num-sub-frames": 0 }, [])),
-    fc.constant(new Array(SHORT_FORM_VALUES).fill(0)), // a short form with it is written again, as a map
+    fc.constant(new Array(SHORT_FORM_VALUES).fill(0)), // forces a compact form to be rewritten as a map
   );
   const message = fc.tuple(fc.constantFrom("graph", "short", "other"), fc.array(item))
     .map(([op, items]) => ({ op, items }));
@@ -62,7 +62,7 @@ Deno.test("A repeated key takes five bytes, also in a later message, and nearly 
   assertArrives(graph(keys), keys);
 });
 
-Deno.test("No number of a text outlasts its batch, also if that could not be written or read", () => {
+Deno.test("The string table never outlives its batch, even after an encoding or decoding error", () => {
   assertThrows(() => framesOf(graph(KEY, Symbol())), MsgpackError);
   assertEquals(decodeMessage(encodeMessage([graph(KEY, KEY)])), [graph(KEY, KEY)]); // as for Python
   assertArrives(graph(KEY));
@@ -71,7 +71,7 @@ Deno.test("No number of a text outlasts its batch, also if that could not be wri
   assertThrows(() => decodeMessage(first, LIMITS), MsgpackError, "no text has the number 0");
 });
 
-Deno.test("Numbered texts of strangers, long ones, and those that are not ASCII are refused", () => {
+Deno.test("String-table entries are rejected if they were not negotiated, are long, or are not ASCII", () => {
   assertThrows(() => decodeMessage(framesOf(graph(KEY))), MsgpackError, "extension type");
   const length = NUMBERED_LENGTH_MAX + 1;
   const long = Uint8Array.of(NUMBERED_TEXT, length, ...new Uint8Array(length).fill(0x61));
@@ -83,7 +83,7 @@ Deno.test("Numbered texts of strangers, long ones, and those that are not ASCII 
   );
 });
 
-Deno.test("Repeated texts count with their whole length towards the limits of both ends", () => {
+Deno.test("Repeated strings count with their whole length towards the limits of both ends", () => {
   const batch = [graph(...new Array(101).fill(KEY))];
   const bytes = 100 * KEY.length;
   assertThrows(() => encodeMessage(batch, { forms, limits: { ...UNLIMITED, bytes } }), MessageTooLarge);
@@ -92,7 +92,7 @@ Deno.test("Repeated texts count with their whole length towards the limits of bo
   assertEquals(read(bytes), batch);
 });
 
-Deno.test("A batch with numbered texts and any one wrong byte is read, or refused as MessagePack", () => {
+Deno.test("A batch with a string table and any one corrupt byte decodes, or throws MsgpackError", () => {
   const [body = new Uint8Array()] = framesOf(graph(KEY, KEY), { op: "short", items: [KEY] });
   for (let at = 0; at < body.length; at++) {
     for (let byte = 0; byte < 256; byte++) {

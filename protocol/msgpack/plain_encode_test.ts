@@ -16,7 +16,7 @@ Deno.test("encodePlain writes long lists of floats exactly, whatever stands amon
   }
 });
 
-Deno.test("encodePlain leaves long lists with holes or names to the form that keeps them", () => {
+Deno.test("encodePlain rejects long arrays with holes or named properties", () => {
   const holed = floats(100);
   delete holed[50];
   const named = [{ unit: "m" }, { at: 1 }].map((names) => Object.assign(floats(100), names));
@@ -26,7 +26,7 @@ Deno.test("encodePlain leaves long lists with holes or names to the form that ke
   }
 });
 
-Deno.test("encodePlain is not misled by a task that has replaced the method at", () => {
+Deno.test("encodePlain still works if a task has replaced Array.prototype.at", () => {
   const { at } = Array.prototype;
   const expected = encodePlain(floats(100));
   Array.prototype.at = () => 1.5;

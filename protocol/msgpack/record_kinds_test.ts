@@ -12,16 +12,16 @@ import { deserializeValue, SerializationError, serializeValue } from "../values/
 
 const SEED = 20270101;
 
-/** Returns the number of records after which these names have a kind; Infinity if they get none. */
+/** Returns the number of records after which these names get a cached shape; Infinity if they never do. */
 function teach(names: readonly string[], kinds = kindsWith(names.length), most = 70_000): number {
   for (let count = 0; count < most; count++) if (kinds?.named(names) !== undefined) return count;
   return Infinity;
 }
 
-/** Long enough for a value to be read by kinds. */
+/** Long enough for a value to be decoded by shape. */
 const PADDING = "p".repeat(300);
 
-Deno.test("Records of a kind, and those that nearly are, have the same bytes and values as without it", () => {
+Deno.test("Records with a cached shape, or nearly that shape, have the same bytes and values as without it", () => {
   const names = [
     "a",
     "id",
@@ -53,7 +53,7 @@ Deno.test("Records of a kind, and those that nearly are, have the same bytes and
   fc.assert(
     fc.property(rows, (given) => {
       const value = [PADDING, given];
-      const bytes = encodeMsgpack(value); // messages use no kinds
+      const bytes = encodeMsgpack(value); // messages don't use shapes
       assertEquals(encodePlain(value), bytes);
       assertEquals(encodeMsgpack(decodeMsgpack(bytes)), bytes);
       const [cloned] = deserializeValue(serializeValue([value, undefined])) as unknown[];
@@ -63,7 +63,7 @@ Deno.test("Records of a kind, and those that nearly are, have the same bytes and
   );
 });
 
-Deno.test("Records of a kind are refused like others if they are cut short, or have what is no data", () => {
+Deno.test("Records with a cached shape are rejected like others if they are truncated or unserializable", () => {
   teach(["x", "y", "last"]);
   const bytes = encodeMsgpack([PADDING, { x: 1.5, y: "y", last: 1 }]);
   for (let end = PADDING.length; end < bytes.length; end++) {
@@ -80,18 +80,18 @@ Deno.test("Records of a kind are refused like others if they are cut short, or h
   assertEquals(decodeMsgpack(encodeMsgpack([map, PADDING])), [map, PADDING]);
 });
 
-Deno.test("decodeMsgpack learns the kind of many rows", () => {
+Deno.test("decodeMsgpack learns the shape of many rows", () => {
   decodeMsgpack(encodeMsgpack(Array.from({ length: 70_000 }, () => ({ r: 1, o: 2, w: 3 }))));
   assertEquals(teach(["r", "o", "w"]), 0);
 });
 
-Deno.test("RecordKinds makes none for names that need care", () => {
+Deno.test("RecordKinds caches no shape with special names", () => {
   for (const name of ["a", "7", "__proto__", "toString", "__Set__", "\ud800", "n".repeat(65)]) {
     assertEquals(teach(["a", "b", name], new RecordKinds(), 2 * MISSES_FIRST), Infinity, name);
   }
 });
 
-Deno.test("RecordKinds keeps few kinds, and learns ever more slowly if they replace each other", () => {
+Deno.test("RecordKinds keeps few shapes, and learns more slowly if they evict each other", () => {
   const kinds = new RecordKinds();
   const counts = Array.from({ length: 13 }, (_, i) => teach(["a", "b", `c${i % 5}`], kinds));
   assertEquals(counts.map((count) => Math.round(count / MISSES_FIRST)), [
@@ -111,7 +111,7 @@ Deno.test("RecordKinds keeps few kinds, and learns ever more slowly if they repl
   ]);
 });
 
-Deno.test("Rows are sent where no code may be made from texts", async () => {
+Deno.test("Rows are serialized even if code generation from strings is disabled", async () => {
   const program = `import * as values from ${JSON.stringify(import.meta.resolve("../values/values.ts"))};
     const rows = Array.from({ length: 3000 }, (_, a) => ({ a, b: 1, c: 2 }));
     console.log(JSON.stringify(values.deserializeValue(values.serializeValue(rows)).at(-1)));`;

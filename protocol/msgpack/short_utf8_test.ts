@@ -13,7 +13,7 @@ Deno.test("writeShortUtf8 and readShortUtf8 agree with TextEncoder on every char
 });
 
 Deno.test("readShortUtf8 refuses what TextDecoder finds wrong, and reads nothing beyond its end", () => {
-  const edges = [...Uint8Array.fromHex("7f808f909fa0bfc1c2dfe0edeff0f4f5f8")]; // none make a U+FFFD
+  const edges = [...Uint8Array.fromHex("7f808f909fa0bfc1c2dfe0edeff0f4f5f8")]; // none of these makes a U+FFFD
   const decoder = new TextDecoder();
   let lists: number[][] = [[]];
   for (let length = 1; length <= 4; length++) {

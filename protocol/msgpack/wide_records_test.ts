@@ -6,7 +6,7 @@ function row(prefix: string): Record<string, unknown> {
   return Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`${prefix}${i}`, i]));
 }
 
-/** Whether a row is taken as the first of a kind. */
+/** Whether a row is adopted as the first of its shape. */
 function isCopied(records: WideRecords, prefix: string): boolean {
   const given = row(prefix);
   return records.adopt(given) !== given;
@@ -35,7 +35,7 @@ Deno.test("deserializeValue makes no dictionary of any wide row, in any family",
   assertEquals(await printedWithNatives(program), "");
 });
 
-Deno.test("WideRecords copies the first of a kind exactly", () => {
+Deno.test("WideRecords copies the first record of a shape exactly", () => {
   const given = { ...row("a"), ["__proto__"]: { b: 1 }, none: undefined };
   assertEquals(Object.entries(new WideRecords().adopt(given)), Object.entries(given));
 });
@@ -46,7 +46,7 @@ Deno.test("WideRecords leaves out numbers as names, and long names", () => {
   assertEquals(copied, [false, false, true, false]);
 });
 
-Deno.test("WideRecords learns few kinds among records that all differ, and forgets the oldest", () => {
+Deno.test("WideRecords learns few shapes among records that all differ, and evicts the oldest", () => {
   const records = new WideRecords();
   const copies = (length: number, prefixOf: (i: number) => string) =>
     Array.from({ length }, (_, i) => isCopied(records, prefixOf(i))).filter(Boolean).length;

@@ -8,7 +8,7 @@ import { SerializationError } from "../msgpack/serialized.ts";
 
 const seed = 20260804;
 
-Deno.test("plainFromPython gives back what encodePickle wrote", () => {
+Deno.test("plainFromPython restores what encodePickle wrote", () => {
   const value = fc.letrec((tie) => ({
     any: fc.oneof(
       { maxDepth: 3 },
@@ -31,7 +31,7 @@ Deno.test("plainFromPython gives back what encodePickle wrote", () => {
   );
 });
 
-Deno.test("decodePickle never fails but with a SerializationError, whatever the bytes", () => {
+Deno.test("decodePickle throws only SerializationError, whatever the bytes", () => {
   const bytes = fc.array(
     fc.constantFrom(
       ...Uint8Array.from(
@@ -83,7 +83,7 @@ Deno.test("decodePickle never fails but with a SerializationError, whatever the 
   );
 });
 
-Deno.test("decodePickle refuses lengths that the bytes can't hold, and integers without end", () => {
+Deno.test("decodePickle rejects lengths that exceed the input, and huge integers", () => {
   for (const opcode of [0x58, 0x42, 0x8b]) {
     assertThrows(
       () => decodePickle(Uint8Array.of(opcode, 255, 255, 255, 255)),
@@ -98,7 +98,7 @@ Deno.test("decodePickle refuses lengths that the bytes can't hold, and integers 
   );
 });
 
-Deno.test("plainFromPython refuses a list inside itself a thousand times over", () => {
+Deno.test("plainFromPython rejects a list nested a thousand levels deep", () => {
   // ]  (EMPTY_LIST)  then  0x85 (TUPLE1) many times
   const nested = Uint8Array.from([0x5d, ...new Array<number>(1000).fill(0x85), 0x2e]);
   assert(decodePickle(nested) instanceof PyTuple);
@@ -118,7 +118,7 @@ Deno.test("plainFromPython names the class that it can't read", () => {
   assertThrows(() => plainFromPython(decodePickle(counter)), SerializationError, '"collections.Counter"');
 });
 
-Deno.test("encodePickle refuses what it has no form for", () => {
+Deno.test("encodePickle rejects unsupported types", () => {
   assertThrows(() => encodePickle(() => 1), SerializationError, "a function");
   const cycle: unknown[] = [];
   cycle.push(cycle);
@@ -189,7 +189,7 @@ Deno.test("decodePickle reads every opcode of protocols 2 to 5 that builtins and
   }
 });
 
-Deno.test("decodePickle keeps what would be added to, set on, and given to an object", () => {
+Deno.test("decodePickle records the items, entries and state of an object", () => {
   const call = "cm\nC\n)R";
   const filled = decodePickle(pickle(call, "K", 1, "a", "(K", 2, "e", "K", 3, "K", 4, "s.")) as PyObject;
   assertEquals([filled.items, filled.entries], [[1, 2], new Map([[3, 4]])]);
@@ -200,7 +200,7 @@ Deno.test("decodePickle keeps what would be added to, set on, and given to an ob
   assertEquals(decodePickle(pickle("cm\nC\n", "K", 5, "R.")), new PyObject(new PyGlobal("m", "C"), [5]));
 });
 
-Deno.test("decodePickle finds the places of its memo in whatever order they were filled", () => {
+Deno.test("decodePickle finds memo entries in whatever order they were stored", () => {
   const put = (
     value: number,
     place?: number,
@@ -211,7 +211,7 @@ Deno.test("decodePickle finds the places of its memo in whatever order they were
   assertThrows(() => decodePickle(pickle(...put(1, 1), "h", 0, ".")), SerializationError, "nothing was kept");
 });
 
-Deno.test("decodePickle takes out-of-band buffers in their order", () => {
+Deno.test("decodePickle accepts out-of-band buffers in their order", () => {
   const buffers = [Uint8Array.of(1), Uint8Array.of(2)];
   assertEquals(decodePickle(pickle(0x97, 0x97, 0x86, "."), buffers), new PyTuple(buffers));
 });
@@ -277,7 +277,7 @@ Deno.test("encodePickle writes numbers as Python does", () => {
   assertThrows(() => encodePickle(widest), SerializationError, "too large");
 });
 
-Deno.test("encodePickle writes texts of any length, tuples, calls with state, and no more than 100 levels", () => {
+Deno.test("encodePickle writes strings of any length, tuples, calls with state, and no more than 100 levels", () => {
   for (const length of [255, 256]) {
     assertEquals(decodePickle(encodePickle("x".repeat(length))), "x".repeat(length));
   }
@@ -314,7 +314,7 @@ Deno.test("encodePickle writes more small parts than an array can have elements"
   assertEquals([pickle.length, pickle.at(-4)], [7 + 1005 * texts.length, 0x78]);
 });
 
-Deno.test("encodePickle writes each kind of value wherever a block of its bytes ends", () => {
+Deno.test("encodePickle writes each type of value correctly across block boundaries", () => {
   const texts = ["a", "\u00e9", "\u20ac".repeat(85), "\u20ac".repeat(86), "\ud800", "\u20ac".repeat(2 ** 14)];
   const bytes = [3, 2 ** 14, 2 ** 14 + 1].map((length) => new Uint8Array(length).fill(7));
   for (const value of [0.5, 200, -70_000, 2 ** 40, 2n ** 70n, ...texts, ...bytes]) {

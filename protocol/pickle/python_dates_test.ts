@@ -40,7 +40,7 @@ Deno.test("plainFromPython refuses a datetime without a time zone, and says what
   assertThrows(() => read(datetimePickle(NOON)), SerializationError, "isoformat()");
 });
 
-Deno.test("what payloadForPython wrote is read as the same", () => {
+Deno.test("dates that payloadForPython wrote round-trip", () => {
   for (const plain of [[1, { a: [null] }], { a: 1 }]) {
     assertEquals(deserializeValue(payloadForPython(serializeValue(plain))), plain);
   }
@@ -52,7 +52,7 @@ Deno.test("what payloadForPython wrote is read as the same", () => {
   assertEquals(deserializeValue(payloadForPython(serializeValue(value))), value);
 });
 
-Deno.test("dateValue makes no Date of anything but the ten bytes that Python packs", () => {
+Deno.test("dateValue accepts only the ten bytes that Python packs", () => {
   for (const odd of [Uint8Array.from(NOON.slice(1)), Uint8Array.of(...NOON, 0), NOON, 2026]) {
     assertEquals(dateValue("datetime.datetime", [odd]), undefined);
   }

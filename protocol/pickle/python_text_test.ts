@@ -4,14 +4,14 @@ import { decodePickle } from "./pickle.ts";
 import { encodePickle } from "./pickle_encode.ts";
 import { decodePythonText, encodePythonText } from "./python_text.ts";
 
-Deno.test("encodePickle writes halves of surrogate pairs as Python does", () => {
+Deno.test("encodePickle writes lone surrogates as Python does", () => {
   // pickle.dumps("a\ud800x\U0001f600", 4), without its frame and memo
   const python = Uint8Array.fromHex("80048c0961eda08078f09f98802e");
   assertEquals(encodePickle("a\ud800x\u{1f600}"), python);
   assertEquals(decodePickle(python), "a\ud800x\u{1f600}");
 });
 
-Deno.test("decodePythonText gives back every text, and takes any bytes", () => {
+Deno.test("decodePythonText restores every string, and takes any bytes", () => {
   const text = fc.string({
     unit: fc.constantFrom("a", "é", "\ufffd", "\ud7ff", "\ud800", "\udfff", "\ue000"),
   });

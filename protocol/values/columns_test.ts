@@ -1,4 +1,4 @@
-/** Values that go by columns arrive as they are; all others are left to plain data and clones. */
+/** Values in the columnar format round-trip; all others are left to plain data and clones. */
 
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
@@ -71,10 +71,10 @@ Deno.test("encodeColumns writes trees so that decodeColumns returns the same", (
   }));
 });
 
-Deno.test("encodeColumns keeps each field exact, and writes the same bytes with and without a kind", () => {
+Deno.test("encodeColumns keeps each field exact, and writes the same bytes with and without a cached shape", () => {
   let table = 0;
   fc.assert(fc.property(fc.array(fc.tuple(leaf, leaf), { minLength: 1, maxLength: 3 }), (pairs) => {
-    const first = `first${table++}`; // of no kind yet
+    const first = `first${table++}`; // a shape that is not cached yet
     const make = () =>
       many(80, (i) => {
         const [one, other] = structuredClone(pairs[i % pairs.length] ?? []);
@@ -89,7 +89,7 @@ Deno.test("encodeColumns keeps each field exact, and writes the same bytes with 
   }));
 });
 
-Deno.test("serializeValue keeps numbers at the edges of each typed array, with and without a kind", () => {
+Deno.test("serializeValue keeps numbers at the limits of each typed array, with and without a cached shape", () => {
   const edges = [0, 255, 256, -1, -0, 2 ** 31 - 1, 2 ** 31, -(2 ** 31), -(2 ** 31) - 1, 0.5, NaN, 2 ** 53];
   for (const edge of edges) {
     assertArrives(many(300, (i) => ({ edge: i === 69 ? edge : 1 })));
@@ -101,7 +101,7 @@ Deno.test("serializeValue keeps numbers at the edges of each typed array, with a
   assertEquals(date?.getTime(), NaN);
 });
 
-Deno.test("serializeValue keeps lists at the edges of blocks, and texts at those of runs", () => {
+Deno.test("serializeValue keeps arrays across block boundaries, and strings across run boundaries", () => {
   for (const count of [BLOCK_ITEMS - 1, BLOCK_ITEMS, BLOCK_ITEMS + 1, 3 * BLOCK_ITEMS]) {
     assertArrives({ rows: rows(count), floats: many(count, (i) => i / 3) });
     assertArrives(many(count, (i) => i % 1000 < 3 ? "" : "é😀x".repeat(i % 40)));
@@ -131,14 +131,14 @@ Deno.test("serializeValue uses columns for long lists of records, dates and line
   assertSame(deserializeArguments(serializeArguments([1, rows()])), [1, rows()]);
 });
 
-Deno.test("A table takes less than half the bytes by columns, and texts that repeat a few each", () => {
+Deno.test("The columnar format halves the size of a table, and repeated strings take a few bytes each", () => {
   const cities = many(5000, (i) => ({ id: i, city: `the city of ${i % 100}`, isCapital: i % 9 === 0 }));
   const { nbytes } = serializeValue(cities);
   assert(nbytes < 9 * cities.length, `${nbytes} bytes`);
   assert(2 * nbytes < serializeWithoutColumns(cities).nbytes);
 });
 
-Deno.test("serializeValue leaves to other formats what columns would change", () => {
+Deno.test("serializeValue uses other formats for values that columns would change", () => {
   const odd: unknown[] = [
     new Map([[1, 2]]),
     new Float64Array(2),
@@ -183,7 +183,7 @@ Deno.test("serializeValue refuses in a table what it refuses elsewhere, with the
   }
 });
 
-Deno.test("serializeValue leaves data plain whose records are irregular, and writes a repeated text once", () => {
+Deno.test("serializeValue leaves data plain whose records are irregular, and writes a repeated string once", () => {
   const counts = many(300, (i) => ({ [`word${i}`]: 1 }));
   const trees = many(
     256,
@@ -256,7 +256,7 @@ Deno.test("decodeColumns refuses what is damaged, or announces more than it has"
   }
 });
 
-Deno.test("decodeColumns fails only in words, whichever byte is changed", () => {
+Deno.test("decodeColumns throws only its own errors, whichever byte is changed", () => {
   const body = encodeColumns([...rows(64), { at: new Date(0), tags: ["a", 1, null] }, many(64, () => "a")]);
   assert(body !== undefined);
   fc.assert(
@@ -271,7 +271,7 @@ Deno.test("decodeColumns fails only in words, whichever byte is changed", () => 
   );
 });
 
-Deno.test("serializeValue encodes no table in vain before a typed array, and no large matrix before a table", () => {
+Deno.test("serializeValue wastes no encoding on a table before a typed array, or a large matrix before a table", () => {
   let reads = 0;
   const counted = () => ({
     get id() {
@@ -284,7 +284,7 @@ Deno.test("serializeValue encodes no table in vain before a typed array, and no 
   assertEquals(serializeValue(value).header["serializer"], "msgpack");
 });
 
-Deno.test("payloadForPython leaves a large plain table to Python, and this package can read that, too", () => {
+Deno.test("payloadForPython lets Python decode a large plain table, and this package can read that payload too", () => {
   const payload = serializeValue(rows(5000));
   const forPython = payloadForPython(payload);
   assert(forPython.nbytes < payload.nbytes + 4096);
@@ -295,7 +295,7 @@ Deno.test("payloadForPython leaves a large plain table to Python, and this packa
   }
 });
 
-Deno.test("decodeColumns gives lists of numbers and texts the forms that take V8 the least memory", async () => {
+Deno.test("decodeColumns gives lists of numbers and strings the forms that take V8 the least memory", async () => {
   const program = `
     import { serialize } from "node:v8";
     import { deserializeValue, serializeValue } from "${import.meta.resolve("./values.ts")}";

@@ -1,4 +1,4 @@
-/** What becomes of a value that is sent: it arrives as the same, or is refused with its path. */
+/** A value that is sent either arrives unchanged, or is rejected with its path. */
 
 import { assert, assertEquals, assertMatch, assertStrictEquals, assertThrows } from "@std/assert";
 import { Buffer } from "node:buffer";
@@ -15,7 +15,7 @@ function sent<T>(value: T): T {
   return deserializeValue(message.data) as T;
 }
 
-Deno.test("arrays keep holes and properties that are no elements", () => {
+Deno.test("arrays keep holes and named properties", () => {
   const match = /b(?<rest>.)/.exec("abc");
   assert(match !== null);
   const arrived = sent(match);
@@ -53,7 +53,7 @@ Deno.test("objects without a prototype stay without", () => {
   assertEquals(Object.entries(sent(odd)), Object.entries(odd));
 });
 
-Deno.test("numbers, texts, dates and expressions arrive to the last bit", () => {
+Deno.test("numbers, strings, dates and regular expressions round-trip exactly", () => {
   const text = "a\ud800";
   for (const value of [-0, NaN, 2 ** 53, -(2 ** 64), 5e-324, 2n ** 70n, text, new Date(NaN)]) {
     assert(Object.is(String(sent([value])[0]), String(value)) || sent([value])[0] === value);
@@ -75,7 +75,7 @@ Deno.test("bytes keep their class, also Node's Buffer, and only their own memory
   assertEquals([...sent([new Uint8Array(growing)])[0] ?? []], [0, 0, 0, 0]);
 });
 
-Deno.test("small Buffers are sent without their neighbours in the pool, and alike wherever they lie in it", () => {
+Deno.test("small Buffers are sent without their neighbours in the pool, and identically at any offset", () => {
   const pool = Buffer.alloc(Buffer.poolSize, "abc.a secret....");
   const at = (start: number) => pool.subarray(start, start + 3);
   const arrived = sent([at(0), at(32)]);
@@ -101,7 +101,7 @@ Deno.test("errors keep their own fields", () => {
   assertEquals([all.errors[0], (all.errors[1] as Error).message], [1, "deep"]);
 });
 
-Deno.test("objects of another realm are what they are here", () => {
+Deno.test("objects of another realm are treated like local ones", () => {
   const foreign = vm.runInNewContext("({ a: [1], m: new Map([[1, 2]]), d: new Date(5) })");
   const arrived = sent(foreign) as { a: number[]; m: Map<number, number>; d: Date };
   assertEquals(arrived, { a: [1], m: new Map([[1, 2]]), d: new Date(5) });

@@ -1,4 +1,4 @@
-/** Values and errors of other processes take memory and time by the bytes that came, not by what they say. */
+/** Decoding untrusted values and errors takes time and memory proportional to their size in bytes. */
 
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { cloneBody, rootArray, slot } from "../../tests/support/clone_body.ts";
@@ -22,7 +22,7 @@ function clone(values: readonly unknown[], table?: unknown, ...buffers: Uint8Arr
   return new Serialized({ serializer: "javascript" }, [cloneBody(values, table), ...buffers]);
 }
 
-/** A pickle. Texts are opcodes with their data, a byte for each character. */
+/** Builds a pickle. Strings hold opcodes and their data, one byte per character. */
 function pickle(...parts: (string | Uint8Array)[]): Uint8Array {
   const bytes = (part: string) => Uint8Array.from(part, (character) => character.charCodeAt(0));
   const encoded = parts.map((part) => typeof part === "string" ? bytes(part) : part);
@@ -33,7 +33,7 @@ function pickled(...parts: (string | Uint8Array)[]): Serialized {
   return new Serialized({ serializer: "pickle" }, [pickle(...parts)]);
 }
 
-/** Text as a pickle has it. */
+/** Encodes a string as a pickle opcode. */
 function text(value: string): Uint8Array {
   const bytes = new TextEncoder().encode(value);
   const encoded = new Uint8Array(5 + bytes.length);
@@ -57,13 +57,13 @@ Deno.test("deserializeValue takes no memory for the length of a sparse array, no
   const shaped = many(2000, slot("Object"), [["1000"], 1]);
   for (const payload of [sparse, named, shaped]) {
     const bytes = heapBytes(() => deserializeValue(payload));
-    assert(bytes < 8 * MIB, `${bytes} bytes`); // it was 4.7 GB and 24 MB
+    assert(bytes < 8 * MIB, `${bytes} bytes`); // 4.7 GB and 24 MB without dictionary-mode elements
   }
   const [first] = deserializeValue(sparse) as unknown[][];
   assertEquals([first?.length, Object.keys(first ?? [])], [30_000_000, []]);
 });
 
-Deno.test("deserializeValue refuses what says one thing many times", () => {
+Deno.test("deserializeValue rejects values that expand through repeated references", () => {
   const buffer = new Uint8Array(100).subarray(1);
   const long = "x".repeat(2000);
   const cases: readonly (readonly [payload: Serialized, reason: string])[] = [
@@ -120,16 +120,16 @@ Deno.test("deserializeValue takes only a number for the length of an array of nu
   const array = (length: string) =>
     deserializeValue(pickled(`cnumpy.core.numeric\n_frombuffer\n(C\x01x${DTYPE}${length}\x85tR`));
   assertEquals(array("K\x01"), Uint8Array.of(0x78));
-  // To make a number of a list, JavaScript writes it out, however often it has the same lists in it.
+  // Coercing an array to a number stringifies it, expanding every shared sub-array.
   assertThrows(() => array("]K\x01a"), SerializationError);
 });
 
-Deno.test("decodePickle takes only text for names", () => {
+Deno.test("decodePickle accepts only text for names", () => {
   const endless = pickle(ENDLESS, "h\0", "\x93"); // STACK_GLOBAL
   assertThrows(() => decodePickle(endless), SerializationError, "a name is no text");
 });
 
-Deno.test("decodeError ends after some text, whatever an error consists of", () => {
+Deno.test("decodeError limits the length of its text, whatever an error consists of", () => {
   const long = text("x".repeat(100_000));
   const args = Array(5000).fill("h\0").join("");
   const shared = decodeError(pickle(long, "\x940cbuiltins\nValueError\n(", args, "tR"));
@@ -148,7 +148,7 @@ Deno.test("decodeError ends after some text, whatever an error consists of", () 
   }
 });
 
-Deno.test("decodeError reads some errors and some fields of an error that names one of them many times", () => {
+Deno.test("decodeError limits the nested errors and fields of an error that repeats one many times", () => {
   const get = (index: number) => `h${String.fromCharCode(index)}`;
   /** An error whose attributes are those of the dict that was kept as `index`. */
   const error = (index: number, ...parts: (string | Uint8Array)[]) =>
@@ -180,7 +180,7 @@ Deno.test("FrameReader takes little memory for empty frames", () => {
   assert(bytes < 10 * MIB, `${bytes} bytes`);
 });
 
-Deno.test("decodeClone takes no time by the square of a bigint's length", () => {
+Deno.test("decodeClone does not take quadratic time for a long bigint", () => {
   for (const value of [2n ** 20_000n, 10n ** 998n, 10n ** 999n, 5n, 0n]) {
     for (const signed of [value, -value]) {
       assertEquals(decodeClone(encodeClone(signed, "x").body, []), signed);
@@ -220,7 +220,7 @@ Deno.test("decodePickle does not copy the same keywords again and again", () => 
   assertThrows(() => decodePickle(bytes), SerializationError, "again and again");
 });
 
-Deno.test("decodePickle refuses places in its memo that no pickle of that size needs: they can collide", () => {
+Deno.test("decodePickle rejects memo indexes too large for the pickle's size, which could collide", () => {
   assertEquals(decodePickle(pickle("K\x07r\x01\0\0\0")), 7);
   assertThrows(() => decodePickle(pickle("K\x07r\0\0\0\x10")), SerializationError, "memo");
 });
@@ -235,7 +235,7 @@ Deno.test("decodeError hashes no numbers, and reads the error all the same", () 
   assertEquals(decodeError(error).message, "('x', <object>)");
 });
 
-Deno.test("payloadForPython does not write out what a clone says in few bytes", () => {
+Deno.test("payloadForPython does not expand the repeated references of a clone", () => {
   let key: unknown = 1;
   for (let i = 0; i < 16; i++) key = [key, key];
   const names = Array.from({ length: 100 }, (_, i) => String(i).padEnd(64, "€"));

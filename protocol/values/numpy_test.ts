@@ -72,14 +72,14 @@ Deno.test("typedArrayOf reads memoryviews and arrays of Python by their code", (
   }
 });
 
-Deno.test("typedArrayOf takes an array of one item whatever its stride, and one of none", () => {
+Deno.test("typedArrayOf accepts an array of one item with any stride, and an empty array", () => {
   const one = { ...subHeader("Float64Array", 8), strides: [24] };
   assertEquals(typedArrayOf("numpy.ndarray", one, new Uint8Array(8)), new Float64Array(1));
   const none = { ...subHeader("Float64Array", 0), strides: [24] };
   assertEquals(typedArrayOf("numpy.ndarray", none, new Uint8Array(0)), new Float64Array(0));
 });
 
-Deno.test("typedArrayOf refuses what has no form here, and says what it is", () => {
+Deno.test("typedArrayOf rejects arrays without a JavaScript equivalent, and names their type", () => {
   const good = subHeader("Int32Array", 8);
   const refused: readonly (readonly [type: string, header: unknown, bytes: number, words: string])[] = [
     ["numpy.ndarray", { ...good, dtype: [0, ">i4"] }, 8, '[0,">i4"]'],
@@ -109,7 +109,7 @@ Deno.test("typedArrayOf refuses what has no form here, and says what it is", () 
   }
 });
 
-Deno.test("typedArrayOf takes arrays of no item and of one that Dask calls broadcast", () => {
+Deno.test("typedArrayOf accepts empty and single-item arrays that Dask marks as broadcast", () => {
   for (const length of [0, 1]) {
     const header = { ...subHeader("Float64Array", 8 * length), strides: [0], broadcast_to: [length] };
     assertEquals(typedArrayOf("numpy.ndarray", header, new Uint8Array(8 * length)), new Float64Array(length));

@@ -19,7 +19,7 @@ function inlineOf(value: unknown): Uint8Array {
   return inline;
 }
 
-Deno.test("toInline writes plain data as it is, and other values behind their kind", () => {
+Deno.test("toInline writes plain data as it is, and prefixes other values with their kind", () => {
   assertEquals([...inlineOf([1, null])], [0x92, 1, 0xc0]);
   assertEquals([...inlineOf(Uint16Array.of(258))], [0xc1, 6, 2, 1]);
   assertEquals([...inlineOf(undefined).subarray(0, 2)], [0xc1, 1]);
@@ -44,7 +44,7 @@ Deno.test("deserializeInline gives arrays that share memory with nothing", () =>
   }
 });
 
-Deno.test("toInline leaves out large payloads, and those whose header may say more", () => {
+Deno.test("toInline skips large payloads, and those whose header may have extra fields", () => {
   const { header, frames } = serializeValue(new Float64Array(2));
   const others = [
     serializeValue(new Uint8Array(1025)),
@@ -62,7 +62,7 @@ Deno.test("payloadOfKind gives arrays of one length one header, and refuses unkn
   for (const kind of [-1, 0.5, 14, NaN]) assertThrows(() => headerOf(kind), RangeError, "no kind");
 });
 
-Deno.test("fromInline takes any bytes; damaged ones fail only who reads them, and no task carries them", () => {
+Deno.test("fromInline accepts any bytes; damaged ones fail only when read, and are never inlined in a task", () => {
   fc.assert(
     fc.property(fc.nat(15), fc.uint8Array({ maxLength: 20 }), (kind, bytes) => {
       const inline = Uint8Array.of(0xc1, kind, ...bytes);

@@ -53,7 +53,7 @@ Deno.test("plainFromPython makes objects of dicts with string keys, __proto__ in
   assertEquals(plainFromPython(mixed), new Map<unknown, unknown>([["a", 1], [[1, 2], [3]]]));
 });
 
-Deno.test("plainFromPython keeps what is one object one object, also inside itself", () => {
+Deno.test("plainFromPython preserves object identity and cycles", () => {
   const dict = new Map<unknown, unknown>([[1, "x"]]);
   dict.set(2, dict);
   const record = new Map<string, unknown>([["a", 1]]);
@@ -72,7 +72,7 @@ Deno.test("plainFromPython gives bytes memory of their own", () => {
   assertEquals([own, own.buffer.byteLength], [bytes, 2]);
 });
 
-Deno.test("plainFromPython takes values as deep as 500 levels", () => {
+Deno.test("plainFromPython accepts values as deep as 500 levels", () => {
   const nested = (depth: number): unknown => {
     let value: unknown[] = [];
     for (let i = 0; i < depth; i++) value = [value];
@@ -99,7 +99,7 @@ Deno.test("pythonNameOf names classes, and what a call of one would return", () 
   assertEquals(pythonNameOf(5), "object");
 });
 
-Deno.test("valueForPython takes what Python has, too, and it comes back the same", () => {
+Deno.test("valueForPython round-trips values that have a Python equivalent", () => {
   const large = new Uint8Array(5000).map((_, i) => i);
   const value = {
     nothing: null,
@@ -122,7 +122,7 @@ Deno.test("valueForPython copies records and arrays, so that later changes are n
   assertEquals(plainFromPython(decodePickle(encodePickle(converted))), { row: { n: 1 }, list: [1] });
 });
 
-Deno.test("valueForPython names the place of what Python has not", () => {
+Deno.test("valueForPython names the path of a value that has no Python equivalent", () => {
   const loop: unknown[] = [];
   loop.push(loop);
   const wrong: readonly (readonly [unknown, string])[] = [
@@ -221,7 +221,7 @@ Deno.test("an array is a list for Python, and a tuple where the same one is a ke
   assertEquals([list, set.args, again], [pair, [[new PyTuple(pair)]], pair]);
 });
 
-Deno.test("Python is not told to keep the bytes from which it copies an array", () => {
+Deno.test("The bytes from which Python copies an array are not memoized", () => {
   const pickle = encodePickle(valueForPython(Int8Array.of(1, 2, 3, 0x7f), "value"));
   assertEquals(pickle[pickle.indexOf(0x7f) + 1], 0x74); // TUPLE, and no MEMOIZE
 });

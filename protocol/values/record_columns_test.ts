@@ -3,7 +3,7 @@ import { printedWithNatives } from "../../tests/support/natives.ts";
 import { joinRecords, splitRecords } from "./record_columns.ts";
 
 Deno.test("splitRecords puts numbers into the smallest typed array, and a field with other values into a list", () => {
-  for (const count of [2, 2000]) { // the second has a kind
+  for (const count of [2, 2000]) { // 2000 records get a cached shape
     const record = (i: number) => ({
       byte: i % 2,
       int: -1 - i,
@@ -23,7 +23,7 @@ Deno.test("splitRecords puts numbers into the smallest typed array, and a field 
   }
 });
 
-Deno.test("joinRecords makes wide records that are no dictionaries, and keeps none of their data", async () => {
+Deno.test("joinRecords makes wide records in fast mode, and retains none of their data", async () => {
   const program = `
     import { joinRecords } from "${import.meta.resolve("./record_columns.ts")}";
     import { collectAtOnce } from "${import.meta.resolve("../../internal/v8/garbage.ts")}";

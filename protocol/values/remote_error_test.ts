@@ -36,7 +36,7 @@ Deno.test("decodeError gives name, message, stack and causes of what encodeError
   });
 });
 
-Deno.test("encodeError writes one of Python's builtins with the text, and what it was as an attribute", () => {
+Deno.test("encodeError writes a Python builtin exception, with the original error as an attribute", () => {
   const classOf = (error: unknown): string => {
     const exception = decodePickle(encodeError(error).frames[0] ?? new Uint8Array());
     assert(exception instanceof PyObject && exception.callable instanceof PyGlobal);
@@ -52,7 +52,7 @@ Deno.test("encodeError writes one of Python's builtins with the text, and what i
   assertEquals(classOf("thrown text"), "builtins.RuntimeError(Error: thrown text)");
 });
 
-Deno.test("encodeError picks the class of Python's that is nearest", () => {
+Deno.test("encodeError picks the nearest Python class", () => {
   const pythonClass = {
     NotImplementedError: "NotImplementedError",
     PermissionError: "PermissionError",
@@ -71,7 +71,7 @@ Deno.test("encodeError picks the class of Python's that is nearest", () => {
   }
 });
 
-Deno.test("errorInfo makes do with what a thrown object has, and cuts what is long", () => {
+Deno.test("errorInfo uses whatever fields a thrown object has, and truncates long ones", () => {
   assertEquals(errorInfo({ name: "", message: 5, stack: 5 }), {
     name: "Error",
     message: '{"name":"","message":5,"stack":5}',
@@ -90,7 +90,7 @@ Deno.test("errorInfo makes do with what a thrown object has, and cuts what is lo
   assertEquals(errorInfo({ message: halved }).message, `${"m".repeat(9_999)}\ufffd… (1 characters more)`);
 });
 
-Deno.test("errorInfo tells what is in a thrown value that is no error", () => {
+Deno.test("errorInfo describes the contents of a thrown value that is not an error", () => {
   const cycle: Record<string, unknown> = { id: 5n };
   cycle["self"] = cycle;
   const thrown: readonly (readonly [unknown, string])[] = [
@@ -116,7 +116,7 @@ Deno.test("errorInfo keeps what classes of errors have beside a message", () => 
   assertEquals([fields, errorFields], [undefined, { error: told("last"), suppressed: told("first") }]);
 });
 
-Deno.test("errorInfo ends soon for an error that is in itself many times", () => {
+Deno.test("errorInfo finishes quickly for an error that contains itself many times", () => {
   const error = Object.assign(new AggregateError([]), { a: 1 as unknown, b: 1 as unknown });
   error.a = error.b = error;
   error.errors = new Array(20).fill(error);
@@ -137,7 +137,7 @@ Deno.test("encodeError writes no more than decodeError reads, whatever is inside
   assertEquals(sent.errors?.length, 20);
 });
 
-Deno.test("encodeError takes whatever may be thrown", () => {
+Deno.test("encodeError accepts whatever may be thrown", () => {
   const hostile = Object.defineProperty({}, "message", {
     get() {
       throw new Error("no");
@@ -165,7 +165,7 @@ Deno.test("encodeError takes whatever may be thrown", () => {
   assertEquals(causes, 8);
 });
 
-Deno.test("decodeError gives back the class, the errors and the fields that an error had", () => {
+Deno.test("decodeError restores the class, the errors and the fields that an error had", () => {
   class NetError extends Error {
     code = "EOPEN";
     detail = { at: [new Date(5), new Uint8Array(2000)] };
@@ -229,7 +229,7 @@ Deno.test("errorInfo has the fields that only the class of a QuotaExceededError 
   assertEquals(fields, { code: 22, quota: 5, requested: 9 });
 });
 
-Deno.test("errorInfo keeps some fields and some errors of many", () => {
+Deno.test("errorInfo limits the number of fields and nested errors", () => {
   const fieldsOf = (fields: object) =>
     Object.keys(errorInfo(Object.assign(new Error("m"), fields)).fields ?? {});
   const names = Array.from({ length: 60 }, (_, i) => `field${i}`);
@@ -255,7 +255,7 @@ Deno.test("errorInfo keeps small fields behind large ones as they are", () => {
   }
 });
 
-Deno.test("decodeError takes fields for none that are no fields", () => {
+Deno.test("decodeError ignores malformed fields", () => {
   const fieldsFrom = (fields: unknown): unknown => {
     const state = { javascript: { name: "E", message: "m", fields } };
     return decodeError(encodePickle(new PyObject(new PyGlobal("builtins", "ValueError"), [], state))).fields;
@@ -290,7 +290,7 @@ Deno.test("decodeError reads exceptions of Python's without running anything", (
   assertEquals(decodeError(bytesPayload(encodePickle(evil))).name, "system");
 });
 
-Deno.test("pickleError tells Python of links that ended by Dask's class for that", () => {
+Deno.test("pickleError uses Dask's CommClosedError for closed connections", () => {
   const error = Object.assign(new Error("Link was closed"), { name: "CommClosed" });
   const exception = decodePickle(pickleError(error));
   assert(exception instanceof PyObject && exception.callable instanceof PyGlobal);
@@ -299,7 +299,7 @@ Deno.test("pickleError tells Python of links that ended by Dask's class for that
   assertEquals(decodeError(pickleError(error)).name, "CommClosed");
 });
 
-Deno.test("decodeError says what Python's str() says of an exception", () => {
+Deno.test("decodeError gives the same message as Python's str() of an exception", () => {
   const str = (name: string, ...args: unknown[]): string =>
     decodeError(encodePickle(new PyObject(new PyGlobal("builtins", name), args))).message;
   assertEquals(str("ValueError"), "");
@@ -453,14 +453,14 @@ Deno.test("errorReply has the fields of Dask's error_message", () => {
   assertEquals(errorReply(1, "error")["status"], "error");
 });
 
-Deno.test("exceptionText and tracebackText tell of an error and its causes", () => {
+Deno.test("exceptionText and tracebackText describe an error and its causes", () => {
   const error = new TypeError("a", { cause: new Error("b") });
   assertEquals(exceptionText(error), 'TypeError("a")');
   assertEquals(tracebackText("thrown"), "Error: thrown");
   assert(/^TypeError: a\n[^]*\nCaused by: Error: b\n/.test(tracebackText(error)), tracebackText(error));
 });
 
-Deno.test("setErrorLength says how long messages and stacks are that are sent and read", () => {
+Deno.test("setErrorLength limits the messages and stacks that are sent and read", () => {
   const error = Object.assign(new Error("m".repeat(400_000)), { stack: "s".repeat(900_000) });
   const lengths = () => {
     const { message, stack = "" } = decodeError(encodeError(error));
@@ -484,23 +484,23 @@ function received(attributes: Readonly<Record<string, unknown>>): RemoteErrorInf
   return decodeError(encodePickle(new PyObject(new PyGlobal("builtins", "ValueError"), [], state)));
 }
 
-Deno.test("decodeError takes only texts for names of classes, and only the first five", () => {
+Deno.test("decodeError accepts only strings for names of classes, and only the first five", () => {
   assertEquals(received({ classNames: [1, "A", null, ..."BCDEFG"] }).classNames, [..."ABCDE"]);
 });
 
-Deno.test("decodeError lets no error in a field take the place of what every error has", () => {
+Deno.test("decodeError does not let an error field overwrite a standard property", () => {
   const inner = { name: "Inner", message: "i" };
   const { errorFields } = received({ errorFields: { message: inner, stack: inner, reason: inner } });
   assertEquals(errorFields, { reason: inner });
 });
 
 Deno.test("decodeError does not cut a message again that its sender may have cut", () => {
-  const longest = "x".repeat(10_050); // the limit, and room for the words about what is left out
+  const longest = "x".repeat(10_050); // the limit, plus the truncation note
   assertEquals(received({ message: longest }).message, longest);
   assertMatch(received({ message: `${longest}x` }).message, /x… \(51 characters more\)$/);
 });
 
-Deno.test("errorInfo keeps a cause that is no error up to 100,000 bytes", () => {
+Deno.test("errorInfo keeps a non-error cause of up to 100,000 bytes", () => {
   const around = encodeClone("x".repeat(90_000), "cause").body.length - 90_000;
   const isKept = (bytes: number) =>
     errorInfo(new Error("m", { cause: "x".repeat(bytes - around) })).cause?.thrown !== undefined;

@@ -14,14 +14,14 @@ function refusal(value: unknown): string {
   return assertThrows(() => encodeClone(value, "value"), SerializationError).message;
 }
 
-Deno.test("encodeClone names what is no data by its type and name", () => {
+Deno.test("encodeClone names an unserializable value by its type and name", () => {
   function work(): void {}
   assert(refusal({ work }).includes('"value.work": a function "work" is no data'));
   assert(refusal([() => 1]).includes('"value[0]": a function is no data'));
   assert(refusal(Symbol("s")).includes('"value": a symbol is no data'));
 });
 
-Deno.test("encodeClone names every kind of place", () => {
+Deno.test("encodeClone reports paths through every kind of container", () => {
   const nothing = Symbol("nothing");
   const places: readonly (readonly [unknown, string])[] = [
     [[nothing], "value[0]"],
@@ -70,7 +70,7 @@ Deno.test("encodeClone writes a long array densely, and one of many holes by its
   }
 });
 
-Deno.test("decodeClone gives names of arrays back, of dense and sparse ones", () => {
+Deno.test("decodeClone restores the named properties of dense and sparse arrays", () => {
   const dense = Object.assign([1n, 2], { first: "a", "-1": "b", "01": "c" });
   const sparse = Object.assign([1n], { first: "a" });
   sparse.length = 1000;
@@ -81,7 +81,7 @@ Deno.test("decodeClone gives names of arrays back, of dense and sparse ones", ()
   }
 });
 
-Deno.test("encodeClone takes builtins of another realm, and no class that only says it is one", () => {
+Deno.test("encodeClone accepts builtins of another realm, but not classes that fake their tag", () => {
   const foreign = (source: string): unknown => roundTrip([runInNewContext(source)]);
   assertEquals(foreign("new Map([[1, new Set([2])]])"), [new Map([[1, new Set([2])]])]);
   assertEquals(foreign("new Date(5)"), [new Date(5)]);
@@ -104,7 +104,7 @@ Deno.test("encodeClone takes builtins of another realm, and no class that only s
   }
 });
 
-Deno.test("encodeClone takes whatever is an error, such as a DOMException, and objects without a prototype", () => {
+Deno.test("encodeClone accepts whatever is an error, such as a DOMException, and objects without a prototype", () => {
   const back = roundTrip(new DOMException("stopped", "AbortError")) as Error;
   assert(back instanceof Error);
   assertEquals(back.name, "AbortError");
@@ -190,17 +190,17 @@ Deno.test("decodeClone refuses damaged values, and says what is wrong with them"
   }
 });
 
-Deno.test("decodeClone takes the longest array", () => {
+Deno.test("decodeClone accepts the longest array", () => {
   assertEquals((decodeClone(cloneBody(slot("Sparse", 2 ** 32 - 1, 0)), []) as unknown[]).length, 2 ** 32 - 1);
 });
 
-Deno.test("encodeClone writes the names of rows once, also of kinds that take turns", () => {
+Deno.test("encodeClone writes the field names of rows once, also for alternating shapes", () => {
   const rows = Array.from({ length: 100 }, (_, id) => id % 2 ? { id, born: new Date(0) } : { id, gone: 1n });
   assertEquals(new TextDecoder().decode(encodeClone(rows, "value").body).match(/born|gone/g)?.length, 2);
   assertEquals(roundTrip(rows), rows);
 });
 
-Deno.test("encodeClone keeps objects that get no shape: too many kinds, too many names, odd names", () => {
+Deno.test("encodeClone keeps objects that get no shape: too many shapes, too many names, odd names", () => {
   const names = Array.from({ length: 1100 }, (_, i) => `name ${i}`);
   const kinds = () => [
     { ["x".repeat(65)]: 1, ["__proto__"]: 2, 7: 3 },
@@ -212,7 +212,7 @@ Deno.test("encodeClone keeps objects that get no shape: too many kinds, too many
   assertEquals(JSON.stringify(roundTrip(value)), JSON.stringify(value));
 });
 
-Deno.test("encodeClone bears a getter that encodes, and that changes an array whose length is written", () => {
+Deno.test("encodeClone tolerates a getter that encodes, or that changes an array whose length is written", () => {
   const list = ["a"];
   const first = {
     get inner() {

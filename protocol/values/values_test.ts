@@ -105,14 +105,14 @@ Deno.test("deserializeValue gives arrays a buffer of their own, and large ones t
   assertStrictEquals(large.buffer, payload.frames[0]?.buffer);
 });
 
-Deno.test("deserializeValue gives back any plain data", () => {
+Deno.test("deserializeValue restores any plain data", () => {
   fc.assert(
     fc.property(fc.jsonValue({ stringUnit: "binary" }), (value) => assertEquals(roundTrip(value), value)),
     { seed, numRuns: 300 },
   );
 });
 
-Deno.test("deserializeValue gives back any value that structured clone takes", () => {
+Deno.test("deserializeValue restores any value that structured clone takes", () => {
   const anything = fc.anything({
     withBigInt: true,
     withDate: true,
@@ -129,7 +129,7 @@ Deno.test("deserializeValue gives back any value that structured clone takes", (
   );
 });
 
-Deno.test("deserializeValue gives back what JSON can't say", () => {
+Deno.test("deserializeValue restores values that JSON can't represent", () => {
   const date = new Date(86400000.5);
   const invalid = roundTrip(new Date(NaN)) as Date;
   assert(Number.isNaN(invalid.getTime()));
@@ -157,7 +157,7 @@ Deno.test("deserializeValue gives back what JSON can't say", () => {
   }
 });
 
-Deno.test("deserializeValue gives holes, names of arrays and sparse arrays back", () => {
+Deno.test("deserializeValue restores holes, named array properties and sparse arrays", () => {
   const holes = [1, , undefined, , 4];
   const back = roundTrip(holes) as unknown[];
   assertEquals(Object.keys(back), ["0", "2", "4"]);
@@ -263,7 +263,7 @@ Deno.test("deserializeValue gives errors back with class, stack, cause and error
   assert(many instanceof AggregateError && many.errors[0] instanceof SyntaxError);
 });
 
-Deno.test("serializeValue takes values of any depth", () => {
+Deno.test("serializeValue accepts values of any depth", () => {
   let deep: unknown = new Date(3);
   for (let i = 0; i < 50_000; i++) deep = [deep];
   let back = roundTrip(deep);
@@ -271,7 +271,7 @@ Deno.test("serializeValue takes values of any depth", () => {
   assertEquals(back, new Date(3));
 });
 
-Deno.test("serializeValue names the place of what is no data", () => {
+Deno.test("serializeValue names the path of an unserializable value", () => {
   class Registry {
     size = 1;
   }
@@ -398,7 +398,7 @@ Deno.test("deserializeValue refuses unknown families and damaged payloads", () =
   }
 });
 
-Deno.test("decodeClone never fails but with its own error, whatever was changed in the bytes", () => {
+Deno.test("decodeClone throws only its own errors, whatever was changed in the bytes", () => {
   const value = {
     a: [1, , new Date(1)],
     m: new Map([[1n, new Set(["x"])]]),

@@ -2,7 +2,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import { parseActorExecute } from "./actors.ts";
 import { MessageError } from "../types/common.ts";
 
-Deno.test("parseActorExecute takes a number of bytes for the results, or none", () => {
+Deno.test("parseActorExecute accepts an optional byte limit for the results", () => {
   const parse = (result_bytes: unknown) =>
     parseActorExecute({ op: "actor_execute", actor: "a", calls: [], result_bytes });
   assertEquals([5, null, undefined].map((given) => parse(given).result_bytes), [5, undefined, undefined]);

@@ -11,7 +11,7 @@ const FEEDS = new Map(
   ]),
 );
 
-Deno.test("parseFeed knows Dask's progress bars by their pickles, with their keys", () => {
+Deno.test("parseFeed recognizes Dask's progress bars by their pickles, and reads their keys", () => {
   const keys = new Set(["x", canonicalKey(["y", 1]) as Key]);
   for (
     const [id, by, complete] of [["one", null, false], ["prefix", "prefix", true], ["spans", "spans", false]]
@@ -22,12 +22,12 @@ Deno.test("parseFeed knows Dask's progress bars by their pickles, with their key
   }
 });
 
-Deno.test("parseFeed knows Dask's streams of events by their names", () => {
+Deno.test("parseFeed recognizes Dask's event streams by their names", () => {
   assertEquals(FEEDS.get("events"), { op: "feed", setup: { kind: "events" }, interval: 0.5 });
   assertEquals(FEEDS.get("counts"), { op: "feed", setup: { kind: "counts" }, interval: 0.02 });
 });
 
-Deno.test("parseFeed says in words what this scheduler can't run", () => {
+Deno.test("parseFeed explains which functions this scheduler can't run", () => {
   const refusal = (message: RawMessage) => {
     const { setup } = parseFeed(message);
     return setup.kind === "refused" ? setup.reason : "";
@@ -40,7 +40,7 @@ Deno.test("parseFeed says in words what this scheduler can't run", () => {
   assertMatch(refusal({ op: "feed", setup: list }), /and not this function/);
 });
 
-/** A request of a progress bar. Both texts are opcodes with their data, a byte for each character. */
+/** Builds a progress bar's request. Both strings hold opcodes and their data, one byte per character. */
 function progressBar(keys: string, module = text("distributed.diagnostics.progressbar")): RawMessage {
   const code = `N${text("keys")}\x85N\x86R`;
   const slots = `}(${text("__module__")}${module}${text("__qualname__")}` +
@@ -60,21 +60,21 @@ function times(count: number, opcodes: (i: number) => string): string {
   return Array.from({ length: count }, (_, i) => opcodes(i)).join("");
 }
 
-Deno.test("parseFeed takes many keys that share a name, as Python pickles them", () => {
+Deno.test("parseFeed accepts many keys that share a name, as Python pickles them", () => {
   const { setup } = parseFeed(
     progressBar(`${text("n".repeat(300))}\x940${times(50_000, (i) => `h\0${integer(i)}\x86`)}`),
   );
   assertEquals(setup.kind === "progress" && setup.keys.length, 50_000);
 });
 
-Deno.test("parseFeed takes many keys that are numbers as text, such as dates", () => {
+Deno.test("parseFeed accepts many keys that are numeric strings, such as dates", () => {
   const keys = Array.from({ length: 2000 }, (_, i) => String(20_000_000 + i));
   const { setup } = parseFeed(progressBar(keys.map(text).join("")));
   assertEquals<unknown>(setup.kind === "progress" && setup.keys, keys);
 });
 
-Deno.test("parseFeed works by the bytes of a pickle, not by what they say: observers send them", async (t) => {
-  // Each step makes a tuple or list that has the one before twice.
+Deno.test("parseFeed does work proportional to the size of a pickle, because observers can send one", async (t) => {
+  // Each step makes a tuple or list that contains the previous one twice.
   const tuples = `${text("x")}${"2\x86".repeat(60)}`;
   const lists = `${text("x")}${times(60, () => "q\x000(h\0h\0l")}`;
   const cases = {

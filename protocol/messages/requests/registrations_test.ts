@@ -3,7 +3,7 @@ import { MessageError } from "../types/common.ts";
 import { SCHEDULER_OPERATIONS as S } from "./scheduler_operations.ts";
 import { WORKER_OPERATIONS as W } from "./worker_operations.ts";
 
-Deno.test("Refusals of registrations read as the first message that was waited for", () => {
+Deno.test("A refused registration has the form of the first message that the peer expects", () => {
   const client = S["register-client"];
   assertEquals(client.reply(client.refusal("no")), [{ op: "stream-start", error: "no" }]);
   const worker = S["register-worker"];
@@ -13,7 +13,7 @@ Deno.test("Refusals of registrations read as the first message that was waited f
   assertEquals(nanny.reply(nanny.refusal("no")), { status: "error", message: "no", "nanny-plugins": {} });
 });
 
-Deno.test("register-worker tells names that are numbers from their texts, as Python does", () => {
+Deno.test("register-worker distinguishes numeric names from strings, as Python does", () => {
   const message = {
     op: "register-worker",
     address: "a",
@@ -30,7 +30,7 @@ Deno.test("register-worker tells names that are numbers from their texts, as Pyt
   ]]);
 });
 
-Deno.test("No client registers under a name that stands for what keeps tasks without a client", () => {
+Deno.test("A client can't register under a name that the scheduler reserves for holding tasks", () => {
   const register = (client: string) =>
     S["register-client"].request({ op: "register-client", client, versions: {} });
   for (const name of ["fire-and-forget", "published-x", "queue-x", "variable-x"]) {

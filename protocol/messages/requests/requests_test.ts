@@ -1,4 +1,4 @@
-// Each request of each role: how its fields are read at the serving end, and its reply at the asking end.
+// Tests each request of each role: how the server parses its fields, and how the caller parses the reply.
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { Pickled } from "../../msgpack/serialized.ts";
 import { serializeValue } from "../../values/values.ts";
@@ -40,7 +40,7 @@ const W = WORKER_OPERATIONS;
 const VALUE = serializeValue(1);
 const PICKLE = Uint8Array.of(0x80, 4, 0x4e, 0x2e);
 
-/** What only some operations have. */
+/** Fields that only some operations have. */
 const VALUES = kind([...same({ x: VALUE }, {}), [new Map([["x", VALUE]]), { x: VALUE }]], [
   ABSENT,
   null,
@@ -66,17 +66,17 @@ const TOPICS = kind([...same(["t", "u"], new Array(1000).fill("t")), ["t", ["t"]
   new Array(1001).fill("t"),
 ]);
 const SHARED = { name: KEY, timeout: SECONDS, key: or(null, KEY), data: ANYTHING };
-/** Who can run a plugin. */
+/** The runtime of a plugin. */
 const RUNTIME = kind([["deno", "deno"], ["python", "python"], [ABSENT, "python"], [5, "python"]]);
 const PLUGIN = kind([[PICKLE, PICKLE], [new Pickled({ "pickled-obj": PICKLE }, []), PICKLE]], [
   ABSENT,
   "text",
   new Pickled({}, []),
 ]);
-/** Seconds until a restart is given up; null: never. */
+/** Timeout of a restart in seconds; null for no limit. */
 const PATIENCE = kind([...same(1.5, 0, null), [-1, 0], [Infinity, null], [ABSENT, 30]], ["1", NaN]);
 const ON_ERROR = or("raise", kind(same("raise", "return", "return_pickle", "ignore"), ["shrug", 1]));
-/** A request that is passed on. */
+/** A request that is forwarded to workers. */
 const REQUEST = kind(same({ op: "identity", more: 1 }), [ABSENT, null, {}, { op: 1 }]);
 const EXCLUDE = kind([...same(["tasks"]), [new Set(["tasks", 1]), ["tasks"]], [ABSENT, []]]);
 const NULLABLE = or(null, NUMBER);
@@ -99,7 +99,7 @@ const UNSUPPORTED = kind([[ABSENT, ABSENT], [null, ABSENT]], ["x"]);
 const NOTHING = kind([["whatever", null]]);
 const ADDED = kind(same({ status: "OK" }, { status: "error", exception: VALUE }), [null, {}, "OK"]);
 const UNREAD = kind(same({ a: 1 }, "text", null));
-/** What variables and queues hold. */
+/** The contents of variables and queues. */
 const RECORDS = [{ type: "msgpack", value: null }, { type: "Future", value: "x", state: "memory" }] as const;
 const NO_RECORDS = [null, "x", {}, { type: "Future", value: null }];
 const TRUTH = kind([...same(true, false), ["true", false]]);
@@ -279,7 +279,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   who_has: [{ keys: or(null, KEYS) }, HOLDERS_BY_KEY],
   has_what: [{ workers: NAMES }, KEYS_BY_WORKER],
 
-  // Questions
+  // Queries
   identity: [
     { n_workers: or(ABSENT, NUMBER) },
     kind(same({ type: "Scheduler", workers: {} }), [null, {}, { type: "Worker", workers: {} }, {
@@ -316,7 +316,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   adaptive_target: [{ target_duration: SECONDS }, COUNT],
   dump_state: [{ exclude: EXCLUDE }, kind(same({ tasks: {} }), [null, []])],
 
-  // What watches a cluster for a while
+  // Diagnostics
   get_task_stream: [
     { start: MOMENT, stop: MOMENT, count: NULLABLE, start_index: NULLABLE, stop_index: NULLABLE },
     kind([...same([{ key: "x", nbytes: 1 }], []), [[{ key: ["x", 0] }], [{ key: X0 }]]], [null, [1], [{}]]),
@@ -356,14 +356,14 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
     kind(same({ type: "Scheduler", workers: {} }), [null, { type: "Scheduler" }]),
   ],
 
-  // What Dask has, and programs have no use for
+  // Dask's operations that user code does not need
   connection_stream: [{}, NOTHING],
   echo: [{ data: ANYTHING }, UNREAD],
   add_keys: [{ worker: NAME, keys: KEYS }, TEXT],
   performance_report: [{}, NOTHING],
   run_function: [{}, NOTHING],
 
-  // What tasks and clients coordinate with
+  // Coordination
   semaphore_register: [{ name: KEY, max_leases: WHOLE, lease_timeout: SECONDS }, kind([[3, 3], ["x", null]])],
   semaphore_acquire: [{ name: KEY, lease_id: NAME, timeout: SECONDS }, TRUTH],
   semaphore_release: [{ name: KEY, lease_id: NAME }, NOTHING],
@@ -409,7 +409,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   log_event: [{ topic: TOPICS, msg: ANYTHING }, NOTHING],
   events: [{ topic: or(null, NAME) }, UNREAD],
 
-  // What changes where tasks and results are
+  // Placement of tasks and results
   replicate: [{ keys: KEYS, n: NULLABLE, workers: NAMES, delete: flag(true) }, UNREAD],
   rebalance: [{ keys: or(null, KEYS), workers: NAMES }, UNREAD],
   amm_handler: [{ method: kind(same("start", "stop", "run_once", "running"), [ABSENT, "end"]) }, UNREAD],
@@ -426,7 +426,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   shuffle_restrict_task: [{ id: NAME, run_id: NUMBER, key: KEY, worker: NAME }, UNREAD],
   shuffle_barrier: [{ id: NAME, run_id: NUMBER, consistent: flag(true) }, NOTHING],
 
-  // What workers and nannies are asked for
+  // Fan-out requests to workers and nannies
   broadcast: [{ msg: REQUEST, workers: NAMES, hosts: NAMES, nanny: flag(false), on_error: ON_ERROR }, UNREAD],
   proxy: [{ msg: REQUEST, worker: NAME }, UNREAD],
   versions: [{ packages: EXCLUDE }, UNREAD],
@@ -532,7 +532,7 @@ const WORKER: Rows<typeof WORKER_OPERATIONS> = {
   free_keys: [{ keys: KEYS }, NOTHING],
 };
 
-/** What a nanny has time for, and why. */
+/** The timeout and reason of a request to a nanny. */
 const control = (op: string) => ({ timeout: PATIENCE, reason: orElse(`nanny-${op}`, NAME) });
 
 /** Requests to a nanny. */
@@ -562,7 +562,7 @@ for (const [role, table, rows] of ROLES) {
     const row = (table as OperationTable)[op];
     if (row === undefined || isLacking(row)) throw new Error(`A ${role} has no operation ${op}`);
 
-    Deno.test(`${op} of a ${role} takes its fields, and keeps no others`, () => {
+    Deno.test(`${op} of a ${role} parses its fields, and keeps no others`, () => {
       assertFields(op, fields, (message) => row.request({ ...message, surplus: 1 }));
     });
 
@@ -575,7 +575,7 @@ for (const [role, table, rows] of ROLES) {
   }
 }
 
-Deno.test("Requests say which of many values is wrong", () => {
+Deno.test("Request parsers name which of many values is invalid", () => {
   const data = { x: VALUE, y: 1 };
   const where = { op: "update_data", who_has: { x: [], y: [] }, nbytes: { x: 1, y: "1" }, client: "c" };
   const cases: readonly (readonly [request: () => unknown, said: string])[] = [

@@ -10,7 +10,7 @@ import { canonicalKey } from "../../msgpack/keys.ts";
 import type { RawMessage } from "../types/common.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
-Deno.test("awaitedKeys: what a client waits for after a message", () => {
+Deno.test("awaitedKeys returns the keys that a client waits for after a message", () => {
   const awaited = (message: RawMessage) =>
     awaitedKeys(parseClientStreamMessage(message) as ClientStreamMessage);
   const keys = ["x", "y"];

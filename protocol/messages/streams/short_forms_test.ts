@@ -73,7 +73,7 @@ const SHORT = [
   { ...report, result },
   released,
 ];
-/** Messages with more than their short form can hold. */
+/** Messages with fields that their compact form can't represent. */
 const LONG = [
   { ...task, inputs: undefined, who_has: { a: [PEER] }, nbytes: { a: 8 } },
   { ...task, actor: true },
@@ -87,7 +87,7 @@ const LONG = [
   { op: "key-in-memory", key: KEY },
 ];
 
-/** A message as its parser returns it, without fields that are not there. */
+/** Returns a message as its parser returns it, without undefined fields. */
 function parsed(message: unknown): unknown {
   const row = STREAMS[(message as { op: string }).op];
   assert(row !== undefined && !isLacking(row));
@@ -101,7 +101,7 @@ function parsed(message: unknown): unknown {
   return Object.fromEntries(fields);
 }
 
-Deno.test("Messages mean the same in their short form, and are less than half as long", () => {
+Deno.test("Messages mean the same in their compact form, and are less than half as long", () => {
   for (const message of SHORT) {
     const [short, long] = [{ forms: SHORT_FORMS }, {}].map((options) => encodeMessage([message], options));
     const read = decodeMessage(short ?? [], LIMITS) as readonly unknown[];
@@ -134,21 +134,21 @@ Deno.test("A task whose inputs are not keys with sizes and holders is refused", 
   }
 });
 
-Deno.test("A message is written without what the one before it had, too", () => {
+Deno.test("A compact form omits the fields that equal those of the previous message", () => {
   const tasks = Array.from({ length: 9 }, (_, i) => ({ ...task, key: `k${i}` as Key, run_id: i }));
   const nbytes = (messages: readonly unknown[]) =>
     encodeMessage(messages, { forms: SHORT_FORMS })[0]?.length ?? 0;
   assert(nbytes(tasks) - nbytes(tasks.slice(1)) < 20);
   const large = { ...task, stimulus_id: "t", annotations: { any: new Array(SHORT_FORM_VALUES).fill(0) } };
   const messages = [...SHORT, ...tasks, large, ...LONG, { ...task, stimulus_id: "t" }, ...SHORT.toReversed()];
-  for (let i = 0; i < 2; i++) { // nothing is left of an earlier list
+  for (let i = 0; i < 2; i++) { // no state carries over from an earlier batch
     const read = decodeMessage(encodeMessage(messages, { forms: SHORT_FORMS }), LIMITS) as readonly unknown[];
     const long = decodeMessage(encodeMessage(messages)) as readonly unknown[];
     assertEquals(read.map(parsed), long.map(parsed));
   }
 });
 
-Deno.test("A message can have fewer bytes than values, if most are those of the one before", () => {
+Deno.test("A message can have fewer bytes than values, if most repeat the previous message", () => {
   for (const message of SHORT) {
     const messages = [message, { ...message, key: "a" }];
     const read = decodeMessage(encodeMessage(messages, { forms: SHORT_FORMS }), LIMITS) as readonly unknown[];
@@ -157,13 +157,13 @@ Deno.test("A message can have fewer bytes than values, if most are those of the 
   }
 });
 
-Deno.test("Messages with more than their short form can hold are written as maps", () => {
+Deno.test("Messages that don't fit their compact form are written as maps", () => {
   for (const message of LONG) {
     assertEquals(encodeMessage([message], { forms: SHORT_FORMS }), encodeMessage([message]));
   }
 });
 
-Deno.test("Messages with more values than their readers allow in a short form are written as maps", () => {
+Deno.test("Messages with more values than their readers allow in a compact form are written as maps", () => {
   const names = Array.from({ length: 50 }, (_, i) => `k${i}`);
   const workers = (count: number) => new Array<Address>(count).fill(PEER);
   const large = [
@@ -184,7 +184,7 @@ Deno.test("Messages with more values than their readers allow in a short form ar
   }
 });
 
-Deno.test("A short form counts as many values as its reader does", () => {
+Deno.test("The writer and the reader of a compact form count the same number of values", () => {
   for (const message of SHORT) {
     const values = (most: number) =>
       encodeMessage([message], { forms: SHORT_FORMS, limits: { ...UNLIMITED, values: most } });
@@ -201,7 +201,7 @@ Deno.test("A short form counts as many values as its reader does", () => {
   }
 });
 
-Deno.test("Short forms of strangers, unknown ones, and those with much in them are refused", () => {
+Deno.test("Compact forms are rejected if they were not negotiated, are unknown, or are too large", () => {
   const [body] = encodeMessage([task], { forms: SHORT_FORMS });
   assert(body !== undefined);
   assertThrows(() => decodeMessage([body]), MsgpackError, "begins no value");
@@ -223,21 +223,21 @@ Deno.test("Short forms of strangers, unknown ones, and those with much in them a
   assertThrows(() => decodeMessage([much], LIMITS), MsgpackError, `more than ${SHORT_FORM_VALUES} values`);
 });
 
-Deno.test("A short form within another is refused: repeated values would double with each", () => {
+Deno.test("A compact form within another is refused: repeated values would double with each", () => {
   const start = [SHORT_FORM, 3, 0, 0, 0xc0];
   const again = [SHORT_FORM, 3, 0, 1, 0xc0];
   const nested = Uint8Array.of(0x92, ...start, 0x90, ...start, 0x92, ...again, ...again);
   assertThrows(() => decodeMessage([nested], LIMITS), MsgpackError, "no message of a list");
 });
 
-Deno.test("A message repeats nothing from another one, also if that could not be read", () => {
+Deno.test("A message never repeats fields from another batch, even after a decoding error", () => {
   const secret = [0x92, SHORT_FORM, 3, 0, 0, 0xc0, 0xa1, 0x78, SHORT_FORM, 99];
   assertThrows(() => decodeMessage([Uint8Array.from(secret)], LIMITS), MsgpackError, "no short form 99");
   const read = decodeMessage([Uint8Array.of(0x91, SHORT_FORM, 3, 0, 1, 0xc0)], LIMITS);
   assertEquals(read, [{ op: "release-worker-data", key: null, stimulus_id: undefined }]);
 });
 
-Deno.test("Short forms in large lists are read in slices, and repeat values from earlier slices", () => {
+Deno.test("Compact forms in large lists are read in slices, and repeat values from earlier slices", () => {
   const messages = Array.from({ length: 9000 }, (_, i) => i % 3 === 0 ? LONG[0] : { ...task, run_id: i });
   const reading = decodeMessageInSlices(encodeMessage(messages, { forms: SHORT_FORMS }), LIMITS);
   let slices = 1;

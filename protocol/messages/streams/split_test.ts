@@ -18,7 +18,7 @@ function smallest<Message extends { readonly op: string }>(table: StreamTable, m
   return parts.length === 0 ? [message] : parts.flatMap((part) => smallest(table, part));
 }
 
-Deno.test("splitMessage keeps the tasks of a graph in order, behind its functions", () => {
+Deno.test("splitMessage keeps the tasks of a graph in order, after its functions", () => {
   const graph = {
     op: "update-graph",
     groups: [
@@ -52,7 +52,7 @@ Deno.test("splitMessage puts no task before its input, however often parts are c
   assertEquals(rows.map(([key]): string => key), keys);
 });
 
-Deno.test("splitMessage cuts lists and maps, down to one item", () => {
+Deno.test("splitMessage splits lists and maps, down to one item", () => {
   const keys = ["a", "b", "__proto__", "d", "e"];
   const cancel = { op: "cancel-keys", keys, force: true, reason: "r", msg: null };
   assertEquals(smallest(CLIENT_STREAM, cancel), keys.map((key) => ({ ...cancel, keys: [key] })));
@@ -81,13 +81,13 @@ Deno.test("splitMessage makes parts as large as they can be", () => {
   }
 });
 
-Deno.test("splitMessage leaves out the pauses between parts of a large graph", () => {
+Deno.test("splitMessage omits the yield points between parts of a large graph", () => {
   const tasks = Array.from({ length: 10_001 }, (_, i) => row(`k${i}`));
   const graph = { op: "update-graph", groups: [{ function: hash("f"), tasks }], functions: [] };
   assertEquals(splitMessage(CLIENT_STREAM, graph).map(({ groups }) => groups[0]?.tasks.length), [10_000, 1]);
 });
 
-Deno.test("splitMessage shortens the error of a task once, and has nothing for what is small", () => {
+Deno.test("splitMessage shortens a task's error once, and returns nothing for small messages", () => {
   const long = Object.assign(new RangeError("x".repeat(9000)), { stack: "y".repeat(9000) });
   const about = { op: "task-erred", key: "a", exception_text: "RangeError" };
   const erred = { ...about, exception: encodeError(long), traceback: "long", traceback_text: "long" };
@@ -108,7 +108,7 @@ Deno.test("splitMessage shortens the error of a task once, and has nothing for w
   }
 });
 
-Deno.test("splitMap cuts only large graphs whose tasks take no results", () => {
+Deno.test("splitMap splits only large graphs of independent tasks", () => {
   const rows = Array.from({ length: 4001 }, (_, i) => row(`k${i}`));
   const partsOf = (tasks: readonly unknown[]) => {
     const graph = { op: "update-graph", groups: [{ function: "f", tasks }], functions: [], number: 7 };

@@ -16,7 +16,7 @@ Deno.test("hostOf returns the host of addresses of all kinds", () => {
   assertEquals(withoutScheme("h:1"), "h:1");
 });
 
-Deno.test("looksLikeAddress tells names from what could be the address of a worker", () => {
+Deno.test("looksLikeAddress distinguishes names from possible worker addresses", () => {
   const addresses = [
     "tls://anything",
     "10.0.0.7",
@@ -70,7 +70,7 @@ Deno.test("looksLikeAddress tells names from what could be the address of a work
   }
 });
 
-Deno.test("isAddressOf takes an address, what is behind its scheme, and its host", () => {
+Deno.test("isAddressOf matches an address, the address without its scheme, and its host", () => {
   const address = "tls://[FE80::1]:9000";
   for (const name of [address, "tcp://[fe80::1]:9000", "[fe80::1]:9000", "fe80::1"]) {
     assertEquals(isAddressOf(name, address), true, name);

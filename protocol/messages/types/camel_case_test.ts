@@ -3,7 +3,7 @@ import { type CamelCased, camelCased } from "./camel_case.ts";
 import type { Address } from "./common.ts";
 import type { CertificateFacts, SchedulerIdentity } from "./facts.ts";
 
-Deno.test("camelCased renames the fields of an identity, and leaves names that are data", () => {
+Deno.test("camelCased renames the fields of an identity, but not the keys of maps", () => {
   const address = "tls://my_host:1" as Address;
   const certificate: CertificateFacts = {
     name: "a_b",

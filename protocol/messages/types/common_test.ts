@@ -20,7 +20,7 @@ import {
   type RawMessage,
 } from "./common.ts";
 
-Deno.test("check functions say which field of which message is wrong, what was wanted, and what came", () => {
+Deno.test("check functions name the message, the field, the expected type and the actual value", () => {
   const long = "x".repeat(1001);
   const cases: readonly (readonly [(message: RawMessage, field: string) => unknown, unknown, string])[] = [
     [checkString, 1, "must be a string, got 1"],
@@ -48,13 +48,13 @@ Deno.test("check functions say which field of which message is wrong, what was w
   assertEquals(message, `Cannot handle "test": field "status" must be the status of a worker, got "tired"`);
 });
 
-Deno.test("checkNames names each worker once, as receivers do something for each", () => {
+Deno.test("checkNames removes duplicate workers", () => {
   const names = (workers: unknown) => checkNames({ op: "x", workers }, "workers");
-  assertEquals(names(Array(9000).fill(["a", 7, "7"]).flat()), ["a", "\u00017", "7"]); // two in Python
+  assertEquals(names(Array(9000).fill(["a", 7, "7"]).flat()), ["a", "\u00017", "7"]); // 7 and "7" differ
   assertEquals([names("a"), names(null), names(new Set(["b"]))], [["a"], null, ["b"]]);
 });
 
-Deno.test("optionalSeconds takes numbers and durations, and nothing that is no time", () => {
+Deno.test("optionalSeconds accepts numbers and durations, and rejects other values", () => {
   const seconds = (timeout: unknown) => optionalSeconds({ op: "x", timeout }, "timeout");
   assertEquals([null, undefined, 3, "250 ms", -1, Infinity].map(seconds), [
     null,

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { covers, type Grant, grantText, includes } from "./grant.ts";
 
-Deno.test("includes: each level of access has the one before", () => {
+Deno.test("includes: each access level includes the lower ones", () => {
   const levels = ["observe", "submit", "administer"] as const;
   for (const [i, has] of levels.entries()) {
     for (const [j, needs] of levels.entries()) assertEquals(includes(has, needs), i >= j, `${has}, ${needs}`);

@@ -17,11 +17,11 @@ Deno.test("keySplit gives what Dask gives for every key that is a string", () =>
   for (const { key, ok } of strings) assertEquals(keySplit(key as string), ok, `key ${String(key)}`);
 });
 
-Deno.test("keySplit takes the name of the function from our keys", () => {
+Deno.test("keySplit accepts the name of the function from our keys", () => {
   assertEquals(keySplit("sumOfSquares-1f3a9b2c-17"), "sumOfSquares");
 });
 
-Deno.test("keySplit takes words of letters alone, and no hashes, for parts of the name", () => {
+Deno.test("keySplit keeps only alphabetic words in the prefix, and no hashes", () => {
   const hash = "0123456789abcdef".repeat(2);
   assertEquals([hash, `${hash}0`, `x${hash}`, `${hash}x`].map(keySplit), [
     "data",

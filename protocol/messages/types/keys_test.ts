@@ -2,19 +2,19 @@ import { assertEquals, assertStrictEquals } from "@std/assert";
 import { keyText, rawKey } from "../../msgpack/keys.ts";
 import { keyedFromWire, keyFromWire, keysFromWire } from "./keys.ts";
 
-Deno.test("keyFromWire takes strings as they are", () => {
+Deno.test("keyFromWire returns strings unchanged", () => {
   for (const key of ["x", "", "('x', 1)", "__proto__", "k".repeat(10_000)]) {
     assertStrictEquals(keyFromWire(key), key);
   }
 });
 
-Deno.test("keyFromWire refuses what Dask has no keys of, and what is too long", () => {
+Deno.test("keyFromWire rejects types that are not keys in Dask, and overlong keys", () => {
   for (const value of [null, undefined, {}, [null], "k".repeat(10_001), ["k".repeat(10_001)]]) {
     assertEquals(keyFromWire(value), undefined);
   }
 });
 
-Deno.test("A text that looks like the form of another key stays the text that it is", () => {
+Deno.test("A string that looks like the canonical form of another key stays a string", () => {
   const text = "\u0001[1]";
   const key = keyFromWire(text) ?? "";
   assertEquals([key === text, rawKey(key)], [false, text]);

@@ -47,7 +47,7 @@ Deno.test("metricsOf leaves out each known metric that has another type", () => 
   }
 });
 
-Deno.test("numbersOf and textsOf have room for 4096 characters; a number counts as eight", () => {
+Deno.test("numbersOf and textsOf keep at most 4096 characters; a number counts as eight", () => {
   const numbers = Object.fromEntries(
     Array.from({ length: 300 }, (_, i) => [`number${100 + i}`.slice(-8), i]),
   );
@@ -58,7 +58,7 @@ Deno.test("numbersOf and textsOf have room for 4096 characters; a number counts 
   assertEquals(numbersOf(JSON.parse('{"__proto__": 1, "a": 2}')), { a: 2 });
 });
 
-Deno.test("metricsOf keeps nothing nested, and little of what it does not know", () => {
+Deno.test("metricsOf drops nested values, and limits unknown metrics", () => {
   const deep = nested(500);
   const odd = { ...BANDWIDTH, workers: deep, total: deep };
   const kept = metrics({
@@ -83,20 +83,20 @@ Deno.test("metricsOf keeps nothing nested, and little of what it does not know",
   assertEquals(metrics({ long: "x".repeat(5000), short: "y" }), { bandwidth: BANDWIDTH, short: "y" });
 });
 
-Deno.test("metricsOf refuses what are no metrics", () => {
+Deno.test("metricsOf rejects malformed metrics", () => {
   for (const value of [undefined, 5, [1], {}, { bandwidth: 5 }]) {
     assertThrows(() => metricsOf({ op: "x", metrics: value }), MessageError, "metrics");
   }
 });
 
-Deno.test("numbersOf and textsOf leave out other types, and take what is no map for an empty one", () => {
+Deno.test("numbersOf and textsOf omit other types, and treat a non-map as empty", () => {
   const mixed = { a: 1, b: "x", c: null, d: [1], e: Infinity, f: { g: 1 } };
   assertEquals(numbersOf(mixed), { a: 1 });
   assertEquals(textsOf(mixed), { b: "x", c: null });
   assertEquals([numbersOf(5), textsOf(new Map([["a", "b"]]))], [{}, {}]);
 });
 
-Deno.test("Registrations keep little of what a peer says about itself, and take no endless names", () => {
+Deno.test("Registrations limit the size of a peer's description, and reject overlong names", () => {
   const long = "x".repeat(NAME_MAX + 1);
   const junk = Object.fromEntries(Array.from({ length: 1000 }, (_, i) => [`k${i}`, nested(50)]));
   const client = SCHEDULER_OPERATIONS["register-client"];

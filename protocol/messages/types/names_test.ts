@@ -13,7 +13,7 @@ import {
   WORKER_COUNT,
 } from "./names.ts";
 
-Deno.test("KEY takes texts that can be keys, and no others", () => {
+Deno.test("KEY accepts only strings that are valid keys", () => {
   assertEquals(KEY.accepts("x-1"), true);
   for (const value of ["", "\u0001x", "\nx", 1, null, "x".repeat(10_001)]) {
     assertEquals(KEY.accepts(value), false, String(value).slice(0, 9));
@@ -31,7 +31,7 @@ function nested(depth: number): object {
   return depth === 1 ? {} : { a: nested(depth - 1) };
 }
 
-/** What each kind takes, and what it refuses. */
+/** Values that each validator accepts, and values that it rejects. */
 const KINDS: readonly (readonly [kind: Kind, valid: readonly unknown[], wrong: readonly unknown[]])[] = [
   [NAME, ["x", long(200)], ["", long(201), 1]],
   [REASON, ["", long(10_000)], [long(10_001), null]],
@@ -55,7 +55,7 @@ const KINDS: readonly (readonly [kind: Kind, valid: readonly unknown[], wrong: r
   [WORKER_COUNT, [0, 2 ** 32], [-1, 1.5, "1", 2 ** 32 + 1]],
 ];
 
-Deno.test("Kinds of names have limits, and say what they take", () => {
+Deno.test("Name validators enforce their limits, and describe what they accept", () => {
   for (const [{ accepts, wanted }, valid, wrong] of KINDS) {
     assertEquals([valid.every(accepts), wrong.some(accepts)], [true, false], wanted);
   }
@@ -68,7 +68,7 @@ Deno.test("Kinds of names have limits, and say what they take", () => {
   assertEquals(ANY_PLACES.wanted, `a list of 0 to 10000 addresses or names, ${each}`);
 });
 
-Deno.test("OWN_ANNOTATIONS says what is wrong with an object that it does not take", () => {
+Deno.test("OWN_ANNOTATIONS explains why it rejects an object", () => {
   const values = [{ retries: 1 }, { a: "x".repeat(10_000) }, { a: NaN }, 5];
   assertEquals(values.map((value) => OWN_ANNOTATIONS.fault?.(value)), [
     'one with "retries"',

@@ -51,7 +51,7 @@ for (const [name, table] of Object.entries(REQUESTS)) {
       if (isLacking(row)) continue;
       assert(SIZES.includes(row.answer), op);
       assertEquals([typeof row.request, typeof row.reply], ["function", "function"], op);
-      // Who asks for a stream waits for it to begin, and reads no error reply.
+      // The caller of a stream operation expects the stream's first message, not an error reply.
       assertEquals(row.refusal !== undefined, row.answer === "stream", op);
       if (row.isConfirmed !== undefined) assertEquals(row.answer, "counted", op);
       assertEquals(row.isPart !== undefined, row.answer === "parts", op);
@@ -71,7 +71,7 @@ for (const [name, table] of Object.entries(STREAMS)) {
   });
 }
 
-/** Names of operations whose answers are treated differently, by how. */
+/** Names of the operations whose responses get special treatment, by treatment. */
 function treatment(table: OperationTable): Readonly<Record<string, readonly string[]>> {
   const rows = Object.values(table).filter((row): row is Operation => !isLacking(row));
   const those = (isOne: (row: Operation) => boolean) => rows.filter(isOne).map(({ op }) => op).toSorted();
@@ -87,7 +87,7 @@ function treatment(table: OperationTable): Readonly<Record<string, readonly stri
   };
 }
 
-Deno.test("SCHEDULER_OPERATIONS: answers are small and come soon, except these", () => {
+Deno.test("SCHEDULER_OPERATIONS: responses are small and prompt, except these", () => {
   assertEquals(treatment(SCHEDULER_OPERATIONS), {
     question: [
       "dump_state",
@@ -152,7 +152,7 @@ Deno.test("SCHEDULER_OPERATIONS: answers are small and come soon, except these",
   });
 });
 
-Deno.test("WORKER_OPERATIONS: answers are small and come soon, except these", () => {
+Deno.test("WORKER_OPERATIONS: responses are small and prompt, except these", () => {
   assertEquals(treatment(WORKER_OPERATIONS), {
     question: ["call_stack", "get_monitor_info", "identity", "keys", "links", "profile"],
     large: [],
@@ -174,7 +174,7 @@ Deno.test("WORKER_OPERATIONS: answers are small and come soon, except these", ()
   });
 });
 
-Deno.test("NANNY_OPERATIONS: answers are small; those that wait for a worker may come late", () => {
+Deno.test("NANNY_OPERATIONS: responses are small; those that wait for a worker may be slow", () => {
   assertEquals(treatment(NANNY_OPERATIONS), {
     question: ["identity", "links"],
     large: [],
@@ -187,14 +187,14 @@ Deno.test("NANNY_OPERATIONS: answers are small; those that wait for a worker may
   });
 });
 
-Deno.test("isKeepAlive tells the message before a late answer from answers", () => {
+Deno.test("isKeepAlive distinguishes keep-alive messages from responses", () => {
   assertEquals(isKeepAlive(KEEP_ALIVE), true);
   for (const answer of [null, "keep-alive", {}, { op: "close" }, [KEEP_ALIVE]]) {
     assertEquals(isKeepAlive(answer), false);
   }
 });
 
-/** Which tables have what Dask's roles take, by kind. */
+/** The tables that correspond to the handlers of Dask's roles, by kind. */
 const DASK: readonly (readonly [role: string, kind: string, tables: readonly object[]])[] = [
   ["scheduler", "rpc", [SCHEDULER_OPERATIONS]],
   ["worker", "rpc", [WORKER_OPERATIONS]],
@@ -204,20 +204,20 @@ const DASK: readonly (readonly [role: string, kind: string, tables: readonly obj
 ];
 
 for (const [role, kind, tables] of DASK) {
-  Deno.test(`Tables have a row for everything that Dask's ${role} takes: ${kind}`, () => {
+  Deno.test(`Tables have a row for every operation that Dask's ${role} handles: ${kind}`, () => {
     const ops = loadVectors("ops").filter((one) => one["role"] === role && one["kind"] === kind);
     assert(ops.length > 0);
     const missing = ops.filter(({ op }) => !tables.some((table) => Object.hasOwn(table, String(op))));
     assertEquals(missing.map(({ op }) => op), []);
     const known = new Set(ops.map(({ op }) => op));
     for (const row of tables.flatMap((table) => Object.values(table) as OperationTable[string][])) {
-      // What is refused in the form of another role is no operation of this one in Dask either.
+      // Rows that only refuse a request meant for another role don't exist in Dask's role.
       if (isLacking(row) && row.refusal === undefined) assert(known.has(row.op), `${row.op} is not Dask's`);
     }
   });
 }
 
-Deno.test("named gives each row the name that it stands under", () => {
+Deno.test("named copies each row's key into its op", () => {
   const table = named({ a: { access: OBSERVE, parse: unchecked }, ...lacking(["b", "c"]) });
   assertEquals([table.a.op, table.b.op, table.c.op], ["a", "b", "c"]);
   assertEquals([table.a, table.b].map((row) => isLacking(row)), [false, true]);
@@ -231,7 +231,7 @@ Deno.test("mayUse compares a client's level, and a role's name", () => {
   assertEquals(mayUse({ roles: ["worker"] }, watcher), false);
 });
 
-Deno.test("streamParser reads by the row of the operation, and leaves others to its caller", () => {
+Deno.test("streamParser dispatches by operation, and passes unknown ones to its callback", () => {
   const rows = named({
     known: { access: OBSERVE, parse: ({ x }: RawMessage) => ({ x }) },
     ...lacking(["missing"]),
@@ -252,7 +252,7 @@ Deno.test("Parsers of replies say what was expected", () => {
   assertEquals(nothing(), null);
 });
 
-Deno.test("mapOf looks at all values of a map as the decoder makes it", () => {
+Deno.test("mapOf checks all values of a decoded map", () => {
   const isTexts = mapOf(isText);
   assertEquals([{}, { a: "x" }, Object.create(null)].map(isTexts), [true, true, true]);
   const wrong = [null, [], new Map([["a", "x"]]), { a: "x", b: 1 }, "text"];

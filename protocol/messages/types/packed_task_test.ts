@@ -21,14 +21,14 @@ Deno.test("unpackTask reads what packTask wrote, with keys of Python and argumen
   }
 });
 
-Deno.test("unpackTask reads what Python wrote, and gives its reason if it could not", () => {
+Deno.test("unpackTask reads what Python wrote, and reports Python's error if packing failed", () => {
   const args = encodeMsgpack([null]);
   const packed = encodeMsgpack({ source: "(x) => x", arguments: args, references: [[["x", 0], 0]] });
   assertEquals(unpackTask(packed), { body: bodyOfSource("(x) => x"), args, references: [[TUPLE, 0]] });
   assertThrows(() => unpackTask(encodeMsgpack({ error: "no", references: [] })), MessageError, "no");
 });
 
-Deno.test("unpackTask refuses what is no task", () => {
+Deno.test("unpackTask rejects bytes that are not a task", () => {
   const task = { body: Uint8Array.of(1), arguments: Uint8Array.of(0x90), references: [] };
   const odd = [null, [], {}, { ...task, body: "b" }, { ...task, arguments: [1, 2] }, {
     ...task,

@@ -38,7 +38,7 @@ function keysIn(parts: readonly RawMessage[]): string[] {
 
 type CutOf = (message: RawMessage) => Parts | undefined;
 
-/** Messages about many things, with the fields that have them. */
+/** Messages that can be large, with the fields that grow. */
 const CUT: readonly (readonly [cut: CutOf, op: string, fields: readonly string[], areMaps: boolean])[] = [
   [clientStreamParts, "client-releases-functions", ["functions"], false],
   [clientStreamParts, "client-releases-keys", ["keys"], false],
@@ -69,7 +69,7 @@ function messageOf([, op, fields, areMaps]: typeof CUT[number], count: number): 
 
 for (const row of CUT) {
   const [cut, op, fields, areMaps] = row;
-  Deno.test(`${op} is cut into parts that together say the same`, () => {
+  Deno.test(`${op} is split into parts with the same meaning`, () => {
     const whole = messageOf(row, 2 * PART_SIZE + 1);
     const parts = all(cut(whole));
     for (const field of fields) {
@@ -84,7 +84,7 @@ for (const row of CUT) {
   });
 }
 
-Deno.test("Tables cut no other messages but graphs", () => {
+Deno.test("Apart from graphs, the tables split no other messages", () => {
   const rows = [CLIENT_STREAM, CLIENT_REPORTS, WORKER_STREAM, WORKER_COMMANDS].flatMap((table) => {
     return Object.values<Partial<StreamOperation>>(table);
   });
@@ -93,13 +93,13 @@ Deno.test("Tables cut no other messages but graphs", () => {
   assertEquals(clientStreamParts({ op: "heartbeat-client", keys: names(5000) }), undefined);
 });
 
-Deno.test("workerStreamParts cuts sets, which Python sends", () => {
+Deno.test("workerStreamParts splits sets, which Python sends", () => {
   const add = (count: number) => workerStreamParts({ op: "add-keys", keys: new Set(names(count)) });
   assertEquals(add(PART_SIZE), undefined);
   assertEquals(all(add(PART_SIZE + 1)).map(({ keys }) => (keys as unknown[]).length), [PART_SIZE, 1]);
 });
 
-Deno.test("clientStreamParts leaves its number to the last part of a cancellation, and to all of a question", () => {
+Deno.test("clientStreamParts numbers only the last part of cancel-keys, but all parts of other messages", () => {
   const numbers = (op: string, rest = {}) => {
     const parts = all(clientStreamParts({ op, keys: names(2 * PART_SIZE + 1), number: 7, ...rest }));
     return parts.map(({ number, more }) => [number, more]);
@@ -109,7 +109,7 @@ Deno.test("clientStreamParts leaves its number to the last part of a cancellatio
   assertEquals(numbers("client-desires-keys", { more: true }), [[7, true], [7, true], [7, true]]);
 });
 
-Deno.test("clientStreamParts cuts announcements of values with any name, and without a size", () => {
+Deno.test("clientStreamParts splits update-data with arbitrary key names, and with missing sizes", () => {
   const keys = [...names(PART_SIZE), "__proto__", "unknown"];
   const whoHas = Object.fromEntries(keys.map((key) => [key, ["tcp://h:1"]]));
   const nbytes = Object.fromEntries(keys.slice(0, -1).map((key) => [key, 8]));
@@ -118,7 +118,7 @@ Deno.test("clientStreamParts cuts announcements of values with any name, and wit
   assertEquals(Object.entries(last?.["nbytes"] as object), [["__proto__", 8]]);
 });
 
-Deno.test("clientStreamParts cuts graphs with more than PART_SIZE tasks and functions together", () => {
+Deno.test("clientStreamParts splits graphs with more than PART_SIZE tasks and functions together", () => {
   const cut = (tasks: number, functions: number) => {
     const rows = names(tasks).map((key) => [key, ARGS, []]);
     const bodies = names(functions, "f").map((name) => [name, ARGS]);
@@ -134,7 +134,7 @@ Deno.test("clientStreamParts cuts graphs with more than PART_SIZE tasks and func
   assertEquals(bodies, [PART_SIZE, PART_SIZE, 1]);
 });
 
-Deno.test("clientStreamParts pauses after each 10,000 rows that it reads, orders, and looks for others in", () => {
+Deno.test("clientStreamParts yields after every 10,000 rows that it reads, orders or indexes", () => {
   const pauses = (...references: readonly unknown[]) => {
     const tasks = names(20_001).map((key, i) => [key, ARGS, i === 20_000 ? references : []]);
     const parts = [...clientStreamParts(graph([{ function: "f", tasks }])) ?? []];
@@ -147,7 +147,7 @@ Deno.test("clientStreamParts pauses after each 10,000 rows that it reads, orders
   );
 });
 
-Deno.test("clientStreamParts leaves tasks without links in the order of the message", () => {
+Deno.test("clientStreamParts keeps independent tasks in the order of the message", () => {
   const [some, others] = [names(PART_SIZE - 1, "a"), names(PART_SIZE + 1, "b")];
   const [f, g] = [some, others].map((keys) => keys.map((key) => [key, ARGS, []]));
   const parts = all(clientStreamParts(graph([{ function: "f", tasks: f }, { function: "g", tasks: g }])));
@@ -158,14 +158,14 @@ Deno.test("clientStreamParts leaves tasks without links in the order of the mess
   assertEquals(functions, [["f", "g"], ["g"]]);
 });
 
-Deno.test("A task stands directly behind the last one that it needs and that needs none", () => {
+Deno.test("A task is ordered directly after the last root task that it depends on", () => {
   const needs = { a: [], b: [], c: [], ab: ["a", "b"], far: ["ab"], odd: ["elsewhere"], cc: ["c", "c"] };
   const tasks = Object.entries(needs).map(([key, keys]) => [key, ARGS, keys.map((needed) => [needed, 0])]);
   const parts = CLIENT_STREAM["update-graph"].parts(graph([{ function: "f", tasks }]), 1);
   assertEquals(keysIn(all(parts)), ["a", "b", "ab", "far", "c", "cc", "odd"]);
 });
 
-Deno.test("clientStreamParts cuts graphs in the order in which tasks run, functions first", () => {
+Deno.test("clientStreamParts splits graphs in the order in which tasks run, functions first", () => {
   const count = 2 * PART_SIZE;
   const load = names(count, "load").map((key) => [key, ARGS, []]);
   const use = names(count, "use").map((key, i) => [key, ARGS, [[`load${i}`, 0]]]);
@@ -210,7 +210,7 @@ Deno.test("clientStreamParts puts no task before those that it refers to", () =>
   );
 });
 
-Deno.test("clientStreamParts leaves graphs that its parser has to refuse", () => {
+Deno.test("clientStreamParts leaves malformed graphs for the parser to reject", () => {
   const rows = names(PART_SIZE + 1);
   const tasks = rows.map((key) => [key, ARGS, []]);
   assertEquals(clientStreamParts({ op: "update-graph", expr_ser: 1, keys: rows }), undefined);

@@ -9,7 +9,7 @@ import {
   type TaskPermissions,
 } from "./permissions.ts";
 
-Deno.test("permissionsFrom reads texts and records, equal ones alike", () => {
+Deno.test("permissionsFrom parses strings and records, and normalizes equal ones", () => {
   const cases: readonly (readonly [TaskPermissions, string])[] = [
     ["none", "none"],
     [{}, "none"],

@@ -13,6 +13,6 @@ Deno.test("mergeProfiles adds up the samples of the same calls, at every depth",
   assertEquals(mergeProfiles([one, other]), call("root", 10, call("f", 5, call("g", 3)), call("h", 5)));
 });
 
-Deno.test("NO_PROFILE is a root without samples, and what no profiles add up to", () => {
+Deno.test("NO_PROFILE is a root without samples, and the result of merging no profiles", () => {
   assertEquals([NO_PROFILE, mergeProfiles([])], [call("root", 0), call("root", 0)]);
 });

@@ -55,7 +55,7 @@ Deno.test("parseClientStreamMessage reads graphs of Python clients", () => {
   }
 });
 
-/** The key 1 of Python, as all code sees it. */
+/** The canonical form of the Python key 1. */
 function keyOfOne(): string {
   const { keys } = parseClientStreamMessage({ op: "client-releases-keys", keys: [1] }) as unknown as {
     keys: string[];
@@ -63,7 +63,7 @@ function keyOfOne(): string {
   return keys[0] ?? "";
 }
 
-Deno.test("parseClientStreamMessage refuses graphs of Python clients that are none, and says what is wrong", () => {
+Deno.test("parseClientStreamMessage rejects malformed Python graphs, and says what is wrong", () => {
   const cases: readonly (readonly [sent: RawMessage, said: string])[] = [
     [{ expr_ser: 1 }, `"expr_ser" must be serialized`],
     [{ keys: 1 }, `"keys"`],

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { ERRORS_MAX, isRetryPolicy } from "./retry_policy.ts";
 
-Deno.test("isRetryPolicy takes numbers within their limits, and nothing that only compares as one", () => {
+Deno.test("isRetryPolicy accepts numbers within their limits, and nothing that merely coerces to one", () => {
   const policy = { delay: 0, factor: 1, max_delay: 60, jitter: 1 };
   const errors = Array<string>(ERRORS_MAX).fill("TypeError");
   assertEquals([policy, { ...policy, errors }].map(isRetryPolicy), [true, true]);

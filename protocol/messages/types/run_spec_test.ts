@@ -3,20 +3,20 @@ import { Pickled } from "../../msgpack/serialized.ts";
 import { type FunctionHash, MessageError } from "./common.ts";
 import { isNative, parseRunSpec, referencesFromWire, runtimeOf } from "./run_spec.ts";
 
-Deno.test("parseRunSpec takes a task of this package's clients", () => {
+Deno.test("parseRunSpec accepts a task of this package's clients", () => {
   const spec = parseRunSpec(["f", new Uint8Array([0x90]), [["x", 0]]]);
   assertEquals(isNative(spec) ? spec[0] : undefined, "f" as FunctionHash);
   assertEquals(runtimeOf(spec), "deno");
 });
 
-Deno.test("parseRunSpec takes a pickle as it is", () => {
+Deno.test("parseRunSpec accepts a pickle as it is", () => {
   const pickle = new Pickled({ "pickled-obj": new Uint8Array([0x80, 5, 0x2e]) }, []);
   const spec = parseRunSpec(pickle);
   assertStrictEquals(spec, pickle);
   assertEquals([isNative(spec), runtimeOf(spec)], [false, "python"]);
 });
 
-Deno.test("parseRunSpec takes a pickle with large arguments", () => {
+Deno.test("parseRunSpec accepts a pickle with large arguments", () => {
   const pickle = new Pickled({}, new Array(65).fill(new Uint8Array(2 ** 20)));
   assertStrictEquals(parseRunSpec(pickle), pickle);
 });
@@ -27,7 +27,7 @@ Deno.test("parseRunSpec gives references to tuples their canonical keys", () => 
   assertEquals(spec, ["f", args, [["y", 0], ['\u0001["x",0]', 1]]]);
 });
 
-Deno.test("parseRunSpec refuses what is neither", () => {
+Deno.test("parseRunSpec rejects values that are neither a Deno task nor a pickle", () => {
   const args = new Uint8Array();
   const specs = [null, "f", {}, ["f", args], ["f", args, [], 1], [1, args, []], ["f", [], []], [
     "f",
@@ -37,7 +37,7 @@ Deno.test("parseRunSpec refuses what is neither", () => {
   for (const odd of specs) assertThrows(() => parseRunSpec(odd), MessageError, "nor pickled");
 });
 
-Deno.test("referencesFromWire takes lists of keys, each with a path of names and indices", () => {
+Deno.test("referencesFromWire accepts lists of keys, each with a path of names and indices", () => {
   for (const list of [[], [["x", 0]], [["x", 1, "rows", 0], ["y", 2]]]) {
     assertEquals(referencesFromWire(list) as unknown, list);
   }

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { isStopPoints, StopPoint } from "./stop_points.ts";
 
-Deno.test("isStopPoints takes ascending places up to the end of the source, each with a kind", () => {
+Deno.test("isStopPoints accepts ascending offsets up to the end of the source, each with a kind", () => {
   const isValid = (value: unknown) => isStopPoints(value, 10);
   const { inBlock, beforeExpression, afterExpression } = StopPoint;
   const valid = [[], [0, inBlock], [4, beforeExpression, 4, inBlock, 10, afterExpression]];

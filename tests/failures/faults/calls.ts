@@ -43,7 +43,7 @@ export const CALLS: Faults = {
   C4: {
     what: "Values changed on their way in silence, and map took what can't be iterated for an empty list.",
     tests: [
-      ["protocol/values/exact_values_test.ts", "arrays keep holes and properties that are no elements"],
+      ["protocol/values/exact_values_test.ts", "arrays keep holes and named properties"],
       [
         "protocol/values/exact_values_test.ts",
         "an object that occurs twice, or in itself, is one object at the other end",

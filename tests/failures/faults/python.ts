@@ -16,7 +16,7 @@ export const PYTHON: Faults = {
     tests: [
       [
         "protocol/messages/messages_test.ts",
-        "Streams pass over operations that their receiver does not know, as Dask does",
+        "Streams ignore unknown operations",
       ],
       ["tests/interop/peers.ts", "a Python program runs on our scheduler and a Python worker with its nanny"],
     ],

@@ -9,9 +9,12 @@ export const SECURITY: Faults = {
       ["protocol/framing/message_test.ts", "decodeMessage counts the values in headers of payloads"],
       [
         "protocol/framing/message_test.ts",
-        "decodeMessage takes little memory for maps whose keys are numbers as text",
+        "decodeMessage uses little memory for maps whose keys are numeric strings",
       ],
-      ["protocol/values/hostile_values_test.ts", "deserializeValue refuses what says one thing many times"],
+      [
+        "protocol/values/hostile_values_test.ts",
+        "deserializeValue rejects values that expand through repeated references",
+      ],
       ["tests/security/hostile_messages_test.ts", "bear messages that say far more than their bytes"],
     ],
   },
@@ -21,10 +24,10 @@ export const SECURITY: Faults = {
       ["comm/core/message_limits_test.ts", "messageLimitsFor lets observers say little"],
       [
         "protocol/messages/types/metrics_test.ts",
-        "Registrations keep little of what a peer says about itself",
+        "Registrations limit the size of a peer's description",
       ],
       ["tests/security/hostile_messages_test.ts", "keeps nothing of a registration that it does not use"],
-      ["protocol/messages/types/common_test.ts", "checkNames names each worker once"],
+      ["protocol/messages/types/common_test.ts", "checkNames removes duplicate workers"],
       ["scheduler/state/scenarios/readers_test.ts", "SchedulerState lists what a worker has once"],
       ["scheduler/state/scenarios/readers_test.ts", "keeps names that a peer chose to collide as others"],
       ["comm/rpc/turns_test.ts", "handleStream lets others have their turn in the middle of a large message"],
@@ -86,7 +89,7 @@ export const SECURITY: Faults = {
   S8: {
     what: "One worker's metrics, nested 509 deep, kept all clients from asking for the workers.",
     tests: [
-      ["protocol/messages/types/metrics_test.ts", "metricsOf keeps nothing nested"],
+      ["protocol/messages/types/metrics_test.ts", "metricsOf drops nested values"],
       ["tests/security/hostile_messages_test.ts", "A worker's metrics can't keep others from asking"],
     ],
   },
@@ -136,7 +139,7 @@ export const SECURITY: Faults = {
         "printable shows all that can't be seen, or turns the direction of writing",
       ],
       ["cli/status_test.ts", "statusText lets no name of a peer steer the terminal"],
-      ["protocol/messages/messages_test.ts", "checkNumber shows what it refuses"],
+      ["protocol/messages/messages_test.ts", "checkNumber shows the rejected value"],
     ],
   },
 };
