@@ -64,7 +64,7 @@ Deno.test("Comm.becomeStream raises the limits of both ends", async () => {
   await using pair = await LinkPair.make("tcp");
   const { client, server } = pair;
   const much = Array(250_001).fill(0);
-  await assertRejects(() => client.write(much), MessageTooLarge, "the other end takes 250000");
+  await assertRejects(() => client.write(much), MessageTooLarge, "the peer accepts at most 250000");
   server.becomeStream();
   client.becomeStream();
   const written = client.write(much);
@@ -78,7 +78,7 @@ Deno.test("Comm.read takes repeated texts only on a stream", async () => {
   const batch = [{ op: "update-graph", keys: ["k".repeat(40), "k".repeat(40)] }];
   client.becomeStream();
   await client.write(batch);
-  await assertRejects(() => server.read(), Error, "repeated texts");
+  await assertRejects(() => server.read(), Error, "repeated strings");
   server.becomeStream();
   await client.write(batch);
   assertEquals(await server.read(), batch);

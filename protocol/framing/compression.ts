@@ -73,7 +73,7 @@ export function decompress(frame: Uint8Array, compression: unknown, most = Infin
   if (compression === null || compression === undefined) return frame;
   if (compression === "lz4") return lz4Decompress(frame, most);
   throw new SerializationError(
-    `Cannot read a payload compressed with "${String(compression)}": only "lz4" can be undone here; ` +
+    `Cannot read a payload compressed with "${String(compression)}": only "lz4" is supported; ` +
       `set distributed.comm.compression to "lz4" or null where it was sent`,
   );
 }

@@ -286,7 +286,7 @@ export class FrameReader {
     if (count <= this.limits.frames) return count;
     throw new FrameError(
       `Cannot read a message of ${count} frames: at most ${this.limits.frames} are allowed here ` +
-        `(is the peer a Dask role, and does it speak TLS or not as this end does?)`,
+        `(is the peer a Dask process, and do both ends agree on whether to use TLS?)`,
     );
   }
 

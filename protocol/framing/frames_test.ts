@@ -186,7 +186,7 @@ Deno.test("FrameReader rejects bytes of other protocols", () => {
   ) {
     const reader = new FrameReader(tightLimits);
     reader.push(Uint8Array.from(text, (c) => c.charCodeAt(0)));
-    assertThrows(() => reader.next(), FrameError, "does it speak TLS");
+    assertThrows(() => reader.next(), FrameError, "whether to use TLS");
   }
 });
 

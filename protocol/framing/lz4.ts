@@ -165,7 +165,7 @@ export function lz4DecompressInto(packed: Uint8Array, out: Uint8Array): void {
     let literals = token >> 4;
     if (literals === 15) {
       for (let byte = 255; byte === 255; literals += byte) {
-        if (from >= packed.length) throw damaged("ends in a length");
+        if (from >= packed.length) throw damaged("it ends inside a length");
         byte = packed[from++] as number;
       }
     }
@@ -176,11 +176,11 @@ export function lz4DecompressInto(packed: Uint8Array, out: Uint8Array): void {
     if (from >= packed.length) break;
     const offset = (packed[from] as number) | ((packed[from + 1] ?? 0) << 8);
     from += 2;
-    if (offset === 0 || offset > to) throw damaged("a match before the begin");
+    if (offset === 0 || offset > to) throw damaged("a match before the start");
     let length = (token & 15) + MIN_MATCH;
     if ((token & 15) === 15) {
       for (let byte = 255; byte === 255; length += byte) {
-        if (from >= packed.length) throw damaged("ends in a length");
+        if (from >= packed.length) throw damaged("it ends inside a length");
         byte = packed[from++] as number;
       }
     }

@@ -79,7 +79,7 @@ export function encodePart(value: unknown): Written {
   bodies.begin();
   bodies.value(value);
   if (bodies.takePayloads().length > 0) {
-    throw new MsgpackError("Cannot encode a part of a message: it has a payload in it");
+    throw new MsgpackError("Cannot encode a part of a message: it contains a payload");
   }
   const { values } = bodies;
   return new Written(bodies.end(), values);
@@ -102,7 +102,7 @@ function encodeHeader(header: SerializedHeader, count: number): EncodedHeader {
   headers.begin();
   headers.value(isWhole ? header : { ...header, "num-sub-frames": count });
   if (headers.takePayloads().length > 0) {
-    throw new MsgpackError("Cannot encode a message: the header of a payload has a payload in it");
+    throw new MsgpackError("Cannot encode a message: the header of a payload contains a payload");
   }
   const encoded = { values: headers.values, bytes: headers.end() };
   if (isWhole && Object.isFrozen(header)) encodedHeaders.set(header, encoded);
@@ -192,7 +192,7 @@ class FramePayloads implements PayloadSource {
     const encoded = this.#frames[index];
     if (encoded === undefined) {
       throw new MsgpackError(
-        `Cannot decode a message: a payload stands in frame ${index} of ${this.#frames.length}`,
+        `Cannot decode a message: a payload refers to frame ${index} of ${this.#frames.length}`,
       );
     }
     if (index < this.#next) {

@@ -52,14 +52,14 @@ export class MessageTooLarge extends DistributedError {
 /** Builds the error for a message that exceeds the peer's limit `what`. */
 export function tooLarge(what: keyof MessageLimits, has: number, most: number): MessageTooLarge {
   return new MessageTooLarge(
-    `Cannot send a message of ${has} ${what}: the other end takes ${most}. ${adviceOn(what, most)}`,
+    `Cannot send a message of ${has} ${what}: the peer accepts at most ${most}. ${adviceOn(what, most)}`,
   );
 }
 
 /** Suggests a fix. A peer announces only the numbers, so fixed limits are recognized by their value. */
 function adviceOn(what: keyof MessageLimits, most: number): string {
   if (what === "values" && most === REQUEST_VALUES) {
-    return "Send less at a time: no setting lets a request have more";
+    return "Send less at a time: this limit of requests is not configurable";
   }
   const unless = most === OBSERVER[what] ? ", unless this client may only observe" : "";
   return `Send less at a time, or raise distributed.comm.limits.message-${what} there${unless}`;

@@ -59,7 +59,7 @@ Deno.test("decodeMessage does not look for payloads in headers", () => {
 
 Deno.test("encodeMessage rejects payloads in headers, and decodeMessage does not mistake the body for a payload", () => {
   const nested = new Serialized({ inner: new Serialized({}, []) }, []);
-  assertThrows(() => encodeMessage([nested]), MsgpackError, "has a payload in it");
+  assertThrows(() => encodeMessage([nested]), MsgpackError, "contains a payload");
   for (const marked of [{ __Serialized__: 0 }, { __Pickled__: 0 }]) {
     assertEquals(decodeMessage([encodeMsgpack(marked)]), marked);
   }
@@ -199,7 +199,7 @@ Deno.test("encodeMessage counts values as decodeMessage does", () => {
       assertEquals(written().length, frames.length);
       break;
     }
-    assertThrows(written, MessageTooLarge, `the other end takes ${values}.`);
+    assertThrows(written, MessageTooLarge, `the peer accepts at most ${values}.`);
   }
 });
 
@@ -211,7 +211,7 @@ Deno.test("checkMessageSize names the exceeded limit and its setting", () => {
     const limits = { ...UNLIMITED, [name]: most - 1 };
     const error = assertThrows(() => checkMessageSize(frames, 4, limits), MessageTooLarge);
     assertEquals(error.code, "MESSAGE_TOO_LARGE");
-    assert(error.message.includes(`a message of ${most} ${name}: the other end takes ${most - 1}.`));
+    assert(error.message.includes(`a message of ${most} ${name}: the peer accepts at most ${most - 1}.`));
     assert(error.message.includes(`distributed.comm.limits.message-${name}`));
   }
 });
@@ -220,7 +220,7 @@ Deno.test("MessageTooLarge advises to raise a setting only if that helps", () =>
   const said = (values: number) =>
     assertThrows(() => checkMessageSize([], 300_000, { ...UNLIMITED, values }), MessageTooLarge).message;
   assertMatch(said(100_000), /Send less at a time, or raise distributed.comm.limits.message-values there$/);
-  assertMatch(said(250_000), /Send less at a time: no setting lets a request have more$/);
+  assertMatch(said(250_000), /Send less at a time: this limit of requests is not configurable$/);
   assertMatch(said(10_000), /unless this client may only observe$/);
 });
 

@@ -113,7 +113,7 @@ function isIndexList(value: unknown): value is readonly number[] {
 }
 
 function unfit(field: string): SerializationError {
-  return new SerializationError(`Cannot read a payload: "${field}" of its header does not fit its frames`);
+  return new SerializationError(`Cannot read a payload: "${field}" of its header does not match its frames`);
 }
 
 /**

@@ -354,10 +354,10 @@ export class Decoder implements ValueReader {
    * repeated fields within repeated fields would let a few bytes expand to billions of values.
    */
   #short(forms: ShortForms): unknown { // hot: per message
-    if (this.#depth !== 1) throw new MsgpackError("Cannot decode: a short form is no message of a list");
+    if (this.#depth !== 1) throw new MsgpackError("Cannot decode: a compact form is only allowed as a message of a batch");
     const number = this.#uint8();
     const form = forms.at(number);
-    if (form === undefined) throw new MsgpackError(`Cannot decode: there is no short form ${number}`);
+    if (form === undefined) throw new MsgpackError(`Cannot decode: there is no compact form ${number}`);
     const most = this.#valuesMost;
     this.#valuesMost = Math.min(most, this.#values + SHORT_FORM_VALUES);
     this.#descend(form.size); // repeated fields take no bytes, so skip the length check
@@ -381,7 +381,7 @@ export class Decoder implements ValueReader {
     if (bytesBehind(tag) < 0) {
       throw new MsgpackError(
         `Cannot decode: byte 0x${tag.toString(16)} at ${this.#at - 1} ` +
-          (tag === 0xc1 ? "begins no value" : "begins an extension type, which Dask does not use"),
+          (tag === 0xc1 ? "is not a MessagePack tag" : "begins an extension type, which Dask does not use"),
       );
     }
     const at = this.#take(bytesBehind(tag));
@@ -512,7 +512,7 @@ export class Decoder implements ValueReader {
     }
     if ((this.#values += values) > this.#valuesMost) {
       const isShort = this.#valuesMost < limits.values;
-      const most = isShort ? `${SHORT_FORM_VALUES} values in a short form` : `${limits.values} values`;
+      const most = isShort ? `${SHORT_FORM_VALUES} values in a compact form` : `${limits.values} values`;
       throw new MsgpackError(`Cannot decode: more than ${most}`);
     }
   }

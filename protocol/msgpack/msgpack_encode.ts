@@ -436,7 +436,7 @@ export class Encoder implements ValueWriter {
     if (this.#plain) throw NOT_PLAIN;
     const isObject = typeof value === "object" && value !== null;
     const what = isObject ? `an instance of "${classNameOf(value)}"` : `a ${typeof value}`;
-    throw new MsgpackError(`Cannot encode a message: ${what} has no form in MessagePack`);
+    throw new MsgpackError(`Cannot encode a message: ${what} is not supported by MessagePack`);
   }
 
   #room(bytes: number): void {
@@ -553,7 +553,7 @@ export class Encoder implements ValueWriter {
   #longString(value: string, start: number): void {
     if (!value.isWellFormed()) {
       if (this.#plain) throw NOT_PLAIN;
-      throw new MsgpackError("Cannot encode a message: a string holds half of a surrogate pair");
+      throw new MsgpackError("Cannot encode a message: a string contains a lone surrogate");
     }
     if (this.#plain && value.length >= LONG_TEXT_LENGTH) {
       (this.#texts ??= new LongTexts()).note(value);
@@ -582,7 +582,7 @@ export function encodeMsgpack(value: unknown, bytes = 0): Uint8Array<ArrayBuffer
   shared.begin(undefined, bytes);
   shared.value(value);
   if (shared.takePayloads().length > 0) {
-    throw new MsgpackError("Cannot encode: a payload needs a message around it");
+    throw new MsgpackError("Cannot encode: a payload is only allowed inside a message");
   }
   return shared.end();
 }

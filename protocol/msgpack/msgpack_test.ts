@@ -121,7 +121,7 @@ Deno.test("decodeMsgpack refuses extension types, the unused byte, bad UTF-8 and
   for (const bytes of [[0xd4, 1, 2], [0xd6, 255, 0, 0, 0, 0], [0xc7, 0, 1]]) {
     assertThrows(() => decodeMsgpack(Uint8Array.from(bytes)), MsgpackError, "extension");
   }
-  assertThrows(() => decodeMsgpack(Uint8Array.of(0xc1)), MsgpackError, "begins no value");
+  assertThrows(() => decodeMsgpack(Uint8Array.of(0xc1)), MsgpackError, "is not a MessagePack tag");
   assertThrows(() => decodeMsgpack(Uint8Array.of(0xa2, 0xc3, 0x28)), MsgpackError, "UTF-8");
   assertThrows(() => decodeMsgpack(Uint8Array.of(0x81, 0xa2, 0xc3, 0x28, 1)), MsgpackError, "UTF-8");
   assertThrows(() => decodeMsgpack(Uint8Array.of(1, 2)), MsgpackError, "1 bytes follow");

@@ -108,7 +108,7 @@ export class NumberedTexts {
   add(text: string, nbytes: number): string { // hot: per key
     if (nbytes > NUMBERED_LENGTH_MAX || nbytes !== text.length) {
       throw new MsgpackError(
-        `Cannot decode: a numbered text must be ASCII of at most ${NUMBERED_LENGTH_MAX} bytes`,
+        `Cannot decode: a string-table entry must be ASCII of at most ${NUMBERED_LENGTH_MAX} bytes`,
       );
     }
     this.#texts.push(text);
@@ -118,10 +118,10 @@ export class NumberedTexts {
   /** Resolves a reference. All references together may expand to at most `most` bytes. */
   repeat(number: number, most: number): string { // hot: per key
     const text = this.#texts.at(number);
-    if (text === undefined) throw new MsgpackError(`Cannot decode: no text has the number ${number}`);
+    if (text === undefined) throw new MsgpackError(`Cannot decode: the string table has no entry ${number}`);
     this.#repeatedBytes += text.length;
     if (this.#repeatedBytes <= most) return text;
-    throw new MsgpackError(`Cannot decode: repeated texts have more than ${most} bytes`);
+    throw new MsgpackError(`Cannot decode: repeated strings have more than ${most} bytes`);
   }
 
   /** Empties the table. */

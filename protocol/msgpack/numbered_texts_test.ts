@@ -68,7 +68,7 @@ Deno.test("The string table never outlives its batch, even after an encoding or 
   assertArrives(graph(KEY));
   assertThrows(() => decodeMessage([Uint8Array.of(0x92, NUMBERED_TEXT, 1, 0x61)], LIMITS), MsgpackError);
   const first = [Uint8Array.of(TEXT_NUMBER, 0, 0, 0, 0)];
-  assertThrows(() => decodeMessage(first, LIMITS), MsgpackError, "no text has the number 0");
+  assertThrows(() => decodeMessage(first, LIMITS), MsgpackError, "the string table has no entry 0");
 });
 
 Deno.test("String-table entries are rejected if they were not negotiated, are long, or are not ASCII", () => {
@@ -88,7 +88,7 @@ Deno.test("Repeated strings count with their whole length towards the limits of 
   const bytes = 100 * KEY.length;
   assertThrows(() => encodeMessage(batch, { forms, limits: { ...UNLIMITED, bytes } }), MessageTooLarge);
   const read = (repeatedBytes: number) => decodeMessage(framesOf(...batch), { ...LIMITS, repeatedBytes });
-  assertThrows(() => read(bytes - 1), MsgpackError, "repeated texts have more than");
+  assertThrows(() => read(bytes - 1), MsgpackError, "repeated strings have more than");
   assertEquals(read(bytes), batch);
 });
 

@@ -267,7 +267,7 @@ class PickleReader {
         const object = new PyObject(callable, itemsOf(args));
         if (keywords instanceof Map) {
           if ((this.#keywords += keywords.size) > this.#bytes.length) {
-            fail("it says the same again and again");
+            fail("repeated references expand beyond the size limit");
           }
           for (const [key, value] of keywords) (object.entries ??= new Map()).set(key, value);
         }
@@ -325,7 +325,7 @@ class PickleReader {
 
   #put(index: number): true {
     // Python numbers memo entries from 0. Unbounded indexes would let a peer cause hash collisions.
-    if (index > Math.max(this.#bytes.length, 0xffff)) fail(`its memo has no place ${index}`);
+    if (index > Math.max(this.#bytes.length, 0xffff)) fail(`its memo has no index ${index}`);
     const isNext = index === this.#memo.length && this.#scattered.size === 0;
     if (isNext || index < this.#memo.length) this.#memo[index] = this.#top();
     else this.#scattered.set(index, this.#top());
@@ -334,7 +334,7 @@ class PickleReader {
 
   #get(index: number): true {
     if (index < this.#memo.length) return this.#push(this.#memo[index]);
-    if (!this.#scattered.has(index)) fail(`nothing was kept as ${index}`);
+    if (!this.#scattered.has(index)) fail(`its memo has no entry ${index}`);
     return this.#push(this.#scattered.get(index));
   }
 
@@ -347,7 +347,7 @@ class PickleReader {
       }
     } else {
       const list = container instanceof PyObject ? container.items ??= [] : container;
-      if (!Array.isArray(list)) fail("something is added to what is no list");
+      if (!Array.isArray(list)) fail("an item is appended to a non-list");
       for (const item of items) list.push(item);
     }
     return true;
@@ -356,7 +356,7 @@ class PickleReader {
   #set(items: readonly unknown[]): true {
     const container = this.#top();
     const entries = container instanceof PyObject ? container.entries ??= new Map() : container;
-    if (!(entries instanceof Map)) fail("something is set in what is no dict");
+    if (!(entries instanceof Map)) fail("an entry is set on a non-dict");
     for (let i = 0; i + 1 < items.length; i += 2) {
       const key = this.#keep(items[i]);
       if (key !== undefined) entries.set(key, items[i + 1]);
@@ -423,7 +423,7 @@ function itemsOf(args: unknown): readonly unknown[] {
 }
 
 function textOf(name: unknown): string {
-  if (typeof name !== "string") fail("a name is no text");
+  if (typeof name !== "string") fail("a name is not a string");
   return name.length > NAME_MAX ? fail(`a name has ${name.length} characters`) : name;
 }
 

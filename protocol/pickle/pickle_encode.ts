@@ -85,7 +85,7 @@ class Pickler {
       case "object":
         return value === null ? out.byte(0x4e) : this.#once(value, depth);
       default:
-        throw new SerializationError(`Cannot write a pickle: a ${typeof value} is no data`);
+        throw new SerializationError(`Cannot write a pickle: a ${typeof value} is not serializable`);
     }
   }
 

@@ -208,7 +208,7 @@ Deno.test("decodePickle finds memo entries in whatever order they were stored", 
   const puts = [put(10), put(11, 2), put(12, 1), put(13), put(14, 0), put(15, 2), put(16)];
   const gets = [0, 1, 2, 3, 4].flatMap((place) => ["h", place]);
   assertEquals(decodePickle(pickle(...puts.flat(), "(", ...gets, "l.")), [14, 12, 15, 13, 16]);
-  assertThrows(() => decodePickle(pickle(...put(1, 1), "h", 0, ".")), SerializationError, "nothing was kept");
+  assertThrows(() => decodePickle(pickle(...put(1, 1), "h", 0, ".")), SerializationError, "has no entry");
 });
 
 Deno.test("decodePickle accepts out-of-band buffers in their order", () => {
@@ -235,9 +235,9 @@ Deno.test("decodePickle refuses damaged pickles, and says what is wrong with the
     [["2."], "its stack is empty"],
     [["K", 1, "(."], "its stack is empty"],
     [["t."], "a mark is missing"],
-    [["h", 0, "."], "nothing was kept as 0"],
-    [["K", 1, "K", 2, "a."], "something is added to what is no list"],
-    [["]K", 1, "K", 2, "s."], "something is set in what is no dict"],
+    [["h", 0, "."], "its memo has no entry 0"],
+    [["K", 1, "K", 2, "a."], "an item is appended to a non-list"],
+    [["]K", 1, "K", 2, "s."], "an entry is set on a non-dict"],
     [["cm.n"], "a line does not end"],
     [[0x97, "."], "an out-of-band buffer is missing"],
     [["\xff"], "unknown opcode 0xff at 0"],

@@ -29,8 +29,8 @@ function dateOf(packed: Uint8Array, zone: unknown): Date {
     packed;
   const microseconds = (m1 << 16) + (m2 << 8) + m3;
   const offset = offsetOf(zone);
-  if (offset === undefined) throw inexact("without a time zone, or in one of changing offset");
-  if (microseconds % 1000 !== 0) throw inexact("with parts of a millisecond");
+  if (offset === undefined) throw inexact("without a time zone, or in a zone with a varying offset");
+  if (microseconds % 1000 !== 0) throw inexact("with fractions of a millisecond");
   const date = new Date(0);
   date.setUTCFullYear((y1 << 8) + y2, (month & 0x7f) - 1, day); // the top bit is Python's "fold"
   date.setUTCHours(hour, minute, second, microseconds / 1000);
@@ -53,7 +53,7 @@ function isNamed({ callable }: PyObject, name: string): boolean {
 
 function inexact(how: string): SerializationError {
   return new SerializationError(
-    `Cannot read a datetime of Python ${how}, which no Date can be: return x.isoformat(), or a datetime in UTC ` +
+    `Cannot read a Python datetime ${how}, which a Date can't represent: return x.isoformat(), or a datetime in UTC ` +
       `with whole milliseconds`,
   );
 }

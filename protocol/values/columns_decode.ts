@@ -52,7 +52,7 @@ function readColumn(input: SeriesReader, count: number, depth: number, first = i
 }
 
 function readParts(input: SeriesReader, kinds: Uint8Array, count: number, depth: number): unknown[] {
-  if (kinds.length !== count) throw damaged("a column of another length");
+  if (kinds.length !== count) throw damaged("a column of the wrong length");
   const counts = countsOf(kinds);
   const parts: unknown[][] = [];
   for (let kind: number = ItemKind.Number; kind < KINDS; kind++) {

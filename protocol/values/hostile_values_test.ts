@@ -70,11 +70,11 @@ Deno.test("deserializeValue rejects values that expand through repeated referenc
     [clone([1], [[0, 0], []], buffer), "a buffer that occurs twice"],
     [clone(slot("Object", null, 1, ...slot("SameObject", 0), 1)), "in the wrong place"],
     [clone(slot("Map", 1, long, ...slot("SameText", signatureOf(long)))), "in the wrong place"],
-    [clone(slot("Object", [long], 1)), "a shape that is none"],
+    [clone(slot("Object", [long], 1)), "an invalid shape"],
     [clone(slot("Array", 0, 1, "1000", 1)), "an element as a property"],
-    [collection([1, -1, 1]), "its header does not fit"],
-    [collection([1, 0.5]), "its header does not fit"],
-    [collection([2]), "its header does not fit"],
+    [collection([1, -1, 1]), "its header does not match"],
+    [collection([1, 0.5]), "its header does not match"],
+    [collection([2]), "its header does not match"],
   ];
   for (const [payload, reason] of cases) {
     assertThrows(() => deserializeValue(payload), SerializationError, reason, reason);
@@ -96,10 +96,10 @@ Deno.test("deserializeValue makes one copy of what a pickle refers to many times
   const items = "K\x01K\x02K\x03K\x04K\x05K\x06K\x07K\x08";
   const sets = Array(100).fill("h\0h\x01\x85R").join("");
   const again = pickled(`cbuiltins\nset\n\x94](${items}${items}e\x940`, "0(", sets, "t");
-  assertThrows(() => deserializeValue(again), SerializationError, "it says the same again and again");
+  assertThrows(() => deserializeValue(again), SerializationError, "repeated references expand beyond the size limit");
   const encoded = Array(100).fill("h\0h\x01\x85R").join("");
   const texts = pickled("c_codecs\nencode\n\x940", text("x".repeat(100)), "\x940(", encoded, "t");
-  assertThrows(() => deserializeValue(texts), SerializationError, "it says the same again and again");
+  assertThrows(() => deserializeValue(texts), SerializationError, "repeated references expand beyond the size limit");
 });
 
 /** Pickles a dtype of bytes. */
@@ -110,7 +110,7 @@ Deno.test("deserializeValue makes no more arrays of numpy than a pickle has byte
   const call = `cnumpy.core.numeric\n_frombuffer\n\x940(C\x64${"x".repeat(100)}${DTYPE}K\x64\x85t\x940`;
   const arrays = (count: number) => deserializeValue(pickled(call, "(", "h\0h\x01R".repeat(count), "t"));
   assertEquals(arrays(1), [new Uint8Array(100).fill(0x78)]);
-  assertThrows(() => arrays(100), SerializationError, "it says the same again and again");
+  assertThrows(() => arrays(100), SerializationError, "repeated references expand beyond the size limit");
   const outOfBand = pickle(`cnumpy.core.numeric\n_frombuffer\n(\x97${DTYPE}K\xff\x85tR`);
   const buffer = new Uint8Array(0xff);
   assertEquals(deserializeValue(new Serialized({ serializer: "pickle" }, [outOfBand, buffer])), buffer);
@@ -126,7 +126,7 @@ Deno.test("deserializeValue takes only a number for the length of an array of nu
 
 Deno.test("decodePickle accepts only text for names", () => {
   const endless = pickle(ENDLESS, "h\0", "\x93"); // STACK_GLOBAL
-  assertThrows(() => decodePickle(endless), SerializationError, "a name is no text");
+  assertThrows(() => decodePickle(endless), SerializationError, "a name is not a string");
 });
 
 Deno.test("decodeError limits the length of its text, whatever an error consists of", () => {
@@ -217,7 +217,7 @@ function collidingIntegers(count: number): string {
 Deno.test("decodePickle does not copy the same keywords again and again", () => {
   const keywords = Array.from({ length: 200 }, (_, i) => `K${String.fromCharCode(i)}N`).join("");
   const bytes = pickle("}\x94(", keywords, "u", "N)h\0\x92".repeat(200));
-  assertThrows(() => decodePickle(bytes), SerializationError, "again and again");
+  assertThrows(() => decodePickle(bytes), SerializationError, "repeated references");
 });
 
 Deno.test("decodePickle rejects memo indexes too large for the pickle's size, which could collide", () => {

@@ -105,7 +105,7 @@ function ndarrayClass(fields: Record<string, unknown>, byteLength: number): stri
   if (name === undefined) return undefined;
   const itemBytes = DTYPES[name]?.[1] ?? 1;
   if (!Array.isArray(shape) || shape.length !== 1) {
-    throw unreadable("numpy.ndarray", `shape ${JSON.stringify(shape ?? null)}: only one dimension is`);
+    throw unreadable("numpy.ndarray", `shape ${JSON.stringify(shape ?? null)}: only one dimension is supported`);
   }
   const isWhole = Array.isArray(strides) && (strides[0] === itemBytes || byteLength <= itemBytes);
   // Dask marks every array with a stride of 0 as broadcast, and numpy gives that stride to empty arrays.
@@ -128,7 +128,7 @@ function bufferClass(type: string, fields: Record<string, unknown>): string | un
 
 function unreadable(type: string, detail: string): SerializationError {
   return new SerializationError(
-    `Cannot read a value of Python's class "${type}" (${detail}): known are bytes, and numpy arrays of numbers with ` +
+    `Cannot read a value of Python's class "${type}" (${detail}): supported are bytes, and numpy arrays of numbers with ` +
       `one dimension`,
   );
 }

@@ -59,7 +59,7 @@ function arrayHeader(kind: number, bytes: number): SerializedHeader {
   const last = lastArrays.get(kind);
   if (last?.bytes === bytes) return last.header;
   const header = ndarrayHeader(ARRAYS[kind - FIRST_ARRAY] ?? "", bytes);
-  if (header === undefined) throw new RangeError(`There is no kind of payload ${kind}`);
+  if (header === undefined) throw new RangeError(`Unknown payload kind ${kind}`);
   lastArrays.set(kind, { bytes, header });
   kinds.set(header, kind);
   return header;

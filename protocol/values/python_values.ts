@@ -87,7 +87,7 @@ class Converter {
 
   #count(items: number): void {
     if ((this.#left -= items) < 0) {
-      throw new SerializationError("Cannot read a pickle: it says the same again and again");
+      throw new SerializationError("Cannot read a pickle: repeated references expand beyond the size limit");
     }
   }
 
@@ -262,7 +262,7 @@ class ForPython {
       converted = this.#tuple(value);
     } else if (value instanceof Date || value instanceof Uint8Array) converted = this.convert(value);
     else if (typeof value !== "object" || value === null) converted = this.convert(value);
-    else throw this.#refusal("is an object in a Set, or the key of a Map, where Python takes none");
+    else throw this.#refusal("is an object in a Set, or the key of a Map, which Python can't hash");
     this.#steps.pop();
     return converted;
   }

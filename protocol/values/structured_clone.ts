@@ -158,7 +158,7 @@ class CloneWriter {
     else if (typeof value === "bigint") this.#begin(CloneKind.BigInt, bigintText(value));
     else {
       const name = typeof value === "function" && value.name !== "" ? ` "${value.name}"` : "";
-      throw this.#refused(`a ${typeof value}${name} is no data`, parent, step);
+      throw this.#refused(`a ${typeof value}${name} is not serializable`, parent, step);
     }
   }
 
@@ -264,7 +264,7 @@ class CloneWriter {
 
   #newRegExp({ source, flags, lastIndex }: RegExp, id: number): CloneKind {
     if (!Number.isSafeInteger(lastIndex) || lastIndex < 0) {
-      throw this.#refused("it is no position", id, "lastIndex");
+      throw this.#refused("it is not a valid index", id, "lastIndex");
     }
     this.#begin(CloneKind.RegExp);
     this.#text(source);
@@ -432,7 +432,7 @@ class CloneWriter {
     }
     path = this.#root + path;
     return new SerializationError(
-      `Cannot serialize "${shownPath(path)}": ${reason}; send plain data, or what structured clone takes`,
+      `Cannot serialize "${shownPath(path)}": ${reason}; send plain data, or what structured clone supports`,
       path,
     );
   }

@@ -151,7 +151,7 @@ class CloneReader {
 
   #value(): unknown { // hot: per value
     const value = this.#slot(false);
-    if (value === NOTHING) throw damaged("nothing in the place of a value");
+    if (value === NOTHING) throw damaged("a missing value");
     return value;
   }
 
@@ -166,7 +166,7 @@ class CloneReader {
       if (kind === CloneKind.SameObject) return this.#sameObject();
       if (kind === CloneKind.SameText && !isKey) return this.#sameText();
       value = this.#primitiveOf(kind);
-    } else if (typeof value === "object") throw damaged("a slot that is none");
+    } else if (typeof value === "object") throw damaged("an invalid slot");
     if (typeof value === "string" && value.length >= LONG_TEXT_LENGTH && !isKey) {
       (this.#texts ??= new LongTexts()).note(value);
     }
@@ -177,7 +177,7 @@ class CloneReader {
   #primitive(): unknown {
     const value = this.#input.next();
     if (value === null) return this.#primitiveOf(indexOf(this.#input.next()));
-    if (typeof value === "object") throw damaged("a slot that is none");
+    if (typeof value === "object") throw damaged("an invalid slot");
     return value;
   }
 
@@ -263,7 +263,7 @@ class CloneReader {
     } catch (cause) {
       throw damaged("a view beyond its buffer", cause);
     }
-    if (view === undefined) throw damaged(`no views are called "${name}" here`);
+    if (view === undefined) throw damaged(`the unknown view class "${name}"`);
     if (buffer instanceof ArrayBuffer) return view;
     if (name !== "Buffer" && name !== "DataView") return markStored(view);
     this.exposesShared = true;
@@ -326,7 +326,7 @@ class CloneReader {
   }
 
   #newShape(names: readonly unknown[]): Shape {
-    if (!isShape(names)) throw damaged("a shape that is none");
+    if (!isShape(names)) throw damaged("an invalid shape");
     const hasInherited = names.some((name) => name in Object.prototype);
     const shape = { names, hasIndex: names.some(isIndex), hasInherited, recordKind: undefined };
     this.#shapes.push(shape);
@@ -357,7 +357,7 @@ class CloneReader {
   #errorFields(error: Error): void {
     for (let left = indexOf(this.#input.next()); left > 0; left--) {
       const name = this.#primitive();
-      if (typeof name !== "string" || name === "name") throw damaged("an error's field");
+      if (typeof name !== "string" || name === "name") throw damaged("an invalid error field");
       if (ERROR_FIELDS.includes(name)) hide(error, name, this.#value());
       else define(error, name, this.#value());
     }
@@ -399,14 +399,14 @@ function makeRegExp(source: string, flags: string, lastIndex: number): RegExp {
   try {
     return Object.assign(new RegExp(source, flags), { lastIndex });
   } catch (cause) {
-    throw damaged("a RegExp that there is not here", cause);
+    throw damaged("a RegExp that this runtime rejects", cause);
   }
 }
 
 function bigintOf(text: string): bigint {
   const digits = text.startsWith("-") ? text.slice(1) : text;
   const isDecimal = digits.length <= DECIMALS_MAX && /^\d+$/.test(digits);
-  if (!isDecimal && !/^0x[0-9a-f]+$/.test(digits)) throw damaged("a bigint that is none");
+  if (!isDecimal && !/^0x[0-9a-f]+$/.test(digits)) throw damaged("an invalid bigint");
   const value = BigInt(digits);
   return digits === text ? value : -value;
 }
@@ -437,7 +437,7 @@ function hide(error: Error, key: string, value: unknown): void {
 }
 
 function fromUtf16(bytes: unknown): string {
-  if (!(bytes instanceof Uint8Array)) throw damaged("a text without bytes");
+  if (!(bytes instanceof Uint8Array)) throw damaged("a UTF-16 string without bytes");
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const parts: string[] = [];
   for (let at = 0; at + 1 < bytes.byteLength;) {
@@ -452,28 +452,28 @@ function fromUtf16(bytes: unknown): string {
 
 /** Asserts that a value is a string. It is never coerced: nested arrays can stringify to a huge size. */
 function textOf(value: unknown): string {
-  if (typeof value !== "string") throw damaged("a name that is no text");
+  if (typeof value !== "string") throw damaged("a name that is not a string");
   return value;
 }
 
 function listOf(value: unknown): readonly unknown[] {
-  if (!Array.isArray(value)) throw damaged("a list that is none");
+  if (!Array.isArray(value)) throw damaged("an invalid list");
   return value;
 }
 
 function numbersOf(value: unknown): readonly unknown[] {
   if (Array.isArray(value) && isNumberList(value)) return value;
-  throw damaged("numbers that are none");
+  throw damaged("an invalid list of numbers");
 }
 
 function numberOf(value: unknown): number {
-  if (typeof value !== "number") throw damaged("a time that is no number");
+  if (typeof value !== "number") throw damaged("a time that is not a number");
   return value;
 }
 
 function indexOf(value: unknown): number {
   if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
-  throw damaged("an index that is none");
+  throw damaged("an invalid index");
 }
 
 function missing(what: string): never {

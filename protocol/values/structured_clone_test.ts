@@ -16,9 +16,9 @@ function refusal(value: unknown): string {
 
 Deno.test("encodeClone names an unserializable value by its type and name", () => {
   function work(): void {}
-  assert(refusal({ work }).includes('"value.work": a function "work" is no data'));
-  assert(refusal([() => 1]).includes('"value[0]": a function is no data'));
-  assert(refusal(Symbol("s")).includes('"value": a symbol is no data'));
+  assert(refusal({ work }).includes('"value.work": a function "work" is not serializable'));
+  assert(refusal([() => 1]).includes('"value[0]": a function is not serializable'));
+  assert(refusal(Symbol("s")).includes('"value": a symbol is not serializable'));
 });
 
 Deno.test("encodeClone reports paths through every kind of container", () => {
@@ -145,41 +145,41 @@ Deno.test("decodeClone refuses damaged values, and says what is wrong with them"
   const tableWith = (offset: number) => [[new Uint8Array(8)], [offset]];
   const error = slot("Error", "Error", ...slot("Undefined"));
   const damaged: readonly (readonly [values: readonly unknown[], words: string, table?: unknown])[] = [
-    [[1], "a list that is none", 5],
-    [[1], "a list that is none", [[]]],
+    [[1], "an invalid list", 5],
+    [[1], "an invalid list", [[]]],
     [[1], "no frame 5", [[5], []]],
-    [[[]], "a slot that is none"],
+    [[[]], "an invalid slot"],
     [[null, 99], "no kind 99"],
-    [[null, -4], "an index that is none"],
-    [[null, 0.5], "an index that is none"],
-    [[null, "0"], "an index that is none"],
-    [slot("Nothing"), "nothing in the place of a value"],
+    [[null, -4], "an invalid index"],
+    [[null, 0.5], "an invalid index"],
+    [[null, "0"], "an invalid index"],
+    [slot("Nothing"), "a missing value"],
     [slot("SameObject", 0), "no object 0"],
     [slot("SameText", 0), "no text 0"],
     [slot("BigInt", 5), "no text"],
-    [slot("BigInt", "5x"), "a bigint that is none"],
-    [slot("Utf16", "text"), "a text without bytes"],
+    [slot("BigInt", "5x"), "an invalid bigint"],
+    [slot("Utf16", "text"), "a UTF-16 string without bytes"],
     [slot("Boxed", ...slot("Boxed", 1)), "in the wrong place"],
-    [slot("Boxed", []), "a slot that is none"],
+    [slot("Boxed", []), "an invalid slot"],
     [slot("Array", 1000), "an array that is too long"],
     [rootArray(Array(9).fill(slot("Array", 9))), "an array that is too long"],
     [slot("Array", 0, 1, "length", 5), "a length as a property"],
-    [slot("Numbers", [1, "2"]), "numbers that are none"],
+    [slot("Numbers", [1, "2"]), "an invalid list of numbers"],
     [slot("Sparse", 2 ** 32), "an array that is too long"],
-    [slot("Sparse", -1), "an index that is none"],
+    [slot("Sparse", -1), "an invalid index"],
     [slot("Sparse", 5, 1, "length", 9), "a length as a property"],
     [slot("Object", 0), "no shape 0"],
-    [slot("Object", [5], 1), "a shape that is none"],
-    [slot("Map", 1, ...slot("Nothing")), "nothing in the place of a value"],
-    [slot("Date", "now"), "a time that is no number"],
-    [slot("RegExp", "(", "", 0), "a RegExp that there is not here"],
-    [slot("RegExp", "a", "gg", 0), "a RegExp that there is not here"],
-    [[...error, 1, "name", "x"], "an error's field"],
-    [[...error, 1, 5, "x"], "an error's field"],
+    [slot("Object", [5], 1), "an invalid shape"],
+    [slot("Map", 1, ...slot("Nothing")), "a missing value"],
+    [slot("Date", "now"), "a time that is not a number"],
+    [slot("RegExp", "(", "", 0), "a RegExp that this runtime rejects"],
+    [slot("RegExp", "a", "gg", 0), "a RegExp that this runtime rejects"],
+    [[...error, 1, "name", "x"], "an invalid error field"],
+    [[...error, 1, 5, "x"], "an invalid error field"],
     [slot("Buffer", 0), "no buffer 0"],
-    [slot("View", "Map", 0, 8), 'no views are called "Map" here', tableWith(0)],
+    [slot("View", "Map", 0, 8), 'the unknown view class "Map"', tableWith(0)],
     [slot("View", "Uint8Array", 1, 8), "no buffer 1", tableWith(0)],
-    [slot("View", "Uint8Array", 0, 0), "an index that is none", tableWith(-1)],
+    [slot("View", "Uint8Array", 0, 0), "an invalid index", tableWith(-1)],
     [slot("View", "Uint8Array", 0, 9), "a view beyond its buffer", tableWith(0)],
     [slot("View", "Uint8Array", 0, 0), "a view beyond its buffer", tableWith(9)],
     [slot("View", "Float64Array", 0, 0), "a view beyond its buffer", tableWith(1)],

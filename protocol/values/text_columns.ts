@@ -110,37 +110,37 @@ export function readTexts(input: SeriesReader, count: number): string[] {
   const distinct = cutRuns(input, input.next());
   if (codes === null && distinct.length === count) return distinct;
   if (!Array.isArray(codes) || codes.length !== count || !isNumberList(codes)) {
-    throw damaged("texts are missing");
+    throw damaged("strings are missing");
   }
   // Repeated long strings would expand enormously if the value were serialized again.
-  if (distinct.some(({ length }) => length > HASHED_LENGTH_MAX)) throw damaged("a long text by its position");
+  if (distinct.some(({ length }) => length > HASHED_LENGTH_MAX)) throw damaged("a long string in a dictionary");
   const texts: string[] = [];
   for (let i = 0; i < count; i++) { // hot: per text
     const text = distinct[codes[i] as number];
-    if (text === undefined) throw damaged("a text is missing");
+    if (text === undefined) throw damaged("a string is missing");
     texts.push(text);
   }
   return texts;
 }
 
 function cutRuns(input: SeriesReader, lengths: unknown): string[] {
-  if (!Array.isArray(lengths)) throw damaged("texts without lengths");
+  if (!Array.isArray(lengths)) throw damaged("strings without lengths");
   const texts: string[] = [];
   let run = "";
   let at = 0;
   for (let i = 0; i < lengths.length; i++) { // hot: per text
     const length = lengthOf(lengths[i]);
     if (at === run.length && length > 0) [run, at] = [runOf(input.next()), 0];
-    if (length > run.length - at) throw damaged("a text beyond its run");
+    if (length > run.length - at) throw damaged("a string beyond its run");
     const text = run.slice(at, at += length);
     texts.push(length < SLICED_LENGTH_MIN || length === run.length ? text : copyOf(text));
   }
-  if (at < run.length) throw damaged("a run that is longer than its texts");
+  if (at < run.length) throw damaged("a run that is longer than its strings");
   return texts;
 }
 
 function runOf(value: unknown): string {
-  if (typeof value !== "string") throw damaged("a run that is no text");
+  if (typeof value !== "string") throw damaged("a run that is not a string");
   return value;
 }
 

@@ -234,7 +234,7 @@ function isCount(value: unknown): value is number {
 }
 
 function damagedCollection(): SerializationError {
-  return new SerializationError("Cannot read a collection: its header does not fit");
+  return new SerializationError("Cannot read a collection: its header does not match its frames");
 }
 
 function missing(): never {
@@ -264,7 +264,7 @@ export function deserializeArguments(args: Uint8Array | Serialized, actorAt?: Ac
   const value = given instanceof Uint8Array ? decodeMsgpack(given) : deserializeWithActors(given, actorAt);
   if (Array.isArray(value)) return value;
   throw new SerializationError(
-    `Cannot read the arguments of a task: they are no array, but ${typenameOf(value)}`,
+    `Cannot read the arguments of a task: expected an array, got ${typenameOf(value)}`,
   );
 }
 

@@ -470,7 +470,7 @@ Deno.test("deserializeValue reads the collections that Dask makes of lists, sets
   };
   assertEquals(deserializeValue(nested(2)), [[1, new Date(2)], new Date(2)]);
   deserializeValue(nested(65));
-  assertThrows(() => deserializeValue(nested(66)), SerializationError, "does not fit");
+  assertThrows(() => deserializeValue(nested(66)), SerializationError, "does not match");
 });
 
 Deno.test("deserializeValue refuses collections whose header does not fit, and what the sender could not write", () => {
@@ -486,7 +486,7 @@ Deno.test("deserializeValue refuses collections whose header does not fit, and w
     ]
   ) {
     const payload = new Serialized({ ...good, ...fields }, [encodeMsgpack(1)]);
-    assertThrows(() => deserializeValue(payload), SerializationError, "does not fit", JSON.stringify(fields));
+    assertThrows(() => deserializeValue(payload), SerializationError, "does not match", JSON.stringify(fields));
   }
   const lines = ["no", "way"].map((line) => new TextEncoder().encode(line));
   assertThrows(

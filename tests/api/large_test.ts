@@ -199,7 +199,7 @@ Deno.test("a task that only its worker does not take fails alone", async () => {
   const many = Array.from({ length: 16 }, () => new Uint8Array(1500));
   const future = client.submit((xs: unknown[]) => xs.length, many);
   const error = await assertRejects(() => future.result(), TaskError);
-  assertMatch(error.message, /Cannot send task .* to worker .*19 frames: the other end takes 16/);
+  assertMatch(error.message, /Cannot send task .* to worker .*19 frames: the peer accepts at most 16/);
   assertEquals(await client.submit(inc, kept).result(), 43);
 });
 

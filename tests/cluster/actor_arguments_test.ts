@@ -190,7 +190,7 @@ Deno.test("Tasks wait for an actor whose machine has vanished only until the sch
   const call = () => on(client, other).submit(addOne, notes).result();
   assertEquals(await call(), 1);
   cluster.killWorker(home, { silently: true });
-  await assertRejects(call, ActorLostError, 'Whether it had begun "add" is not known');
+  await assertRejects(call, ActorLostError, 'The call of "add" may or may not have started');
   await assertRejects(() => notes.add(1), ActorLostError);
   while (Object.keys(await client.nthreads()).length > 1) await cluster.advance("1s");
   const known = cluster.now;

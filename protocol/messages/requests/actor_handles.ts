@@ -55,11 +55,11 @@ export class ActorLostError extends DistributedError {
 
   /** Creates the error. `begun` names a method call that may have started. */
   constructor(key: Key, worker: Address | undefined, begun?: string, options?: ErrorOptions) {
-    const call = begun === undefined ? "" : `. Whether it had begun "${begun}" is not known`;
+    const call = begun === undefined ? "" : `. The call of "${begun}" may or may not have started`;
     const place = worker === undefined ? "" : ` on ${worker}`;
     const why = options?.cause === undefined ? "" : ` (${messageOf(options.cause)})`;
     const hope = LINK_FAILURES.includes(codeOf(options?.cause))
-      ? ". If only the link broke, later calls find it again"
+      ? ". If only the connection broke, later calls will reach it again"
       : "";
     super("ACTOR_LOST", `Actor "${key}"${place} is lost, and its state with it${why}${call}${hope}`, options);
     this.key = key;

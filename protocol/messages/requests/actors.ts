@@ -70,7 +70,7 @@ export function parseActorExecute(message: RawMessage): ActorExecute {
   return refuse(
     message,
     "calls",
-    "a list of serialized calls (Python's clients can call actors of Python's workers)",
+    "a list of serialized calls (Python clients can only call actors on Python workers)",
   );
 }
 

@@ -36,7 +36,7 @@ export const CHANNEL_OPERATIONS: Named<{
     access: SUBMIT, // not observers: their memory use is bounded by their number of connections
     answer: "stream",
     request: plain("open_channels"),
-    reply: expecting("the beginning of channels", isChannelsStart),
+    reply: expecting("a response to open_channels", isChannelsStart),
     refusal: (error: string): ChannelsStart => ({ error }),
   },
 });

@@ -253,7 +253,7 @@ const HOLDER = /^(?:fire-and-forget$|(?:published|queue|variable)-)/;
 export function parseRegisterClient(message: RawMessage): RegisterClient {
   // If a client with a reserved name disconnected, all tasks held under that name would be cancelled.
   if (HOLDER.test(checkName(message, "client"))) {
-    refuse(message, "client", "no name of what keeps tasks without a client");
+    refuse(message, "client", "a name that the scheduler does not reserve");
   }
   const reconnect = optional(message, "reconnect", isSeconds);
   const session = optional(message, "session", isName);

@@ -48,7 +48,7 @@ export const NANNY_OPERATIONS = named({
     answer: "question",
     request: plain("identity"),
     reply: expecting(
-      "what a nanny is",
+      "the identity of a nanny",
       (value): value is NannySelf => isRecord(value) && value["type"] === "Nanny",
     ),
   },
@@ -61,7 +61,7 @@ export const NANNY_OPERATIONS = named({
   /** Stops the worker process, and responds once a new one runs: `"OK"`, or `"timed out"`. */
   "restart": row("restart", String),
   /** Shuts down the worker and the nanny. */
-  "terminate": { ...row("terminate", expecting("a text", isText)), mayWait: false },
+  "terminate": { ...row("terminate", expecting("a string", isText)), mayWait: false },
   /** Announces that the worker is about to exit, and must not be restarted. */
   "close_gracefully": { ...row("close_gracefully", () => null), mayWait: false },
   "get_logs": {

@@ -27,7 +27,7 @@ export function pluginBytes(message: RawMessage): Uint8Array {
 const CONTROL: Access = { client: "administer", roles: ["scheduler"] };
 
 const reply = expecting(
-  "what became of a plugin",
+  "the outcome of a plugin request",
   (value): value is PluginReply =>
     isRecord(value) && (value["status"] === "OK" || value["status"] === "error"),
 );

@@ -34,7 +34,7 @@ Deno.test("A client can't register under a name that the scheduler reserves for 
   const register = (client: string) =>
     S["register-client"].request({ op: "register-client", client, versions: {} });
   for (const name of ["fire-and-forget", "published-x", "queue-x", "variable-x"]) {
-    assertThrows(() => register(name), MessageError, "what keeps tasks", name);
+    assertThrows(() => register(name), MessageError, "does not reserve", name);
   }
   assertEquals(register("Client-queue-x").client as string, "Client-queue-x");
 });

@@ -587,7 +587,7 @@ Deno.test("Request parsers name which of many values is invalid", () => {
       () => W.update_data.request({ op: "update_data", data }),
       `"update_data": value of "y" is not serialized`,
     ],
-    [() => S.update_data.request(where), `size of "y" is no number of bytes`],
+    [() => S.update_data.request(where), `size of "y" is not a number of bytes`],
   ];
   for (const [request, said] of cases) assertThrows(request, MessageError, said);
 });

@@ -21,7 +21,7 @@ export const CLOSE = {
   access: EVERYBODY,
   answer: "small",
   request: plain("close"),
-  reply: expecting("a text", isText),
+  reply: expecting("a string", isText),
   endsLink: true,
 } as const;
 
@@ -38,5 +38,5 @@ export const LINKS = {
   access: OBSERVE,
   answer: "question",
   request: plain("links"),
-  reply: expecting("a list of links", listOf((link): link is LinkFacts => isRecord(link))),
+  reply: expecting("a list of connections", listOf((link): link is LinkFacts => isRecord(link))),
 } as const;

@@ -70,8 +70,8 @@ export type RunReply =
 function parseRun(message: RawMessage): Run {
   const { body, args } = message as Partial<Record<"body" | "args", unknown>>;
   if (!(body instanceof Uint8Array)) {
-    const ofPython = "for client.run of Python, name workers of Python";
-    return refuse(message, "body", `the body of a function of TypeScript (${ofPython})`);
+    const ofPython = "with Python's client.run, select Python workers";
+    return refuse(message, "body", `the body of a TypeScript function (${ofPython})`);
   }
   return isTaskArguments(args) ? { op: "run", body, args } : refuse(message, "args", "serialized arguments");
 }
@@ -100,7 +100,7 @@ function lasting(message: RawMessage): { readonly duration: number } {
 const speeds = (value: unknown): Speeds => value as Speeds;
 
 const NO_PICKLES =
-  "This worker can't read pickles of Python: name workers of Python, or use a client of TypeScript";
+  "This worker can't read Python pickles: select Python workers, or use a TypeScript client";
 
 /** Requests to a worker. */
 export const WORKER_OPERATIONS = named({
@@ -109,7 +109,7 @@ export const WORKER_OPERATIONS = named({
     access: EVERYBODY,
     answer: "question",
     request: plain("identity"),
-    reply: expecting("what a worker is", isWorkerSelf),
+    reply: expecting("the identity of a worker", isWorkerSelf),
   },
   "echo": ECHO,
   "links": LINKS,
@@ -152,7 +152,7 @@ export const WORKER_OPERATIONS = named({
     access: { client: "administer", roles: ["scheduler"] },
     answer: "small",
     request: plain("terminate"),
-    reply: expecting("a text", isText),
+    reply: expecting("a string", isText),
   },
   "plugin-add": pluginAdd("plugin-add"),
   "plugin-remove": pluginRemove("plugin-remove"),
@@ -168,7 +168,7 @@ export const WORKER_OPERATIONS = named({
     access: { client: "submit", roles: ["scheduler"] },
     answer: "parts",
     request: parseActorExecute,
-    reply: expecting("what came of calls", isActorReplies),
+    reply: expecting("the outcomes of actor calls", isActorReplies),
     isPart: ({ hasMore }: ActorReplies) => hasMore,
     mayWait: true,
   },
@@ -240,7 +240,7 @@ export const WORKER_OPERATIONS = named({
     "upload_file",
   ], {
     "run_coroutine": NO_PICKLES,
-    "upload_file": "Functions of TypeScript import their modules: see remoteModule",
+    "upload_file": "TypeScript functions import their modules: see remoteModule",
   }),
 });
 

@@ -204,10 +204,10 @@ Deno.test("The writer and the reader of a compact form count the same number of 
 Deno.test("Compact forms are rejected if they were not negotiated, are unknown, or are too large", () => {
   const [body] = encodeMessage([task], { forms: SHORT_FORMS });
   assert(body !== undefined);
-  assertThrows(() => decodeMessage([body]), MsgpackError, "begins no value");
+  assertThrows(() => decodeMessage([body]), MsgpackError, "is not a MessagePack tag");
   const unknown = body.slice();
   unknown[2] = 99;
-  assertThrows(() => decodeMessage([unknown], LIMITS), MsgpackError, "no short form 99");
+  assertThrows(() => decodeMessage([unknown], LIMITS), MsgpackError, "no compact form 99");
   const [high, low] = [SHORT_FORM_VALUES >> 8, SHORT_FORM_VALUES & 0xff];
   const much = Uint8Array.of(
     0x91,
@@ -227,12 +227,12 @@ Deno.test("A compact form within another is refused: repeated values would doubl
   const start = [SHORT_FORM, 3, 0, 0, 0xc0];
   const again = [SHORT_FORM, 3, 0, 1, 0xc0];
   const nested = Uint8Array.of(0x92, ...start, 0x90, ...start, 0x92, ...again, ...again);
-  assertThrows(() => decodeMessage([nested], LIMITS), MsgpackError, "no message of a list");
+  assertThrows(() => decodeMessage([nested], LIMITS), MsgpackError, "only allowed as a message of a batch");
 });
 
 Deno.test("A message never repeats fields from another batch, even after a decoding error", () => {
   const secret = [0x92, SHORT_FORM, 3, 0, 0, 0xc0, 0xa1, 0x78, SHORT_FORM, 99];
-  assertThrows(() => decodeMessage([Uint8Array.from(secret)], LIMITS), MsgpackError, "no short form 99");
+  assertThrows(() => decodeMessage([Uint8Array.from(secret)], LIMITS), MsgpackError, "no compact form 99");
   const read = decodeMessage([Uint8Array.of(0x91, SHORT_FORM, 3, 0, 1, 0xc0)], LIMITS);
   assertEquals(read, [{ op: "release-worker-data", key: null, stimulus_id: undefined }]);
 });

@@ -212,7 +212,7 @@ export function checkKeys(message: RawMessage, field: string): readonly Key[] {
   throw new MessageError(
     `Cannot handle "${message["op"]}": field "${field}" has ${
       described(wrong)
-    } in it, which is no key of at most ` +
+    } in it, which is not a key of at most ` +
       `${KEY_MAX} characters`,
   );
 }

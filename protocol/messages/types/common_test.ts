@@ -33,7 +33,7 @@ Deno.test("check functions name the message, the field, the expected type and th
     [checkBoolean, {}, "must be a boolean, got an object"],
     [checkArray, "a", `must be an array, got "a"`],
     [checkKeys, {}, "must be a list or set of keys, got an object"],
-    [checkKeys, [null], "has null in it, which is no key of at most 10000 characters"],
+    [checkKeys, [null], "has null in it, which is not a key of at most 10000 characters"],
     [checkRecord, [], "must be a map, got an array"],
     [checkKeyed, 1, "must be a map from keys (of at most 10000 characters), got 1"],
     [checkWhoHas, { x: 1 }, "must be a map from keys to lists of addresses, got an object"],

@@ -29,7 +29,7 @@ export function decodeSteps(argument: unknown): readonly FusedStep[] {
   const fields = typeof argument === "string" ? decodeMsgpack(fromBase64(argument)) : undefined;
   const steps: unknown = Array.isArray(fields) ? fields[0] : undefined;
   if (Array.isArray(steps) && steps.every(isStep)) return steps;
-  throw new TypeError("Cannot run a fused task: its second argument is no list of steps");
+  throw new TypeError("Cannot run a fused task: its second argument is not a list of steps");
 }
 
 function isStep(step: unknown): step is FusedStep {

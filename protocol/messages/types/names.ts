@@ -27,7 +27,7 @@ export const ANY_KEY: Kind = text(1, KEY_MAX);
 export function keyKind(most: number): Kind {
   const { wanted, accepts } = text(1, most);
   return {
-    wanted: `${wanted} that begins with no control character`,
+    wanted: `${wanted} that does not start with a control character`,
     accepts: (value) => accepts(value) && !/^\p{Cc}/u.test(value as string),
   };
 }
@@ -106,7 +106,7 @@ const ANNOTATIONS_MAX = 10_000;
 export const OWN_ANNOTATIONS: Kind = {
   wanted: `an object that JSON can hold, of at most ${ANNOTATIONS_MAX} characters, without the names ${
     MEANT.join(", ")
-  }, which are no mere notes`,
+  }, which are reserved`,
   accepts: (value) =>
     isPlainRecord(value) && !MEANT.some((name) => Object.hasOwn(value, name)) && isJson(value, 0) &&
     JSON.stringify(value).length <= ANNOTATIONS_MAX,
@@ -116,7 +116,7 @@ export const OWN_ANNOTATIONS: Kind = {
     if (meant !== undefined) return `one with ${JSON.stringify(meant)}`;
     return isJson(value, 0)
       ? `one of ${JSON.stringify(value).length} characters`
-      : "one that is too deep, that JSON would change, or with U+0001 first in a text or a name like __Set__";
+      : "one that is too deep, that JSON would change, or with U+0001 at the start of a string, or a name like __Set__";
   },
 };
 

@@ -20,7 +20,7 @@ Deno.test("KEY accepts only strings that are valid keys", () => {
   }
   assertEquals(KEY.accepts("x\ny"), true);
   assertEquals([keyKind(3).accepts("abc"), keyKind(3).accepts("abcd")], [true, false]);
-  assertEquals(/ that begins with no control character$/.test(KEY.wanted), true);
+  assertEquals(/ that does not start with a control character$/.test(KEY.wanted), true);
 });
 
 const long = (length: number): string => "x".repeat(length);
@@ -73,7 +73,7 @@ Deno.test("OWN_ANNOTATIONS explains why it rejects an object", () => {
   assertEquals(values.map((value) => OWN_ANNOTATIONS.fault?.(value)), [
     'one with "retries"',
     "one of 10008 characters",
-    "one that is too deep, that JSON would change, or with U+0001 first in a text or a name like __Set__",
+    "one that is too deep, that JSON would change, or with U+0001 at the start of a string, or a name like __Set__",
     undefined,
   ]);
 });

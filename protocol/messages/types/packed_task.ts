@@ -61,7 +61,7 @@ export function packTask({ body, args, references }: PackedTask): Uint8Array<Arr
  */
 export function unpackTask(bytes: Uint8Array): PackedTask {
   const packed = decodeMsgpack(bytes);
-  if (!isRecord(packed)) throw new MessageError("Cannot read a task: it is no map");
+  if (!isRecord(packed)) throw new MessageError("Cannot read a task: it is not a map");
   const { body, source, arguments: args, references, error } = packed;
   if (isText(error)) throw new MessageError(error);
   const found = isText(source) ? bodyOfSource(source) : body;
@@ -82,5 +82,5 @@ export function argumentsOf(args: unknown): TaskArguments {
   if (isRecord(header) && Array.isArray(frames) && frames.every((frame) => frame instanceof Uint8Array)) {
     return new Serialized(header as SerializedHeader, frames);
   }
-  throw new MessageError("Cannot read a task: its arguments are no payload");
+  throw new MessageError("Cannot read a task: its arguments are not a payload");
 }

@@ -30,7 +30,7 @@ const VALUES_MAX = 10_000;
 /** Validates {@linkcode TaskPermissions}. */
 export const PERMISSIONS: Kind = {
   wanted:
-    `"none", a text such as "read=/data,net=example.com", or an object such as { read: ["/data"] }, with ` +
+    `"none", a string such as "read=/data,net=example.com", or an object such as { read: ["/data"] }, with ` +
     `Deno's permissions ${PERMISSION_NAMES.join(", ")}`,
   accepts: (value) => permissionsFrom(value) !== undefined,
   fault: faultOf,

@@ -121,7 +121,7 @@ export function parseRunSpec(value: unknown): RunSpec {
     }
   }
   throw new MessageError(
-    `Cannot run a task: its run_spec is not one of this package (function, arguments, references), nor pickled`,
+    `Cannot run a task: its run_spec is neither [function, arguments, references] nor a pickle`,
   );
 }
 

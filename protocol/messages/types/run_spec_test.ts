@@ -34,7 +34,7 @@ Deno.test("parseRunSpec rejects values that are neither a Deno task nor a pickle
     args,
     "x",
   ]];
-  for (const odd of specs) assertThrows(() => parseRunSpec(odd), MessageError, "nor pickled");
+  for (const odd of specs) assertThrows(() => parseRunSpec(odd), MessageError, "nor a pickle");
 });
 
 Deno.test("referencesFromWire accepts lists of keys, each with a path of names and indices", () => {

@@ -43,7 +43,7 @@ export function parseUpdateData(message: RawMessage): UpdateData {
   const sizes = checkKeyed(message, "nbytes");
   for (const key in whoHas) {
     if (!isSize(Object.hasOwn(sizes, key) ? sizes[key as Key] : -1)) {
-      throw new MessageError(`Cannot handle "update-data": size of "${key}" is no number of bytes`);
+      throw new MessageError(`Cannot handle "update-data": size of "${key}" is not a number of bytes`);
     }
   }
   const nbytes = sizes as Readonly<Record<Key, number>>;

@@ -30,7 +30,7 @@ Deno.test("loadFunction lets a fused function share only what all of its steps c
 
 Deno.test("loadFunction refuses a fused function without steps, and that refuses damaged ones", () => {
   assertThrows(() => fusedOf(), loaded.FunctionLoadError, '"bodies"');
-  assertThrows(() => fusedOf({})([1], encodeSteps([[0]] as never, "")), TypeError, "no list of steps");
+  assertThrows(() => fusedOf({})([1], encodeSteps([[0]] as never, "")), TypeError, "not a list of steps");
   const steps = encodeSteps([[7, encodeMsgpack([null]), [[0]]]], "");
   assertThrows(() => fusedOf({})([1], steps), RangeError, "no function 7");
 });
