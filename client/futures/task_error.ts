@@ -38,7 +38,7 @@ export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error
     if (info.errorFields?.[name] !== undefined) return undefined;
     return own[name] === undefined ? task[name] : own[name];
   };
-  const named = PROGRAM_ERRORS.dressed(error, info, {
+  const named = PROGRAM_ERRORS.withRemoteFields(error, info, {
     code: error instanceof DistributedError && ours !== undefined ? error.code : "TASK_ERROR",
     ...info.fields,
     // Errors that the scheduler raises have the key in its wire form.

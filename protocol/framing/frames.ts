@@ -48,7 +48,7 @@ const TRUSTED_RUN_BYTES = 512 * 2 ** 20;
  * Maximum bytes allocated up front for a run on an outgoing connection. It is higher because this side
  * controls how many such connections exist, and results arrive on them.
  */
-const ASKED_RUN_BYTES = 4 * 2 ** 30;
+const OUTGOING_RUN_BYTES = 4 * 2 ** 30;
 /** A longer run is allocated once 1/64 of it has arrived; the shards received so far are then copied. */
 const RUN_BYTES_PER_ARRIVED = 64;
 /** Minimum bytes for which a socket reads directly into a frame's buffer. */
@@ -194,10 +194,10 @@ export class FrameReader {
    * Creates a reader that is positioned at the start of a message.
    *
    * @param memory Allocator for big frames.
-   * @param readsAnswers Whether this side opened the connection.
+   * @param isOutgoing Whether this side opened the connection.
    */
-  constructor(limits: FrameLimits = defaultLimits, memory: FrameMemory = ownMemory, readsAnswers = false) {
-    this.#runBytesMax = readsAnswers ? ASKED_RUN_BYTES : TRUSTED_RUN_BYTES;
+  constructor(limits: FrameLimits = defaultLimits, memory: FrameMemory = ownMemory, isOutgoing = false) {
+    this.#runBytesMax = isOutgoing ? OUTGOING_RUN_BYTES : TRUSTED_RUN_BYTES;
     this.limits = limits;
     this.#newMemory = memory;
   }
@@ -360,7 +360,7 @@ export class FrameReader {
    * needs no copy.
    */
   #shardMemory(length: number): Uint8Array | undefined {
-    const run = this.#run ?? this.#beginRun(length);
+    const run = this.#run ?? this.#startRun(length);
     if (run === undefined) return undefined;
     const memory = run.subarray(this.#runAt, this.#runAt + length);
     this.#runAt += length;
@@ -369,7 +369,7 @@ export class FrameReader {
   }
 
   /** Allocates a run and copies in the shards received so far; undefined if too few bytes have arrived. */
-  #beginRun(length: number): Uint8Array | undefined {
+  #startRun(length: number): Uint8Array | undefined {
     const first = this.#frames.length - this.#looseShards;
     const loose = this.#frames.slice(first);
     const arrived = loose.reduce((sum, shard) => sum + shard.byteLength, 0);

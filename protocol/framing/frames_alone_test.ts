@@ -29,10 +29,10 @@ Deno.test("FrameReader spends no memory on announced lengths", () => {
 
 Deno.test("FrameReader allocates a gigabyte of shards at once only on an outgoing connection", () => {
   const shard = 64 * 2 ** 20;
-  const asked = [true, false].map((readsAnswers) => {
+  const asked = [true, false].map((isOutgoing) => {
     const sizes: number[] = [];
     const memory = (bytes: number) => new Uint8Array(sizes[sizes.push(bytes) - 1] ?? 0);
-    const reader = new FrameReader(undefined, memory, readsAnswers);
+    const reader = new FrameReader(undefined, memory, isOutgoing);
     reader.push(head(16, new Array<number>(16).fill(shard)));
     reader.push(new Uint8Array(1));
     assertEquals(reader.next(), undefined);

@@ -9,7 +9,7 @@
 import { Slab } from "../../internal/v8/slab.ts";
 import type { Compression } from "./compression.ts";
 import type { DecodeLimits } from "../msgpack/decode_limits.ts";
-import { KnownStrings } from "../msgpack/known_strings.ts";
+import { StringCache } from "../msgpack/known_strings.ts";
 import { Decoder, type PayloadSource } from "../msgpack/msgpack_decode.ts";
 import { checkMessageSize, type MessageLimits } from "./message_limits.ts";
 import { DEPTH_MAX, Encoder } from "../msgpack/msgpack_encode.ts";
@@ -125,7 +125,7 @@ export function decodeLimits(limits: Partial<DecodeLimits> = {}): DecodeLimits {
     depth,
     mapEntries,
     repeatedBytes,
-    textBytes: TEXT_BYTES,
+    stringBytes: TEXT_BYTES,
     numericKeys: NUMERIC_KEYS,
     longKeys: LONG_KEYS,
     forms,
@@ -145,7 +145,7 @@ export function decodeMessage(frames: readonly Uint8Array[], limits: DecodeLimit
 }
 
 /** Shared by all decoders, because large and small messages have the same field names. */
-const strings = new KnownStrings();
+const strings = new StringCache();
 const decoder = new Decoder(strings);
 
 /** A reusable decoder for large messages; `undefined` while it is in use. */

@@ -80,7 +80,7 @@ export function joinFrames(payload: Serialized, most = Infinity): readonly Uint8
   let frames = payload.frames;
   const names = header["compression"];
   if (names !== undefined) {
-    if (!Array.isArray(names) || names.length !== frames.length) throw unfit("compression");
+    if (!Array.isArray(names) || names.length !== frames.length) throw mismatch("compression");
     if (names.some((name) => name !== null)) {
       let left = most;
       frames = frames.map((frame, i) => {
@@ -94,14 +94,14 @@ export function joinFrames(payload: Serialized, most = Infinity): readonly Uint8
   if (counts === undefined) return frames;
   const offsets = header["split-offsets"];
   if (!isIndexList(counts) || !isIndexList(offsets) || counts.length !== offsets.length) {
-    throw unfit("split-num-sub-frames");
+    throw mismatch("split-num-sub-frames");
   }
-  if (counts.length > frames.length) throw unfit("split-num-sub-frames");
+  if (counts.length > frames.length) throw mismatch("split-num-sub-frames");
   const joined: Uint8Array[] = [];
   let next = 0;
   for (let i = 0; i < counts.length; i++) {
     const count = counts[i] ?? 0;
-    if (offsets[i] !== next || next + count > frames.length) throw unfit("split-offsets");
+    if (offsets[i] !== next || next + count > frames.length) throw mismatch("split-offsets");
     joined.push(joinBytes(frames.slice(next, next + count)));
     next += count;
   }
@@ -112,7 +112,7 @@ function isIndexList(value: unknown): value is readonly number[] {
   return Array.isArray(value) && value.every((index) => Number.isSafeInteger(index) && index >= 0);
 }
 
-function unfit(field: string): SerializationError {
+function mismatch(field: string): SerializationError {
   return new SerializationError(`Cannot read a payload: "${field}" of its header does not match its frames`);
 }
 
@@ -142,12 +142,12 @@ export function rejoined(payload: Serialized): Serialized {
 export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   const [first] = parts;
   let size = 0;
-  let isTogether = first !== undefined;
+  let isContiguous = first !== undefined;
   for (const part of parts) {
-    isTogether &&= part.buffer === first?.buffer && part.byteOffset === first.byteOffset + size;
+    isContiguous &&= part.buffer === first?.buffer && part.byteOffset === first.byteOffset + size;
     size += part.byteLength;
   }
-  if (first !== undefined && isTogether) {
+  if (first !== undefined && isContiguous) {
     return parts.length === 1 ? first : new Uint8Array(first.buffer, first.byteOffset, size);
   }
   const joined = new Uint8Array(size);

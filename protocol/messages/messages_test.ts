@@ -224,9 +224,9 @@ Deno.test("parse functions return the message itself if nothing needs converting
 
 Deno.test("Streams ignore unknown operations, as in Dask, except for the stream to a worker", () => {
   const newer = { op: "newer-than-this", key: "x" };
-  const lacking = { op: "error", status: "x" };
+  const unimplemented = { op: "error", status: "x" };
   assertEquals([parseClientStreamMessage(newer), parseWorkerStreamMessage(newer)], [undefined, undefined]);
-  assertEquals([parseClientReport(newer), parseClientReport(lacking)], [undefined, undefined]);
+  assertEquals([parseClientReport(newer), parseClientReport(unimplemented)], [undefined, undefined]);
   for (const op of ["newer-than-this", "shuffle-fail"]) {
     assertThrows(() => parseWorkerCommand({ op }), MessageError, `"${op}" on the scheduler's stream`);
   }

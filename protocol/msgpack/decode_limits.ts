@@ -14,7 +14,7 @@ export interface DecodeLimits {
   /** Maximum number of values in arrays and maps, including map keys. */
   readonly values: number;
   /** Maximum bytes of one string, because a string is decoded without yielding. */
-  readonly textBytes: number;
+  readonly stringBytes: number;
   /**
    * Maximum number of numeric keys in one map or set. V8 does not seed the hashes of numbers, so a peer could
    * choose numbers that all collide and make insertion quadratic.
@@ -34,7 +34,7 @@ export interface DecodeLimits {
 export const NO_LIMITS: DecodeLimits = {
   depth: DEPTH_MAX,
   values: Infinity,
-  textBytes: Infinity,
+  stringBytes: Infinity,
   numericKeys: Infinity,
   longKeys: Infinity,
   mapEntries: Infinity,

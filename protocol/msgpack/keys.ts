@@ -145,11 +145,11 @@ const PART = /\s*(?:([(),])|'((?:[^'\\]|\\.)*)'|"((?:[^"\\]|\\.)*)"|(-?\d+(?:\.\
  * tuple or number with that Python `repr`. Keys that contain bytes can only be given in canonical form.
  */
 export function keysWritten(text: string): string[] {
-  const key = /^[(\d-]/.test(text) ? canonicalKey(rawWritten(text)) : undefined;
+  const key = /^[(\d-]/.test(text) ? canonicalKey(parseKeyRepr(text)) : undefined;
   return key === undefined ? [text] : [text, key];
 }
 
-function rawWritten(text: string): unknown {
+function parseKeyRepr(text: string): unknown {
   const open: unknown[][] = [[]];
   let end = 0;
   for (const [part, sign, single, double, number] of text.matchAll(PART)) {

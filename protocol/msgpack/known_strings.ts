@@ -26,7 +26,7 @@ const SLOTS = 1 << SLOT_BITS;
 const MIXER = 0x9e3779b1;
 
 /** A direct-mapped string cache: a new string evicts the older one in its slot. */
-export class KnownStrings {
+export class StringCache {
   readonly #slots: string[] = new Array<string>(SLOTS).fill("");
   /** The tail of each cached string. Comparing three words is faster than reading a string's characters. */
   readonly #tails = new Int32Array(TAIL_WORDS * SLOTS);

@@ -1,23 +1,23 @@
 import { assertEquals } from "@std/assert";
-import { KnownStrings, READ_BYTES } from "./known_strings.ts";
+import { READ_BYTES, StringCache } from "./known_strings.ts";
 
 const encoder = new TextEncoder();
 
-function read(strings: KnownStrings, text: string): string | undefined {
+function read(strings: StringCache, text: string): string | undefined {
   const bytes = encoder.encode(`..${text}..`);
   return strings.read(bytes, 2, bytes.length - 4);
 }
 
-Deno.test("KnownStrings returns what is in the bytes, however many strings there are", () => {
-  const strings = new KnownStrings();
+Deno.test("StringCache returns what is in the bytes, however many strings there are", () => {
+  const strings = new StringCache();
   const texts = Array.from({ length: 200_000 }, (_, i) => `key-${i * 7919}`);
   for (let round = 0; round < 2; round++) {
     for (const text of texts) if (read(strings, text) !== text) throw new Error(`${text} was read otherwise`);
   }
 });
 
-Deno.test("KnownStrings distinguishes strings with the same hash, and skips non-ASCII strings", () => {
-  const strings = new KnownStrings();
+Deno.test("StringCache distinguishes strings with the same hash, and skips non-ASCII strings", () => {
+  const strings = new StringCache();
   for (
     const text of [
       ...["A", "B", "A"].map((first) => first.padEnd(13)),
@@ -32,8 +32,8 @@ Deno.test("KnownStrings distinguishes strings with the same hash, and skips non-
   assertEquals(read(strings, "groesser"), "groesser");
 });
 
-Deno.test("KnownStrings tells strings apart that differ in one character, at any place", () => {
-  const strings = new KnownStrings();
+Deno.test("StringCache tells strings apart that differ in one character, at any place", () => {
+  const strings = new StringCache();
   for (let length = 0; length <= READ_BYTES; length++) {
     for (let at = 0; at <= length; at++) {
       const same = "\0".repeat(length);

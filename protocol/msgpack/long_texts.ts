@@ -10,7 +10,7 @@
 import { codeAt } from "../../internal/code_at.ts";
 
 /** Minimum length of a string that is deduplicated. */
-export const LONG_TEXT_LENGTH = 1024;
+export const LONG_STRING_LENGTH = 1024;
 
 /** Number of characters sampled at the start of a string, at its end, and spread evenly over it. */
 const SAMPLES = 12;
@@ -34,7 +34,7 @@ export function signatureOf(text: string): number {
 }
 
 /** The long strings seen in one value: the first one for each signature. */
-export class LongTexts {
+export class LongStrings {
   readonly #bySignature = new Map<number, string>();
   /** Total characters of all repeated occurrences. */
   repeated = 0;

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { LONG_TEXT_LENGTH, signatureOf } from "./long_texts.ts";
+import { LONG_STRING_LENGTH, signatureOf } from "./long_texts.ts";
 import { payloadForPython } from "../values/python_payloads.ts";
 import { deserializeValue, serializeValue } from "../values/values.ts";
 
@@ -19,18 +19,21 @@ Deno.test("serializeValue keeps data with few repeated strings plain, also over 
 
 Deno.test("serializeValue tells strings with one signature apart, wherever they first occur", () => {
   for (const letter of ["b", "\ud800"]) {
-    const [a = "", b = ""] = ["a", letter].map((one) => one.padStart(20).padEnd(LONG_TEXT_LENGTH));
+    const [a = "", b = ""] = ["a", letter].map((one) => one.padStart(20).padEnd(LONG_STRING_LENGTH));
     assertEquals(signatureOf(a), signatureOf(b));
     const firsts = [[b], new Set([b]), new Map([[b, a]]), { [b]: a }, Object(b), new RegExp(b)];
     for (const value of firsts.map((first) => [first, [a, b, a, a, b, b, 1n]])) {
       assertEquals(deserializeValue(serializeValue(value)), value);
     }
   }
-  const texts = new Map([..."abaabb"].map((one, i) => [i, one.padStart(20).padEnd(LONG_TEXT_LENGTH)]));
+  const texts = new Map([..."abaabb"].map((one, i) => [i, one.padStart(20).padEnd(LONG_STRING_LENGTH)]));
   assertEquals(deserializeValue(payloadForPython(serializeValue(texts))), texts);
 });
 
 Deno.test("signatureOf is never the same for strings of different lengths", () => {
-  const signatures = Array.from({ length: 100 }, (_, i) => signatureOf(TEXT.slice(0, LONG_TEXT_LENGTH + i)));
+  const signatures = Array.from(
+    { length: 100 },
+    (_, i) => signatureOf(TEXT.slice(0, LONG_STRING_LENGTH + i)),
+  );
   assertEquals(signatures, signatures.toSorted((a, b) => a - b));
 });

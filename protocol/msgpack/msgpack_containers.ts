@@ -36,7 +36,12 @@ export function expectElements(object: object): void {
  *
  * @returns The flags `rare`, plus those of this key.
  */
-export function putRare(record: Record<string, unknown>, key: string, value: unknown, rare: Rare): Rare {
+export function putSpecialKey(
+  record: Record<string, unknown>,
+  key: string,
+  value: unknown,
+  rare: Rare,
+): Rare {
   let seen = rare;
   if (key.startsWith("__")) {
     seen |= MARKED;
@@ -74,7 +79,7 @@ export function placeholderIn(record: Record<string, unknown>, count: number): P
 const HASHED_MAX = 16_383;
 
 /** Whether `key` is a string for which a peer can't easily produce hash collisions. */
-export function isHashedText(key: unknown): boolean {
+export function isSafeStringKey(key: unknown): boolean {
   return typeof key === "string" && key.length <= HASHED_MAX && !isLongNumber(key);
 }
 
@@ -199,7 +204,7 @@ export class MapInProgress implements Container {
   add(value: unknown): boolean { // hot: per value of a large message
     if (this.#missing-- % 2 === 0) this.#addKey(value);
     else if (this.#map !== undefined) this.#map.set(this.#key, value);
-    else this.#rare = putRare(this.#record, this.#key as string, value, this.#rare);
+    else this.#rare = putSpecialKey(this.#record, this.#key as string, value, this.#rare);
     return this.#missing > 0;
   }
 

@@ -15,7 +15,7 @@
  */
 
 import { type DecodeLimits, NO_LIMITS } from "./decode_limits.ts";
-import { KnownStrings, READ_BYTES } from "./known_strings.ts";
+import { READ_BYTES, StringCache } from "./known_strings.ts";
 import {
   checkEntries,
   type Container,
@@ -29,18 +29,18 @@ import {
   NumericKeys,
   type Placeholder,
   placeholderIn,
-  putRare,
+  putSpecialKey,
   type Rare,
   unmark,
 } from "./msgpack_containers.ts";
 import { MsgpackError } from "./msgpack_error.ts";
-import { bytesBehind, endOfNumbers, NUMBER_BYTES, readNumber, readNumbers } from "./msgpack_numbers.ts";
-import { NUMBERED_TEXT, NumberedTexts, TEXT_NUMBER } from "./numbered_texts.ts";
-import { kindsWith, type PackedName, type RecordKind, type RecordKinds } from "./record_kinds.ts";
+import { bytesAfterTag, endOfNumbers, NUMBER_BYTES, readNumber, readNumbers } from "./msgpack_numbers.ts";
+import { StringTableReader, TABLE_STRING, TEXT_NUMBER } from "./numbered_texts.ts";
+import { type PackedName, type RecordShape, type RecordShapeCache, shapeCacheFor } from "./record_kinds.ts";
 import {
+  COMPACT_FORM_VALUES,
   REPEATED_FIELDS,
   SHORT_FORM,
-  SHORT_FORM_VALUES,
   type ShortForms,
   type ValueReader,
 } from "./short_forms.ts";
@@ -86,12 +86,12 @@ export class Decoder implements ValueReader {
   #at = 0;
   #depth = 0;
   #values = 0;
-  #valuesMost = Infinity;
+  #valuesMax = Infinity;
   #limits = NO_LIMITS;
   #payloads: PayloadSource | undefined = undefined;
-  readonly #strings: KnownStrings;
+  readonly #strings: StringCache;
   readonly #longKeys = new LongKeys();
-  readonly #numbered = new NumberedTexts();
+  readonly #stringTable = new StringTableReader();
   /** Position at which {@linkcode Decoder.decodeInSlices} next checks whether to yield. */
   #stepEnd = 0;
   /** Per compact form, the repeatable fields of the previous message. */
@@ -104,7 +104,7 @@ export class Decoder implements ValueReader {
   #same = 0;
 
   /** @param strings The string cache, which decoders may share. */
-  constructor(strings: KnownStrings = new KnownStrings()) {
+  constructor(strings: StringCache = new StringCache()) {
     this.#strings = strings;
   }
 
@@ -118,10 +118,10 @@ export class Decoder implements ValueReader {
     this.#begin(bytes, payloads, limits);
     try {
       const value = this.#value();
-      this.#checkOver();
+      this.#checkAtEnd();
       return value;
     } finally {
-      this.#forget();
+      this.#reset();
     }
   }
 
@@ -130,10 +130,10 @@ export class Decoder implements ValueReader {
     this.#begin(bytes, undefined, NO_LIMITS);
     try {
       const value = read(this);
-      this.#checkOver();
+      this.#checkAtEnd();
       return value;
     } finally {
-      this.#forget();
+      this.#reset();
     }
   }
 
@@ -162,7 +162,7 @@ export class Decoder implements ValueReader {
         while (value !== OPENED) {
           const container = open[open.length - 1];
           if (container === undefined) {
-            this.#checkOver();
+            this.#checkAtEnd();
             return value;
           }
           if (container.add(value)) break; // it has more entries
@@ -174,7 +174,7 @@ export class Decoder implements ValueReader {
         yield;
       }
     } finally {
-      this.#forget();
+      this.#reset();
     }
   }
 
@@ -182,7 +182,7 @@ export class Decoder implements ValueReader {
     this.#read(bytes);
     this.#depth = 0;
     this.#values = 0;
-    this.#valuesMost = limits.values;
+    this.#valuesMax = limits.values;
     this.#limits = limits;
     this.#longKeys.begin(limits.longKeys);
     this.#payloads = payloads;
@@ -200,15 +200,15 @@ export class Decoder implements ValueReader {
   }
 
   /** Drops references to the message, to free it and so that the next peer's message can't refer to it. */
-  #forget(): void {
+  #reset(): void {
     this.#bytes = NO_BYTES;
     this.#numbers = undefined;
     this.#payloads = undefined;
-    this.#numbered.clear();
+    this.#stringTable.clear();
     if (this.#lastFields.length > 0) this.#lastFields = this.#fields = [];
   }
 
-  #checkOver(): void {
+  #checkAtEnd(): void {
     const rest = this.#bytes.byteLength - this.#at;
     if (rest > 0) throw new MsgpackError(`Cannot decode: ${rest} bytes follow the value`);
   }
@@ -312,22 +312,22 @@ export class Decoder implements ValueReader {
       case 0xdf:
         return this.#map(this.#uint32());
       case SHORT_FORM:
-      case NUMBERED_TEXT:
+      case TABLE_STRING:
       case TEXT_NUMBER:
-        return this.#shortened(tag);
+        return this.#extension(tag);
       default:
         return this.#number(tag);
     }
   }
 
   /** Reads this package's extensions of MessagePack: compact forms and string-table entries. */
-  #shortened(tag: number): unknown { // hot: per message
+  #extension(tag: number): unknown { // hot: per message
     const { forms, repeatedBytes } = this.#limits;
     if (forms === undefined) return this.#number(tag); // throws
-    if (tag === SHORT_FORM) return this.#short(forms);
-    if (tag === TEXT_NUMBER) return this.#numbered.repeat(this.#uint32(), repeatedBytes);
+    if (tag === SHORT_FORM) return this.#compact(forms);
+    if (tag === TEXT_NUMBER) return this.#stringTable.repeat(this.#uint32(), repeatedBytes);
     const count = this.#uint8();
-    return this.#numbered.add(this.#string(count), count);
+    return this.#stringTable.add(this.#string(count), count);
   }
 
   /** Reads the next value. Only for the `read` callback of a compact form or a series. */
@@ -353,20 +353,22 @@ export class Decoder implements ValueReader {
    * Reads a message in compact form without yielding, since it has few values. Compact forms can't nest:
    * repeated fields within repeated fields would let a few bytes expand to billions of values.
    */
-  #short(forms: ShortForms): unknown { // hot: per message
-    if (this.#depth !== 1) throw new MsgpackError("Cannot decode: a compact form is only allowed as a message of a batch");
+  #compact(forms: ShortForms): unknown { // hot: per message
+    if (this.#depth !== 1) {
+      throw new MsgpackError("Cannot decode: a compact form is only allowed as a message of a batch");
+    }
     const number = this.#uint8();
     const form = forms.at(number);
     if (form === undefined) throw new MsgpackError(`Cannot decode: there is no compact form ${number}`);
-    const most = this.#valuesMost;
-    this.#valuesMost = Math.min(most, this.#values + SHORT_FORM_VALUES);
+    const most = this.#valuesMax;
+    this.#valuesMax = Math.min(most, this.#values + COMPACT_FORM_VALUES);
     this.#descend(form.size); // repeated fields take no bytes, so skip the length check
     this.#same = this.#uint16();
     this.#fields = this.#lastFields[number] ??= new Array<unknown>(REPEATED_FIELDS).fill(undefined);
     this.#field = 0;
     const message = form.read(this);
     this.#depth--;
-    this.#valuesMost = most;
+    this.#valuesMax = most;
     return message;
   }
 
@@ -378,13 +380,13 @@ export class Decoder implements ValueReader {
   }
 
   #rareNumber(tag: number): number | bigint {
-    if (bytesBehind(tag) < 0) {
+    if (bytesAfterTag(tag) < 0) {
       throw new MsgpackError(
         `Cannot decode: byte 0x${tag.toString(16)} at ${this.#at - 1} ` +
           (tag === 0xc1 ? "is not a MessagePack tag" : "begins an extension type, which Dask does not use"),
       );
     }
-    const at = this.#take(bytesBehind(tag));
+    const at = this.#take(bytesAfterTag(tag));
     const value = readNumber(this.#view(), at, tag);
     if (tag === 0xca || Number.isSafeInteger(value)) return value;
     return tag === 0xd3 ? this.#view().getBigInt64(at) : this.#view().getBigUint64(at);
@@ -408,17 +410,17 @@ export class Decoder implements ValueReader {
 
   #map(count: number): unknown {
     this.#enterMap(count);
-    const kind = this.#kindsWith(count)?.beginningAt(this.#view(), this.#at, this.#bytes.length);
-    return kind === undefined ? this.#entries({}, 0, count) : this.#entriesOfKind(kind);
+    const shape = this.#shapeCacheFor(count)?.beginningAt(this.#view(), this.#at, this.#bytes.length);
+    return shape === undefined ? this.#entries({}, 0, count) : this.#entriesOfShape(shape);
   }
 
   /** Shapes are used only for user values, which `shared` decodes, and pay off only for larger ones. */
-  #kindsWith(count: number): RecordKinds | undefined {
-    return this === shared && this.#bytes.length >= ROWS_BYTES_MIN ? kindsWith(count) : undefined;
+  #shapeCacheFor(count: number): RecordShapeCache | undefined {
+    return this === shared && this.#bytes.length >= ROWS_BYTES_MIN ? shapeCacheFor(count) : undefined;
   }
 
   /** Reads a map that probably has the given shape. Falls back to the general path at the first other key. */
-  #entriesOfKind({ names, packed, fill }: RecordKind): unknown { // hot: per record
+  #entriesOfShape({ names, packed, fill }: RecordShape): unknown { // hot: per record
     const view = this.#view();
     const end = this.#bytes.length;
     const record: Record<string, unknown> = {};
@@ -446,10 +448,10 @@ export class Decoder implements ValueReader {
       this.#longKeys.add(key);
       const value = this.#value();
       if (key.charCodeAt(0) > 0x5f) record[key] = value; // most keys start with a lowercase letter
-      else rare = putRare(record, key, value, rare);
+      else rare = putSpecialKey(record, key, value, rare);
     }
     this.#depth--;
-    this.#kindsWith(count)?.noteMiss(record, count);
+    this.#shapeCacheFor(count)?.noteMiss(record, count);
     if (isWide(count) && this === shared) return wideRecords.adopt(record);
     if ((rare & MARKED) === 0) return record;
     const placeholder = this.#payloads && placeholderIn(record, count);
@@ -487,7 +489,7 @@ export class Decoder implements ValueReader {
     this.#read(payloads.header(index));
     this.#payloads = undefined; // a header can't contain payloads
     return new HeaderInProgress((header) => {
-      this.#checkOver();
+      this.#checkAtEnd();
       this.#read(bytes);
       this.#at = at;
       this.#payloads = payloads;
@@ -510,9 +512,9 @@ export class Decoder implements ValueReader {
     if (++this.#depth > limits.depth) {
       throw new MsgpackError(`Cannot decode: nested deeper than ${limits.depth}`);
     }
-    if ((this.#values += values) > this.#valuesMost) {
-      const isShort = this.#valuesMost < limits.values;
-      const most = isShort ? `${SHORT_FORM_VALUES} values in a compact form` : `${limits.values} values`;
+    if ((this.#values += values) > this.#valuesMax) {
+      const isCompact = this.#valuesMax < limits.values;
+      const most = isCompact ? `${COMPACT_FORM_VALUES} values in a compact form` : `${limits.values} values`;
       throw new MsgpackError(`Cannot decode: more than ${most}`);
     }
   }
@@ -526,13 +528,13 @@ export class Decoder implements ValueReader {
     const at = this.#take(count);
     if (count === 0) return "";
     const known = count > READ_BYTES ? undefined : this.#strings.read(this.#bytes, at, count);
-    return known ?? this.#text(at, count);
+    return known ?? this.#plainString(at, count);
   }
 
-  #text(at: number, count: number): string {
-    if (count > this.#limits.textBytes) {
+  #plainString(at: number, count: number): string {
+    if (count > this.#limits.stringBytes) {
       throw new MsgpackError(
-        `Cannot decode: a string has ${count} bytes, and at most ${this.#limits.textBytes} are allowed`,
+        `Cannot decode: a string has ${count} bytes, and at most ${this.#limits.stringBytes} are allowed`,
       );
     }
     try {

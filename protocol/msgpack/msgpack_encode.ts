@@ -9,12 +9,12 @@ import { classNameOf } from "../../internal/short_names.ts";
 import type { Slab } from "../../internal/v8/slab.ts";
 import { codeAt } from "../../internal/code_at.ts";
 import { mayBeFloatList } from "../../internal/v8/float_lists.ts";
-import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
+import { LONG_STRING_LENGTH, LongStrings } from "./long_texts.ts";
 import { MsgpackError } from "./msgpack_error.ts";
 import { NUMBER_BYTES, writeFloat, writeNumber } from "./msgpack_numbers.ts";
-import { TextNumbers } from "./numbered_texts.ts";
+import { StringTableWriter } from "./numbered_texts.ts";
 import { isBareArray, isMarker, isPlainPrototype, NOT_PLAIN } from "./plain_data.ts";
-import { kindsWith, type PackedName, type RecordKind } from "./record_kinds.ts";
+import { type PackedName, type RecordShape, shapeCacheFor } from "./record_kinds.ts";
 import {
   EnumMember,
   Float,
@@ -25,10 +25,10 @@ import {
   Written,
 } from "./serialized.ts";
 import {
+  COMPACT_FORM_VALUES,
+  type CompactForm,
   REPEATED_FIELDS,
   SHORT_FORM,
-  SHORT_FORM_VALUES,
-  type ShortForm,
   type ShortForms,
   type ValueWriter,
 } from "./short_forms.ts";
@@ -64,7 +64,7 @@ export const REPEATED_MAX = 2 ** 20;
 const BEFORE_TABLE_BYTES = 16 * 1024;
 
 const textEncoder = new TextEncoder();
-const textNumbers = new TextNumbers(); // shared: batches are written one at a time
+const stringTable = new StringTableWriter(); // shared: batches are written one at a time
 
 /**
  * Writes values into one growing buffer. Not re-entrant: {@linkcode Encoder.begin}, any number of values,
@@ -84,14 +84,14 @@ export class Encoder implements ValueWriter {
   /** The containers seen so far in plain data. One that occurs twice would be decoded as two copies. */
   #first: object | undefined = undefined;
   readonly #others = new Set<object>();
-  #texts: LongTexts | undefined = undefined;
+  #longStrings: LongStrings | undefined = undefined;
   /** The payloads, in order. Their placeholders refer to frames from index 1 on. */
   #payloads: Payload[] = [];
   #nextFrame = 1;
   #prepare: PreparePayload | undefined = undefined;
   #values = 0;
   /** Whether the string table is in use, for the rest of this batch. */
-  #numbersTexts = false;
+  #usesStringTable = false;
   /** Per compact form, the repeatable fields of the previous message. */
   #lastFields: (unknown[] | undefined)[] = [];
   /** The repeatable fields of the compact form being written. */
@@ -129,13 +129,13 @@ export class Encoder implements ValueWriter {
   /** Resets the encoder, and reserves `bytes` bytes of buffer space. */
   begin(prepare?: PreparePayload, bytes = 0): void {
     this.#length = 0;
-    this.#room(bytes);
+    this.#reserve(bytes);
     this.#values = 0;
     this.#stopsAtTables = false;
     this.#prepare = prepare;
     this.#nextFrame = 1;
     if (this.#open.length > 0) this.#open = [];
-    this.#forget();
+    this.#reset();
     if (this.#payloads.length > 0) this.#payloads = [];
   }
 
@@ -153,7 +153,7 @@ export class Encoder implements ValueWriter {
    * @param slab Pooled memory for small results. Default: the result gets its own buffer.
    */
   end(slab?: Slab): Uint8Array<ArrayBuffer> {
-    this.#forget();
+    this.#reset();
     if (this.#lastFields.length > 0) this.#lastFields = this.#fields = [];
     const length = this.#length;
     if (this.#bytes.length <= KEPT_BYTES) {
@@ -204,26 +204,26 @@ export class Encoder implements ValueWriter {
       for (let i = 0; i < messages.length; i++) {
         const message = messages[i];
         const number = forms.numberFor(message);
-        if (number !== undefined) this.#short(message, forms.at(number) as ShortForm, number);
+        if (number !== undefined) this.#compact(message, forms.at(number) as CompactForm, number);
         else {
-          this.#numbersTexts ||= forms.repeatsTexts(message);
+          this.#usesStringTable ||= forms.repeatsStrings(message);
           this.value(message);
         }
       }
-      return textNumbers.repeatedBytes;
+      return stringTable.repeatedBytes;
     } finally {
-      if (this.#numbersTexts) textNumbers.clear();
-      this.#numbersTexts = false;
+      if (this.#usesStringTable) stringTable.clear();
+      this.#usesStringTable = false;
     }
   }
 
-  #short(message: unknown, form: ShortForm, number: number): void { // hot: per message
+  #compact(message: unknown, form: CompactForm, number: number): void { // hot: per message
     const length = this.#length;
     const values = this.#values;
     const payloads = this.#payloads.length;
     const nextFrame = this.#nextFrame;
-    const texts = textNumbers.size;
-    this.#room(4);
+    const texts = stringTable.size;
+    this.#reserve(4);
     this.#bytes[length] = SHORT_FORM;
     this.#bytes[length + 1] = number;
     this.#length = length + 4;
@@ -234,14 +234,14 @@ export class Encoder implements ValueWriter {
     form.write(message as never, this);
     this.#bytes[length + 2] = this.#same >> 8;
     this.#bytes[length + 3] = this.#same;
-    if (this.#values - values <= SHORT_FORM_VALUES && this.#payloads.length === payloads) return;
+    if (this.#values - values <= COMPACT_FORM_VALUES && this.#payloads.length === payloads) return;
     // Too many values (payload headers count too): the receiver would reject the compact form and close the
     // connection. Roll back, and write an ordinary map.
     this.#length = length;
     this.#values = values;
     this.#payloads.length = payloads;
     this.#nextFrame = nextFrame;
-    textNumbers.truncate(texts);
+    stringTable.truncate(texts);
     this.#lastFields[number] = undefined;
     this.value(message);
   }
@@ -285,7 +285,7 @@ export class Encoder implements ValueWriter {
   }
 
   #written({ bytes, values }: Written): void {
-    this.#room(bytes.byteLength);
+    this.#reserve(bytes.byteLength);
     this.#bytes.set(bytes, this.#length);
     this.#length += bytes.byteLength;
     this.#values += values;
@@ -309,7 +309,7 @@ export class Encoder implements ValueWriter {
    */
   numbers(values: readonly unknown[], from: number): number { // hot: per value
     const end = Math.min(values.length, from + NUMBERS_AT_ONCE);
-    this.#room(NUMBER_BYTES * (end - from));
+    this.#reserve(NUMBER_BYTES * (end - from));
     const view = this.#view;
     let at = this.#length;
     let i = from;
@@ -327,7 +327,7 @@ export class Encoder implements ValueWriter {
     for (let i = 0; i < length; i++) {
       const value = values.at(i);
       if (typeof value !== "number") return i;
-      if (i % NUMBERS_AT_ONCE === 0) this.#room(NUMBER_BYTES * Math.min(length - i, NUMBERS_AT_ONCE));
+      if (i % NUMBERS_AT_ONCE === 0) this.#reserve(NUMBER_BYTES * Math.min(length - i, NUMBERS_AT_ONCE));
       this.#length = writeNumber(this.#view, this.#length, value);
     }
     return length;
@@ -342,9 +342,9 @@ export class Encoder implements ValueWriter {
       for (let i = 0; i < keys.length; i++) if (record[keys[i] as string] === undefined) count--;
     }
     this.#head(count, 0x80, 0xde);
-    const kind = this.#plain ? kindsWith(count)?.named(keys) : undefined;
-    if (kind === undefined) this.#entries(record, keys);
-    else this.#entriesOfKind(record, kind);
+    const shape = this.#plain ? shapeCacheFor(count)?.named(keys) : undefined;
+    if (shape === undefined) this.#entries(record, keys);
+    else this.#entriesOfShape(record, shape);
     this.#open.pop();
   }
 
@@ -359,12 +359,12 @@ export class Encoder implements ValueWriter {
     }
   }
 
-  #entriesOfKind(record: object, { read, packed }: RecordKind): void { // hot: per record
+  #entriesOfShape(record: object, { read, packed }: RecordShape): void { // hot: per record
     const values = read(record);
     for (let i = 0; i < packed.length; i++) {
       const name = packed[i] as PackedName;
       const value = values[i];
-      this.#room(name.nbytes + NUMBER_BYTES);
+      this.#reserve(name.nbytes + NUMBER_BYTES);
       this.#length = name.write(this.#view, this.#length);
       if (typeof value === "number") this.#length = writeNumber(this.#view, this.#length, value);
       else this.value(value);
@@ -426,9 +426,9 @@ export class Encoder implements ValueWriter {
     return container === this.#first || this.#others.add(container).size === size;
   }
 
-  #forget(): void {
+  #reset(): void {
     this.#first = undefined;
-    this.#texts = undefined;
+    this.#longStrings = undefined;
     if (this.#others.size > 0) this.#others.clear();
   }
 
@@ -439,7 +439,7 @@ export class Encoder implements ValueWriter {
     throw new MsgpackError(`Cannot encode a message: ${what} is not supported by MessagePack`);
   }
 
-  #room(bytes: number): void {
+  #reserve(bytes: number): void {
     if (this.#length + bytes > this.#bytes.length) this.#grow(bytes);
   }
 
@@ -455,14 +455,14 @@ export class Encoder implements ValueWriter {
   }
 
   #byte(byte: number): void {
-    this.#room(1);
+    this.#reserve(1);
     this.#bytes[this.#length++] = byte;
   }
 
   /** Writes an array or map header, with the tag `fix` below 16 entries, else `wide` or `wide + 1`. */
   #head(count: number, fix: number, wide: number): void {
     this.#values += fix === 0x80 ? 2 * count : count;
-    this.#room(5);
+    this.#reserve(5);
     if (count < 16) this.#bytes[this.#length++] = fix | count;
     else if (count < 0x10000) {
       this.#bytes[this.#length] = wide;
@@ -476,12 +476,12 @@ export class Encoder implements ValueWriter {
   }
 
   #number(value: number): void {
-    this.#room(NUMBER_BYTES);
+    this.#reserve(NUMBER_BYTES);
     this.#length = writeNumber(this.#view, this.#length, value);
   }
 
   #float(value: number): void {
-    this.#room(NUMBER_BYTES);
+    this.#reserve(NUMBER_BYTES);
     this.#length = writeFloat(this.#view, this.#length, value);
   }
 
@@ -492,7 +492,7 @@ export class Encoder implements ValueWriter {
     if (BigInt.asUintN(64, value) !== value && BigInt.asIntN(64, value) !== value) {
       throw new MsgpackError(`Cannot encode a message: integer ${value} needs more than 64 bit`);
     }
-    this.#room(9);
+    this.#reserve(9);
     this.#bytes[this.#length] = value < 0n ? 0xd3 : 0xcf;
     this.#view.setBigUint64(this.#length + 1, BigInt.asUintN(64, value));
     this.#length += 9;
@@ -500,7 +500,7 @@ export class Encoder implements ValueWriter {
 
   #binary(value: Uint8Array): void {
     const count = value.byteLength;
-    this.#room(5 + count);
+    this.#reserve(5 + count);
     const at = this.#length;
     let head = 2;
     if (count < 0x100) {
@@ -522,25 +522,25 @@ export class Encoder implements ValueWriter {
 
   #string(value: string): void {
     if (this.#keys && value !== "" && codeAt(value, 0) === MARK_CODE) this.#rawKey(rawKey(value));
-    else this.#text(value);
+    else this.#plainString(value);
   }
 
   /** Writes an original key. Strings in it are written verbatim, never treated as canonical forms. */
   #rawKey(key: unknown): void {
-    if (typeof key === "string") this.#text(key);
+    if (typeof key === "string") this.#plainString(key);
     else if (Array.isArray(key)) {
       this.#head(key.length, 0x90, 0xdc);
       for (let i = 0; i < key.length; i++) this.#rawKey(key[i]);
     } else this.value(key);
   }
 
-  #text(value: string): void {
+  #plainString(value: string): void {
     const length = value.length;
-    this.#room(5 + 3 * length);
+    this.#reserve(5 + 3 * length);
     const start = this.#length;
     const bytes = this.#bytes;
-    if (this.#numbersTexts) {
-      this.#length = textNumbers.write(value, bytes, start);
+    if (this.#usesStringTable) {
+      this.#length = stringTable.write(value, bytes, start);
       if (this.#length > start) return;
     }
     const at = start + (length < 32 ? 1 : 2);
@@ -555,10 +555,10 @@ export class Encoder implements ValueWriter {
       if (this.#plain) throw NOT_PLAIN;
       throw new MsgpackError("Cannot encode a message: a string contains a lone surrogate");
     }
-    if (this.#plain && value.length >= LONG_TEXT_LENGTH) {
-      (this.#texts ??= new LongTexts()).note(value);
+    if (this.#plain && value.length >= LONG_STRING_LENGTH) {
+      (this.#longStrings ??= new LongStrings()).note(value);
       // a character can take 3 bytes
-      if (this.#texts.repeated > Math.max(REPEATED_MAX, start / 4)) throw NOT_PLAIN;
+      if (this.#longStrings.repeated > Math.max(REPEATED_MAX, start / 4)) throw NOT_PLAIN;
     }
     const guess = stringHeadBytes(value.length);
     const written = value.length <= LOOP_LENGTH

@@ -138,7 +138,7 @@ function readFloats(view: DataView, from: number, count: number): number[] {
 }
 
 /** Returns how many bytes follow the tag of a number; -1 if `tag` is not a number's tag. */
-export function bytesBehind(tag: number): number {
+export function bytesAfterTag(tag: number): number {
   return WIDTHS[tag] as number - 1;
 }
 

@@ -6,7 +6,7 @@
 
 /** For tags from 0xc0 on: bytes of the number or length after the tag; -1 if Dask does not use the tag. */
 // deno-fmt-ignore
-const BYTES_BEHIND: readonly number[] = [
+const BYTES_AFTER_TAG: readonly number[] = [
   0, -1, 0, 0, // nil, unused, false, true
   1, 2, 4, // bin
   -1, -1, -1, // ext
@@ -26,7 +26,7 @@ export function isOneValue(bytes: Uint8Array): boolean { // hot: per task
     if (tag < 0xa0) pending += (tag & 0x0f) * (tag < 0x90 ? 2 : 1);
     else if (tag < 0xc0) at += tag & 0x1f;
     else {
-      const behind = BYTES_BEHIND[tag - 0xc0] as number;
+      const behind = BYTES_AFTER_TAG[tag - 0xc0] as number;
       if (behind < 0 || at + behind > bytes.length) return false;
       const hasLength = tag <= 0xc6 || tag >= 0xd9;
       let length = 0;

@@ -9,11 +9,11 @@ import {
   MsgpackError,
 } from "../framing/message.ts";
 import { MessageTooLarge, UNLIMITED } from "../framing/message_limits.ts";
-import { NUMBERED_LENGTH_MAX, NUMBERED_TEXT, TEXT_NUMBER } from "./numbered_texts.ts";
+import { TABLE_LENGTH_MAX, TABLE_STRING, TEXT_NUMBER } from "./numbered_texts.ts";
 import { Serialized } from "./serialized.ts";
-import { SHORT_FORM_VALUES, type ShortForm, ShortForms } from "./short_forms.ts";
+import { COMPACT_FORM_VALUES, type CompactForm, ShortForms } from "./short_forms.ts";
 
-const short: ShortForm<{ readonly items: unknown }> = {
+const short: CompactForm<{ readonly items: unknown }> = {
   op: "short",
   size: 1,
   fits: () => true,
@@ -46,7 +46,7 @@ Deno.test("A batch that uses the string table round-trips, whatever lies between
     { arbitrary: fc.constantFrom(...texts), weight: 10 },
     fc.constantFrom(...texts).map((text) => ({ [text]: text })),
     fc.constantFrom(...texts).map((serializer) => new Serialized({ serializer, "num-sub-frames": 0 }, [])),
-    fc.constant(new Array(SHORT_FORM_VALUES).fill(0)), // forces a compact form to be rewritten as a map
+    fc.constant(new Array(COMPACT_FORM_VALUES).fill(0)), // forces a compact form to be rewritten as a map
   );
   const message = fc.tuple(fc.constantFrom("graph", "short", "other"), fc.array(item))
     .map(([op, items]) => ({ op, items }));
@@ -66,18 +66,18 @@ Deno.test("The string table never outlives its batch, even after an encoding or 
   assertThrows(() => framesOf(graph(KEY, Symbol())), MsgpackError);
   assertEquals(decodeMessage(encodeMessage([graph(KEY, KEY)])), [graph(KEY, KEY)]); // as for Python
   assertArrives(graph(KEY));
-  assertThrows(() => decodeMessage([Uint8Array.of(0x92, NUMBERED_TEXT, 1, 0x61)], LIMITS), MsgpackError);
+  assertThrows(() => decodeMessage([Uint8Array.of(0x92, TABLE_STRING, 1, 0x61)], LIMITS), MsgpackError);
   const first = [Uint8Array.of(TEXT_NUMBER, 0, 0, 0, 0)];
   assertThrows(() => decodeMessage(first, LIMITS), MsgpackError, "the string table has no entry 0");
 });
 
 Deno.test("String-table entries are rejected if they were not negotiated, are long, or are not ASCII", () => {
   assertThrows(() => decodeMessage(framesOf(graph(KEY))), MsgpackError, "extension type");
-  const length = NUMBERED_LENGTH_MAX + 1;
-  const long = Uint8Array.of(NUMBERED_TEXT, length, ...new Uint8Array(length).fill(0x61));
+  const length = TABLE_LENGTH_MAX + 1;
+  const long = Uint8Array.of(TABLE_STRING, length, ...new Uint8Array(length).fill(0x61));
   assertThrows(() => decodeMessage([long], LIMITS), MsgpackError, "at most 64 bytes");
   assertThrows(
-    () => decodeMessage([Uint8Array.of(NUMBERED_TEXT, 2, 0xc3, 0xa9)], LIMITS),
+    () => decodeMessage([Uint8Array.of(TABLE_STRING, 2, 0xc3, 0xa9)], LIMITS),
     MsgpackError,
     "ASCII",
   );

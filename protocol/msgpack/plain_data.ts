@@ -53,6 +53,21 @@ export function isPlainPrototype(prototype: object | null): boolean {
     (Object.getPrototypeOf(prototype) === null && Object.hasOwn(prototype, "isPrototypeOf"));
 }
 
+/**
+ * Maximum number of names in a shape (a shared list of field names), to bound how far a reference expands.
+ */
+export const SHAPE_NAMES_MAX = 256;
+/** Maximum characters of each name in a shape. */
+export const SHAPE_NAME_LENGTH_MAX = 64;
+
+/** Whether these names can be a shape. */
+export function isShape(names: readonly unknown[]): names is readonly string[] {
+  return names.length <= SHAPE_NAMES_MAX &&
+    names.every((name) =>
+      typeof name === "string" && name.length <= SHAPE_NAME_LENGTH_MAX && name.isWellFormed()
+    );
+}
+
 /** Whether two lists of field names are equal, including their order. */
 export function areSameNames(names: readonly string[], others: readonly string[]): boolean {
   if (names.length !== others.length) return false;

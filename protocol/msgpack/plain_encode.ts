@@ -11,7 +11,7 @@ import { NOT_PLAIN } from "./plain_data.ts";
 import { HAS_TABLE, hasTableAtTop } from "./tables.ts";
 
 /** If a non-plain value, such as a date, occurs within this many values, the rest is searched for a table. */
-const LOOKED_VALUES_MAX = 256;
+const SCANNED_VALUES_MAX = 256;
 
 const plain = new Encoder(true);
 /** Small blocks, because a long-lived argument or result keeps its whole block alive. */
@@ -41,10 +41,10 @@ function encode(value: unknown, isOwn: boolean, stopsAtTables: boolean): Encoded
     if (isOwn) plain.items(value as readonly unknown[]);
     else plain.value(value);
   } catch (error) {
-    const mayLook = stopsAtTables && plain.values <= LOOKED_VALUES_MAX;
+    const mayScan = stopsAtTables && plain.values <= SCANNED_VALUES_MAX;
     plain.abandon();
     if (error !== NOT_PLAIN && error !== HAS_TABLE) throw error;
-    return error === HAS_TABLE || (mayLook && hasTableAtTop(value)) ? "has table" : undefined;
+    return error === HAS_TABLE || (mayScan && hasTableAtTop(value)) ? "has table" : undefined;
   }
   return plain.end(slab);
 }

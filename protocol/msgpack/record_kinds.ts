@@ -86,7 +86,7 @@ export class PackedName {
 }
 
 /** A shape: a list of field names, with the codec for records that have them in that order. */
-export interface RecordKind extends Access {
+export interface RecordShape extends Access {
   /** The field names. None is an array index, a marker of Dask, or a property of `Object.prototype`. */
   readonly names: readonly string[];
   /** The field names encoded as MessagePack. */
@@ -96,23 +96,23 @@ export interface RecordKind extends Access {
 }
 
 /** A cache of the shapes that have one particular number of fields. */
-export class RecordKinds {
+export class RecordShapeCache {
   /** Most recently learned first. */
-  readonly #kinds: RecordKind[] = [];
+  readonly #shapes: RecordShape[] = [];
   #interval = MISSES_FIRST;
   #misses = 0;
 
   /**
    * Returns the shape with these names. Otherwise counts `records` misses, and learns it at the threshold.
    */
-  named(names: readonly string[], records = 1): RecordKind | undefined { // hot: per record
-    for (const kind of this.#kinds) if (areSameNames(kind.names, names)) return kind;
+  named(names: readonly string[], records = 1): RecordShape | undefined { // hot: per record
+    for (const shape of this.#shapes) if (areSameNames(shape.names, names)) return shape;
     return (this.#misses += records) >= this.#interval ? this.#learn(names) : undefined;
   }
 
   /** Returns a shape whose first field name is encoded at position `at`. */
-  beginningAt(view: DataView, at: number, end: number): RecordKind | undefined { // hot: per record
-    for (const kind of this.#kinds) if ((kind.packed[0] as PackedName).isAt(view, at, end)) return kind;
+  beginningAt(view: DataView, at: number, end: number): RecordShape | undefined { // hot: per record
+    for (const shape of this.#shapes) if ((shape.packed[0] as PackedName).isAt(view, at, end)) return shape;
     return undefined;
   }
 
@@ -124,25 +124,27 @@ export class RecordKinds {
     if (names.length === count) this.#learn(names); // otherwise a name was duplicated
   }
 
-  #learn(names: readonly string[]): RecordKind | undefined {
+  #learn(names: readonly string[]): RecordShape | undefined {
     this.#misses = 0;
-    const at = this.#kinds.findIndex((kind) => areSameNames(kind.names, names));
-    const kind = at < 0 ? newKind(names) : this.#kinds.splice(at, 1)[0];
-    if (kind === undefined || this.#kinds.unshift(kind) <= SIMILAR_MAX) return kind;
-    this.#kinds.pop();
+    const at = this.#shapes.findIndex((shape) => areSameNames(shape.names, names));
+    const shape = at < 0 ? newShape(names) : this.#shapes.splice(at, 1)[0];
+    if (shape === undefined || this.#shapes.unshift(shape) <= SIMILAR_MAX) return shape;
+    this.#shapes.pop();
     this.#interval = Math.min(2 * this.#interval + 1, MISSES_MOST);
-    return kind;
+    return shape;
   }
 }
 
-const kindsByFields = new Array<RecordKinds | undefined>(FIELDS_MAX + 1).fill(undefined);
+const cachesByFields = new Array<RecordShapeCache | undefined>(FIELDS_MAX + 1).fill(undefined);
 
 /** Returns this thread's shape cache for a number of fields; undefined if that number is out of range. */
-export function kindsWith(fields: number): RecordKinds | undefined { // hot: per record
-  return fields < FIELDS_MIN || fields > FIELDS_MAX ? undefined : kindsByFields[fields] ??= new RecordKinds();
+export function shapeCacheFor(fields: number): RecordShapeCache | undefined { // hot: per record
+  return fields < FIELDS_MIN || fields > FIELDS_MAX
+    ? undefined
+    : cachesByFields[fields] ??= new RecordShapeCache();
 }
 
-function newKind(given: readonly string[]): RecordKind | undefined {
+function newShape(given: readonly string[]): RecordShape | undefined {
   if (!given.every(isUsual)) return undefined;
   // Using the names as keys interns them, so V8 compares them by identity and they retain no longer string.
   const dictionary = Object.create(null) as Fields;
@@ -172,9 +174,9 @@ let sources = 0;
  */
 function accessorsFor(fields: number): ((...names: readonly string[]) => Access) | undefined {
   const each = (text: (i: number) => string) => Array.from({ length: fields }, (_, i) => text(i)).join(", ");
-  // The trailing null in `read` gives all arrays of values the same elements kind. `Row` is a constructor
+  // The trailing null in `read` gives all arrays of values the same elements shape. `Row` is a constructor
   // because V8 then allocates all fields in the object itself, instead of growing it several times.
-  const source = `"use strict"; // kind ${++sources}
+  const source = `"use strict"; // shape ${++sources}
     function Row(columns, i) { ${each((i) => `this[name${i}] = columns[${i}][i]`)} }
     Row.prototype = Object.prototype;
     return {

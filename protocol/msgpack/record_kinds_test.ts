@@ -5,7 +5,7 @@ import { encodeMsgpack } from "./msgpack.ts";
 import { decodeMsgpack } from "./msgpack_decode.ts";
 import { MsgpackError } from "./msgpack_error.ts";
 import { encodePlain } from "./plain_encode.ts";
-import { kindsWith, MISSES_FIRST, RecordKinds } from "./record_kinds.ts";
+import { MISSES_FIRST, RecordShapeCache, shapeCacheFor } from "./record_kinds.ts";
 import { encodeClone } from "../values/structured_clone.ts";
 import { decodeClone } from "../values/structured_clone_decode.ts";
 import { deserializeValue, SerializationError, serializeValue } from "../values/values.ts";
@@ -13,8 +13,8 @@ import { deserializeValue, SerializationError, serializeValue } from "../values/
 const SEED = 20270101;
 
 /** Returns the number of records after which these names get a cached shape; Infinity if they never do. */
-function teach(names: readonly string[], kinds = kindsWith(names.length), most = 70_000): number {
-  for (let count = 0; count < most; count++) if (kinds?.named(names) !== undefined) return count;
+function teach(names: readonly string[], shapes = shapeCacheFor(names.length), most = 70_000): number {
+  for (let count = 0; count < most; count++) if (shapes?.named(names) !== undefined) return count;
   return Infinity;
 }
 
@@ -85,15 +85,15 @@ Deno.test("decodeMsgpack learns the shape of many rows", () => {
   assertEquals(teach(["r", "o", "w"]), 0);
 });
 
-Deno.test("RecordKinds caches no shape with special names", () => {
+Deno.test("RecordShapeCache caches no shape with special names", () => {
   for (const name of ["a", "7", "__proto__", "toString", "__Set__", "\ud800", "n".repeat(65)]) {
-    assertEquals(teach(["a", "b", name], new RecordKinds(), 2 * MISSES_FIRST), Infinity, name);
+    assertEquals(teach(["a", "b", name], new RecordShapeCache(), 2 * MISSES_FIRST), Infinity, name);
   }
 });
 
-Deno.test("RecordKinds keeps few shapes, and learns more slowly if they evict each other", () => {
-  const kinds = new RecordKinds();
-  const counts = Array.from({ length: 13 }, (_, i) => teach(["a", "b", `c${i % 5}`], kinds));
+Deno.test("RecordShapeCache keeps few shapes, and learns more slowly if they evict each other", () => {
+  const shapes = new RecordShapeCache();
+  const counts = Array.from({ length: 13 }, (_, i) => teach(["a", "b", `c${i % 5}`], shapes));
   assertEquals(counts.map((count) => Math.round(count / MISSES_FIRST)), [
     1,
     1,
@@ -120,7 +120,7 @@ Deno.test("Rows are serialized even if code generation from strings is disabled"
   assertEquals(new TextDecoder().decode(stdout), '{"a":2999,"b":1,"c":2}\n');
 });
 
-Deno.test("RecordKinds leaves the floats of narrow rows in the form that V8 updates in place", async () => {
+Deno.test("RecordShapeCache leaves the floats of narrow rows in the form that V8 updates in place", async () => {
   const program = `
     import { deserializeValue, serializeValue } from "${import.meta.resolve("../values/values.ts")}";
     const made = Array.from({ length: 20_000 }, (_, i) => ({ x: i + 0.5, y: 0.5, z: 0.5, m: 0.5 }));

@@ -10,7 +10,7 @@
 /** The tag that starts a compact form. */
 export const SHORT_FORM = 0xc1;
 /** Maximum number of values in a compact form, because it is decoded without yielding. */
-export const SHORT_FORM_VALUES = 1000;
+export const COMPACT_FORM_VALUES = 1000;
 
 /** Maximum number of repeatable fields in a form: one per bit of the mask. */
 export const REPEATED_FIELDS = 16;
@@ -32,10 +32,10 @@ export interface ValueReader {
 }
 
 /** A compact form: how to write and read the messages of one operation without field names. */
-export interface ShortForm<Message = never> {
+export interface CompactForm<Message = never> {
   /** Operation of the messages that can have this form. */
   readonly op: string;
-  /** Number of values that {@linkcode ShortForm.write} writes. */
+  /** Number of values that {@linkcode CompactForm.write} writes. */
   readonly size: number;
   /** Whether this form can represent all fields of a message. Other messages are written as maps. */
   fits(message: Message): boolean;
@@ -47,12 +47,12 @@ export interface ShortForm<Message = never> {
 
 /** The compact forms that both ends of a connection support. Their order is part of the protocol. */
 export class ShortForms {
-  readonly #forms: readonly ShortForm[];
+  readonly #forms: readonly CompactForm[];
   readonly #numbers: ReadonlyMap<unknown, number>;
   readonly #graphs: readonly unknown[];
 
   /** `graphs` lists the operations whose messages repeat task keys, and so benefit from the string table. */
-  constructor(forms: readonly ShortForm[], { graphs }: { readonly graphs: readonly string[] }) {
+  constructor(forms: readonly CompactForm[], { graphs }: { readonly graphs: readonly string[] }) {
     this.#graphs = graphs;
     this.#forms = forms;
     this.#numbers = new Map(forms.map(({ op }, number) => [op, number]));
@@ -65,12 +65,12 @@ export class ShortForms {
   }
 
   /** Whether to use the string table (`numbered_texts.ts`) for this message and the rest of its batch. */
-  repeatsTexts(message: unknown): boolean { // hot: per message
+  repeatsStrings(message: unknown): boolean { // hot: per message
     return this.#graphs.includes(opOf(message));
   }
 
   /** Returns a form by its number. */
-  at(number: number): ShortForm | undefined {
+  at(number: number): CompactForm | undefined {
     return this.#forms[number];
   }
 }

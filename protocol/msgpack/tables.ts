@@ -1,16 +1,16 @@
 /**
- * Heuristics for whether to try the columnar format (`columns_format.ts`). It suits values that contain a
- * *table*: a long array of records, dates or lines of text.
+ * Heuristics for whether to try the columnar format (`protocol/values/columns_format.ts`). It suits values
+ * that contain a *table*: a long array of records, dates or lines of text.
  *
  * @module
  */
 
-import { LONG_TEXT_LENGTH } from "./long_texts.ts";
+import { LONG_STRING_LENGTH } from "./long_texts.ts";
 
 /** Minimum length of a table. Shorter arrays gain less than a payload costs, as plain data is sent inline. */
 const TABLE_LENGTH = 256;
 /** Number of strings sampled, and their minimum mean length. For single words, plain data is just as fast. */
-const SAMPLE_TEXTS = 8;
+const SAMPLE_STRINGS = 8;
 const LINE_LENGTH_MIN = 24;
 /** Maximum number of objects sampled before the columnar format is tried. */
 const SAMPLE_OBJECTS = 64;
@@ -30,11 +30,11 @@ export function isTable(list: readonly unknown[]): boolean { // hot: per array
 
 function hasLines(list: readonly unknown[]): boolean {
   let mean = 0;
-  for (let i = 0; i < SAMPLE_TEXTS; i++) {
-    const text = elementOf(list, Math.floor(i * list.length / SAMPLE_TEXTS));
-    if (typeof text === "string") mean += text.length / SAMPLE_TEXTS;
+  for (let i = 0; i < SAMPLE_STRINGS; i++) {
+    const text = elementOf(list, Math.floor(i * list.length / SAMPLE_STRINGS));
+    if (typeof text === "string") mean += text.length / SAMPLE_STRINGS;
   }
-  return mean >= LINE_LENGTH_MIN && mean < LONG_TEXT_LENGTH;
+  return mean >= LINE_LENGTH_MIN && mean < LONG_STRING_LENGTH;
 }
 
 /** Whether a record or short array directly contains a table. Enumerates all of its values. */

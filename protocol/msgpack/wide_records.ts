@@ -16,7 +16,7 @@ const FIELDS_MIN = 20;
 export const FIELDS_MAX = 128;
 
 /** Peers choose the names, so the number of shapes and their characters are capped. The oldest is evicted. */
-export const KINDS_MAX = 64;
+export const SHAPES_MAX = 64;
 const NAMES_LENGTH_MAX = 8192;
 
 /**
@@ -24,9 +24,9 @@ const NAMES_LENGTH_MAX = 8192;
  * repeat their names. Each record earns one credit, and a new shape costs 127: a prime, so that alternating
  * shapes are all seen.
  */
-export const KIND_CREDITS = 127;
+export const SHAPE_CREDITS = 127;
 /** Maximum credits: enough for the first rows of several tables. */
-const CREDITS_MAX = 16 * KIND_CREDITS;
+const CREDITS_MAX = 16 * SHAPE_CREDITS;
 
 /** Whether a record with this number of fields needs {@linkcode WideRecords}. */
 export function isWide(fields: number): boolean {
@@ -36,7 +36,7 @@ export function isWide(fields: number): boolean {
 /** A cache of the most recently learned shapes of wide records. */
 export class WideRecords {
   /** The templates are never read: they only keep their hidden classes alive. */
-  readonly #kinds: { readonly names: readonly string[]; readonly template: object }[] = [];
+  readonly #shapes: { readonly names: readonly string[]; readonly template: object }[] = [];
   #credits = CREDITS_MAX;
 
   /** Creates the hidden class for a record that is about to get these fields. */
@@ -54,15 +54,15 @@ export class WideRecords {
   /** Earns one credit, and returns whether there are enough for a new shape. */
   #earn(): boolean {
     if (this.#credits < CREDITS_MAX) this.#credits++;
-    return this.#credits >= KIND_CREDITS;
+    return this.#credits >= SHAPE_CREDITS;
   }
 
   /** Adds a shape unless it is known or unsuitable. Returns whether it was added. */
   #learn(names: readonly string[]): boolean {
-    for (const kind of this.#kinds) if (areSameNames(kind.names, names)) return false;
-    this.#credits -= KIND_CREDITS;
+    for (const shape of this.#shapes) if (areSameNames(shape.names, names)) return false;
+    this.#credits -= SHAPE_CREDITS;
     if (names.some(isIndex) || sum(names, ({ length }) => length) > NAMES_LENGTH_MAX) return false;
-    if (this.#kinds.unshift({ names, template: templateOf(names) }) > KINDS_MAX) this.#kinds.pop();
+    if (this.#shapes.unshift({ names, template: templateOf(names) }) > SHAPES_MAX) this.#shapes.pop();
     return true;
   }
 }

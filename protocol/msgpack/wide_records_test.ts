@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { printedWithNatives } from "../../tests/support/natives.ts";
-import { KIND_CREDITS, KINDS_MAX, WideRecords } from "./wide_records.ts";
+import { SHAPE_CREDITS, SHAPES_MAX, WideRecords } from "./wide_records.ts";
 
 function row(prefix: string): Record<string, unknown> {
   return Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`${prefix}${i}`, i]));
@@ -50,6 +50,6 @@ Deno.test("WideRecords learns few shapes among records that all differ, and evic
   const records = new WideRecords();
   const copies = (length: number, prefixOf: (i: number) => string) =>
     Array.from({ length }, (_, i) => isCopied(records, prefixOf(i))).filter(Boolean).length;
-  assert(copies(KINDS_MAX * KIND_CREDITS, (i) => `${i}-`) < 2 * KINDS_MAX);
-  assertEquals(copies(3 * KIND_CREDITS, () => "0-"), 1);
+  assert(copies(SHAPES_MAX * SHAPE_CREDITS, (i) => `${i}-`) < 2 * SHAPES_MAX);
+  assertEquals(copies(3 * SHAPE_CREDITS, () => "0-"), 1);
 });

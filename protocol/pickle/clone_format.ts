@@ -1,7 +1,7 @@
 /**
  * The binary format of *clones*: values encoded with the semantics of structured clone. `structured_clone.ts`
  * writes it, and `structured_clone_decode.ts` reads it. The serializer family `javascript` has one other
- * format, `columns_format.ts`.
+ * format, `protocol/values/columns_format.ts`.
  *
  * A body is a series of MessagePack values:
  *
@@ -13,7 +13,7 @@
  * *details* of that kind. *Properties* are written as their count, then two slots for each: name and value.
  *
  * To add a value type, add a {@linkcode CloneKind}, write it in `structured_clone.ts` and read it in
- * `structured_clone_decode.ts`. `python_values.ts` converts values for Python.
+ * `structured_clone_decode.ts`. `protocol/values/python_values.ts` converts values for Python.
  *
  * @module
  */
@@ -31,10 +31,11 @@ export const CloneKind = {
   /** A string with lone surrogates. Details: its bytes in UTF-16. */
   Utf16: 4,
   /**
-   * A repeated long string. Details: its signature (`long_texts.ts`), which refers to the first long string
-   * with that signature. Names, keys and slots within details never use this kind, and don't count as first.
+   * A repeated long string. Details: its signature (`protocol/msgpack/long_texts.ts`), which refers to the
+   * first long string with that signature. Names, keys and slots within details never use this kind, and
+   * don't count as first.
    */
-  SameText: 5,
+  SameString: 5,
   /** A repeated object. Details: the object's number. */
   SameObject: 6,
   /** Details: length. Contents: one slot per element, then properties. */
@@ -104,19 +105,6 @@ export const DENO_ERRORS: Readonly<Record<string, new (message?: string) => Erro
  * time.
  */
 export const DECIMALS_MAX = 1000;
-
-/** Maximum number of names in a shape. It bounds how far a reference to a shape can expand. */
-export const SHAPE_NAMES_MAX = 256;
-/** Maximum characters of each name in a shape. */
-export const SHAPE_NAME_LENGTH_MAX = 64;
-
-/** Whether these names can be a shape. */
-export function isShape(names: readonly unknown[]): names is readonly string[] {
-  return names.length <= SHAPE_NAMES_MAX &&
-    names.every((name) =>
-      typeof name === "string" && name.length <= SHAPE_NAME_LENGTH_MAX && name.isWellFormed()
-    );
-}
 
 /** Returns the error for a body that can't be read. */
 export function damaged(reason: string, cause?: unknown): SerializationError {

@@ -15,8 +15,8 @@
  */
 
 import { toHex } from "../../internal/bytes.ts";
-import { KnownStrings, READ_BYTES } from "../msgpack/known_strings.ts";
-import { decodePythonText } from "./python_text.ts";
+import { READ_BYTES, StringCache } from "../msgpack/known_strings.ts";
+import { decodePythonString } from "./python_text.ts";
 import { SerializationError } from "../msgpack/serialized.ts";
 
 /** A tuple. */
@@ -84,7 +84,7 @@ const SAFE_LONG_BYTES = 6;
 const NAME_MAX = 1000;
 
 /** Decodes and caches short strings, several times faster than `TextDecoder`. */
-const strings = new KnownStrings();
+const strings = new StringCache();
 
 /** Maps a dict key or set member to the value to store; undefined omits it. It may throw. */
 export type KeyFilter = (key: unknown) => unknown;
@@ -392,7 +392,7 @@ class PickleReader {
   #text(count: number): string {
     const at = this.#take(count);
     const known = count > READ_BYTES ? undefined : strings.read(this.#bytes, at, count);
-    return known ?? decodePythonText(this.#bytes.subarray(at, at + count));
+    return known ?? decodePythonString(this.#bytes.subarray(at, at + count));
   }
 
   #line(): string {

@@ -6,7 +6,7 @@
 
 import { codeAt } from "../../internal/code_at.ts";
 import { joinBytes } from "../framing/payload.ts";
-import { encodePythonText } from "./python_text.ts";
+import { encodePythonString } from "./python_text.ts";
 import { SerializationError } from "../msgpack/serialized.ts";
 
 const BLOCK_BYTES = 64 * 1024;
@@ -88,14 +88,14 @@ export class ByteWriter {
   text(value: string): void { // hot: per value
     if (value.length <= LOOP_LENGTH && this.#ascii(value)) return;
     if (value.length > COPIED_LENGTH || !value.isWellFormed()) {
-      const bytes = encodePythonText(value);
-      this.#textHead(bytes.length);
+      const bytes = encodePythonString(value);
+      this.#stringHead(bytes.length);
       return this.#add(bytes);
     }
-    this.#room(5 + 3 * value.length);
+    this.#reserve(5 + 3 * value.length);
     const at = this.#length + 5; // leave space for the longer header
     const { written } = textEncoder.encodeInto(value, this.#block.subarray(at));
-    this.#textHead(written);
+    this.#stringHead(written);
     if (this.#length < at) this.#block.copyWithin(this.#length, at, at + written);
     this.#length += written;
   }
@@ -103,18 +103,18 @@ export class ByteWriter {
   /** Writes a short string if it is ASCII, and returns whether it was. */
   #ascii(value: string): boolean {
     const { length } = value;
-    this.#room(2 + length);
+    this.#reserve(2 + length);
     const block = this.#block;
     const at = this.#length + 2;
     let bits = 0;
     for (let i = 0; i < length; i++) bits |= block[at + i] = codeAt(value, i);
     if (bits >= 0x80) return false;
-    this.#textHead(length);
+    this.#stringHead(length);
     this.#length += length;
     return true;
   }
 
-  #textHead(count: number): void {
+  #stringHead(count: number): void {
     if (count >= 0x100) return this.wide(0x58, count); // BINUNICODE
     this.byte(0x8c); // SHORT_BINUNICODE
     this.byte(count);
@@ -136,13 +136,13 @@ export class ByteWriter {
 
   /** Reserves `count` bytes in the block for the caller to fill, and returns their position. */
   #take(count: number): number {
-    this.#room(count);
+    this.#reserve(count);
     const at = this.#length;
     this.#length = at + count;
     return at;
   }
 
-  #room(count: number): void {
+  #reserve(count: number): void {
     if (this.#length + count > BLOCK_BYTES) this.#flush();
   }
 

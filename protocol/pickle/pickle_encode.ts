@@ -5,8 +5,8 @@
  * @module
  */
 
-import { SHAPE_NAME_LENGTH_MAX, SHAPE_NAMES_MAX } from "./clone_format.ts";
-import { LONG_TEXT_LENGTH, signatureOf } from "../msgpack/long_texts.ts";
+import { SHAPE_NAME_LENGTH_MAX, SHAPE_NAMES_MAX } from "../msgpack/plain_data.ts";
+import { LONG_STRING_LENGTH, signatureOf } from "../msgpack/long_texts.ts";
 import { PERSISTENT, PyGlobal, PyObject, PyTuple } from "./pickle.ts";
 import { ByteWriter } from "./pickle_bytes.ts";
 import { SerializationError } from "../msgpack/serialized.ts";
@@ -78,7 +78,7 @@ class Pickler {
       case "bigint":
         return out.long(value);
       case "string":
-        return value.length < LONG_TEXT_LENGTH ? out.text(value) : this.#longText(value);
+        return value.length < LONG_STRING_LENGTH ? out.text(value) : this.#longString(value);
       case "undefined":
         out.byte(0x4e);
         return;
@@ -117,18 +117,18 @@ class Pickler {
    * this code write or compare a string again, a peer must then send another string of that length in
    * between.
    */
-  #longText(text: string): void {
+  #longString(text: string): void {
     const signature = signatureOf(text);
     this.#texts ??= new Map();
     const known = this.#texts.get(signature);
     this.#texts.set(signature, {
       text,
-      place: this.#textOnce(text, known?.text === text ? known.place : undefined),
+      place: this.#stringOnce(text, known?.text === text ? known.place : undefined),
     });
   }
 
   /** Writes a string, or a reference if it has the memo index `place`. Returns its memo index. */
-  #textOnce(text: string, place: number | undefined): number {
+  #stringOnce(text: string, place: number | undefined): number {
     if (place !== undefined) {
       this.#out.wide(0x6a, place); // LONG_BINGET
       return place;
@@ -194,7 +194,7 @@ class Pickler {
     for (const name of names) {
       const isKept = mayBeShape && name.length > SHORT_NAME && name.length <= SHAPE_NAME_LENGTH_MAX;
       if (!isKept) this.#out.text(name);
-      else (this.#names ??= new Map()).set(name, this.#textOnce(name, this.#names.get(name)));
+      else (this.#names ??= new Map()).set(name, this.#stringOnce(name, this.#names.get(name)));
       this.write((value as Record<string, unknown>)[name], depth);
     }
   }

@@ -13,7 +13,7 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const HALF = /[\ud800-\udfff]/gu;
 
 /** Encodes a string as UTF-8, preserving lone surrogates. */
-export function encodePythonText(text: string): Uint8Array {
+export function encodePythonString(text: string): Uint8Array {
   if (text.isWellFormed()) return encoder.encode(text);
   const parts: Uint8Array[] = [];
   let done = 0;
@@ -27,7 +27,7 @@ export function encodePythonText(text: string): Uint8Array {
 }
 
 /** Decodes a string. Bytes that are neither UTF-8 nor a lone surrogate become U+FFFD. */
-export function decodePythonText(bytes: Uint8Array): string {
+export function decodePythonString(bytes: Uint8Array): string {
   const text = decoder.decode(bytes);
   if (!text.includes("\ufffd")) return text;
   let exact = "";

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { decodePickle } from "./pickle.ts";
 import { encodePickle } from "./pickle_encode.ts";
-import { decodePythonText, encodePythonText } from "./python_text.ts";
+import { decodePythonString, encodePythonString } from "./python_text.ts";
 
 Deno.test("encodePickle writes lone surrogates as Python does", () => {
   // pickle.dumps("a\ud800x\U0001f600", 4), without its frame and memo
@@ -11,16 +11,16 @@ Deno.test("encodePickle writes lone surrogates as Python does", () => {
   assertEquals(decodePickle(python), "a\ud800x\u{1f600}");
 });
 
-Deno.test("decodePythonText restores every string, and takes any bytes", () => {
+Deno.test("decodePythonString restores every string, and takes any bytes", () => {
   const text = fc.string({
     unit: fc.constantFrom("a", "é", "\ufffd", "\ud7ff", "\ud800", "\udfff", "\ue000"),
   });
   fc.assert(
-    fc.property(text, (any) => assertEquals(decodePythonText(encodePythonText(any)), any)),
+    fc.property(text, (any) => assertEquals(decodePythonString(encodePythonString(any)), any)),
     { seed: 20261222 },
   );
   assertEquals(
-    decodePythonText(Uint8Array.of(0xff, 0xed, 0xa0, 0x80, 0xed, 0xa0)),
+    decodePythonString(Uint8Array.of(0xff, 0xed, 0xa0, 0x80, 0xed, 0xa0)),
     "\ufffd\ud800\ufffd\ufffd",
   );
 });

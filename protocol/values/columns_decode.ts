@@ -17,7 +17,7 @@ import {
 } from "./columns_format.ts";
 import { decodeSeries, type SeriesReader } from "../msgpack/msgpack_decode.ts";
 import { type FieldColumn, joinRecords } from "./record_columns.ts";
-import { readTexts } from "./text_columns.ts";
+import { readStrings } from "./text_columns.ts";
 
 /** The values of the item kinds that need no data, indexed by kind. */
 const CONSTANTS: readonly unknown[] = [null, undefined, false, true];
@@ -91,7 +91,7 @@ function readPart(input: SeriesReader, kind: number, count: number, depth: numbe
     case ItemKind.Number:
       return numbersOf(input.next(), count);
     case ItemKind.Text:
-      return readTexts(input, count);
+      return readStrings(input, count);
     case ItemKind.Date:
       return numbersOf(input.next(), count).map((time) => new Date(time));
     case ItemKind.NumberList:

@@ -15,11 +15,11 @@ import {
   KINDS,
   UNSUITED,
 } from "./columns_format.ts";
-import { LongTexts } from "../msgpack/long_texts.ts";
+import { LongStrings } from "../msgpack/long_texts.ts";
 import { Encoder } from "../msgpack/msgpack_encode.ts";
 import { areSameNames, isBareArray, isBareDate } from "../msgpack/plain_data.ts";
 import { splitRecords } from "./record_columns.ts";
-import { writeTexts } from "./text_columns.ts";
+import { writeStrings } from "./text_columns.ts";
 
 /**
  * The overhead of one column, measured in items. Each item earns one credit and each column costs this many,
@@ -54,7 +54,7 @@ class ColumnWriter {
   readonly #out: Encoder;
   /** The objects seen so far. One that occurs twice would be decoded as two copies. */
   readonly #objects = new Set<object>();
-  readonly #longTexts = new LongTexts();
+  readonly #longStrings = new LongStrings();
   #credits = FIRST_CREDITS;
   #isPlain = true;
 
@@ -107,7 +107,7 @@ class ColumnWriter {
     const names = shapes[kind - ItemKind.Record];
     if (names !== undefined) this.#records(items as readonly object[], names, depth);
     else if (kind === ItemKind.Number) this.#out.value(items);
-    else if (kind === ItemKind.Text) writeTexts(this.#out, items as readonly string[], this.#longTexts);
+    else if (kind === ItemKind.Text) writeStrings(this.#out, items as readonly string[], this.#longStrings);
     else if (kind === ItemKind.Date) this.#out.value(timesOf(items as readonly Date[]));
     else if (kind === ItemKind.NumberList) this.#numberLists(items as readonly number[][]);
     else if (kind === ItemKind.List) this.#lists(items as readonly unknown[][], depth);

@@ -16,8 +16,8 @@
  * @module
  */
 
-import { damaged, isShape } from "../pickle/clone_format.ts";
-import { isIndex } from "../msgpack/plain_data.ts";
+import { damaged } from "../pickle/clone_format.ts";
+import { isIndex, isShape } from "../msgpack/plain_data.ts";
 
 /** The first byte of a columnar body. A clone's body never starts with one of these. */
 export const ColumnsMark = {

@@ -42,7 +42,7 @@ export class ErrorBuilder {
     if (known !== undefined) Object.setPrototypeOf(error, known.prototype);
     // The `code` getter of `DOMException` throws on objects that only inherit from it, so shadow it.
     const code = error instanceof DOMException ? { code: 0 } : {};
-    return this.dressed(error, info, { ...code, ...info.fields });
+    return this.withRemoteFields(error, info, { ...code, ...info.fields });
   }
 
   /** Like `build`, but with a stub for each unknown class, because the next recipient may know that class. */
@@ -78,7 +78,7 @@ export class ErrorBuilder {
   }
 
   /** Sets the remote `name`, `stack` and `errors` on an error, plus the given fields. */
-  dressed(error: Error, info: RemoteErrorInfo, fields: Readonly<Record<string, unknown>>): Error {
+  withRemoteFields(error: Error, info: RemoteErrorInfo, fields: Readonly<Record<string, unknown>>): Error {
     const hidden = { configurable: true, writable: true, enumerable: false };
     const errors = info.errors?.map((inner) => this.#innerOf(inner));
     Object.defineProperties(error, {

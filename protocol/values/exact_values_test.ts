@@ -148,7 +148,11 @@ const REFUSED: Readonly<Record<string, readonly [value: unknown, path: string, r
   ],
   "a Set with a symbol": [[Object.assign(new Set(), { [Symbol("s")]: 1 })], "value[0][Symbol(s)]", /symbols/],
   "a Date with a property": [Object.assign(new Date(0), { zone: "x" }), "value.zone", /a Date can't be sent/],
-  "a RegExp at not a valid index": [Object.assign(/a/, { lastIndex: -1 }), "value.lastIndex", /no position/],
+  "a RegExp with an invalid lastIndex": [
+    Object.assign(/a/, { lastIndex: -1 }),
+    "value.lastIndex",
+    /not a valid index/,
+  ],
   "a function": [{ f: () => 1 }, "value.f", /is not serializable/],
   "a symbol": [[Symbol("s")], "value[0]", /is not serializable/],
   "a promise": [{ p: Promise.resolve(1) }, "value.p", /a promise has to be awaited first/],

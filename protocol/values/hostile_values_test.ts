@@ -69,7 +69,7 @@ Deno.test("deserializeValue rejects values that expand through repeated referenc
   const cases: readonly (readonly [payload: Serialized, reason: string])[] = [
     [clone([1], [[0, 0], []], buffer), "a buffer that occurs twice"],
     [clone(slot("Object", null, 1, ...slot("SameObject", 0), 1)), "in the wrong place"],
-    [clone(slot("Map", 1, long, ...slot("SameText", signatureOf(long)))), "in the wrong place"],
+    [clone(slot("Map", 1, long, ...slot("SameString", signatureOf(long)))), "in the wrong place"],
     [clone(slot("Object", [long], 1)), "an invalid shape"],
     [clone(slot("Array", 0, 1, "1000", 1)), "an element as a property"],
     [collection([1, -1, 1]), "its header does not match"],
@@ -96,10 +96,18 @@ Deno.test("deserializeValue makes one copy of what a pickle refers to many times
   const items = "K\x01K\x02K\x03K\x04K\x05K\x06K\x07K\x08";
   const sets = Array(100).fill("h\0h\x01\x85R").join("");
   const again = pickled(`cbuiltins\nset\n\x94](${items}${items}e\x940`, "0(", sets, "t");
-  assertThrows(() => deserializeValue(again), SerializationError, "repeated references expand beyond the size limit");
+  assertThrows(
+    () => deserializeValue(again),
+    SerializationError,
+    "repeated references expand beyond the size limit",
+  );
   const encoded = Array(100).fill("h\0h\x01\x85R").join("");
   const texts = pickled("c_codecs\nencode\n\x940", text("x".repeat(100)), "\x940(", encoded, "t");
-  assertThrows(() => deserializeValue(texts), SerializationError, "repeated references expand beyond the size limit");
+  assertThrows(
+    () => deserializeValue(texts),
+    SerializationError,
+    "repeated references expand beyond the size limit",
+  );
 });
 
 /** Pickles a dtype of bytes. */
@@ -187,7 +195,11 @@ Deno.test("decodeClone does not take quadratic time for a long bigint", () => {
     }
   }
   for (const text of ["9".repeat(1001), "0x", "--1", "-", "1e3", "", " 1"]) {
-    assertThrows(() => decodeClone(cloneBody(slot("BigInt", text)), []), SerializationError, "a bigint");
+    assertThrows(
+      () => decodeClone(cloneBody(slot("BigInt", text)), []),
+      SerializationError,
+      "invalid bigint",
+    );
   }
 });
 

@@ -105,7 +105,10 @@ function ndarrayClass(fields: Record<string, unknown>, byteLength: number): stri
   if (name === undefined) return undefined;
   const itemBytes = DTYPES[name]?.[1] ?? 1;
   if (!Array.isArray(shape) || shape.length !== 1) {
-    throw unreadable("numpy.ndarray", `shape ${JSON.stringify(shape ?? null)}: only one dimension is supported`);
+    throw unreadable(
+      "numpy.ndarray",
+      `shape ${JSON.stringify(shape ?? null)}: only one dimension is supported`,
+    );
   }
   const isWhole = Array.isArray(strides) && (strides[0] === itemBytes || byteLength <= itemBytes);
   // Dask marks every array with a stride of 0 as broadcast, and numpy gives that stride to empty arrays.

@@ -59,7 +59,9 @@ Deno.test("toInline skips large payloads, and those whose header may have extra 
 Deno.test("payloadOfKind gives arrays of one length one header, and refuses unknown kinds", () => {
   const headerOf = (kind: number) => payloadOfKind(kind, new Uint8Array(8)).header;
   assertStrictEquals(headerOf(13), headerOf(13));
-  for (const kind of [-1, 0.5, 14, NaN]) assertThrows(() => headerOf(kind), RangeError, "no kind");
+  for (const kind of [-1, 0.5, 14, NaN]) {
+    assertThrows(() => headerOf(kind), RangeError, "Unknown payload kind");
+  }
 });
 
 Deno.test("fromInline accepts any bytes; damaged ones fail only when read, and are never inlined in a task", () => {

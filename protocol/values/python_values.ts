@@ -6,7 +6,7 @@
 
 import { nameOn } from "../../internal/v8/named_properties.ts";
 import { rawKey } from "../msgpack/keys.ts";
-import { putRare, type Rare } from "../msgpack/msgpack_containers.ts";
+import { putSpecialKey, type Rare } from "../msgpack/msgpack_containers.ts";
 import { isBareArray, isPlainPrototype } from "../msgpack/plain_data.ts";
 import { ownBytes } from "../framing/payload.ts";
 import { dtypeOf, numpyValue } from "./numpy.ts";
@@ -120,7 +120,7 @@ class Converter {
     const record: Record<string, unknown> = this.#keep(value, {});
     let rare: Rare = 0;
     for (const [key, entry] of value) {
-      rare = putRare(record, String(key), this.convert(entry, depth + 1), rare);
+      rare = putSpecialKey(record, String(key), this.convert(entry, depth + 1), rare);
     }
     return record;
   }
@@ -221,7 +221,7 @@ class ForPython {
 
   #object(value: object): unknown {
     if (ArrayBuffer.isView(value)) return this.#view(value);
-    if (hasLooseNames(value)) {
+    if (hasExtraProperties(value)) {
       throw this.#refusal("has properties beside its elements, or names that are symbols");
     }
     const prototype = Object.getPrototypeOf(value) as object | null;
@@ -319,7 +319,7 @@ class ForPython {
 /**
  * Whether an object has properties that Python would lose: symbols, or names on an array, Map, Set or Date.
  */
-function hasLooseNames(value: object): boolean {
+function hasExtraProperties(value: object): boolean {
   const isContainer = value instanceof Map || value instanceof Set || value instanceof Date;
   if (isContainer && Object.keys(value).length > 0) return true;
   if (Array.isArray(value)) {

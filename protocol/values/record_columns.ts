@@ -6,7 +6,7 @@
  */
 
 import { define } from "../msgpack/plain_data.ts";
-import { kindsWith, type SplitRecords } from "../msgpack/record_kinds.ts";
+import { shapeCacheFor, type SplitRecords } from "../msgpack/record_kinds.ts";
 import { isWide, wideRecords } from "../msgpack/wide_records.ts";
 
 type Fields = Record<string, unknown>;
@@ -18,9 +18,9 @@ export type FieldColumn = readonly unknown[] | Float64Array | Int32Array | Uint8
 export function splitRecords(records: readonly object[], names: readonly string[]): FieldColumn[] {
   const count = records.length;
   const split: SplitRecords = { numbers: new Float64Array(names.length * count), others: [] };
-  const kind = kindsWith(names.length)?.named(names, count);
-  if (kind === undefined) splitByNames(records, names, split);
-  else kind.split(records, split);
+  const shape = shapeCacheFor(names.length)?.named(names, count);
+  if (shape === undefined) splitByNames(records, names, split);
+  else shape.split(records, split);
   return names.map((_, field) => {
     const numbers = split.numbers.subarray(field * count, (field + 1) * count);
     const others = split.others[field];
@@ -66,9 +66,9 @@ export function joinRecords(
   names: readonly string[],
   count: number,
 ): object[] {
-  const kind = kindsWith(names.length)?.named(names, count);
-  if (kind === undefined) return joinByNames(columns, names, count);
-  return kind.join(columns, count);
+  const shape = shapeCacheFor(names.length)?.named(names, count);
+  if (shape === undefined) return joinByNames(columns, names, count);
+  return shape.join(columns, count);
 }
 
 function joinByNames(columns: readonly FieldColumn[], names: readonly string[], count: number): object[] {

@@ -10,7 +10,7 @@
  */
 
 import { messageMax, pickleMax, stackMax } from "./error_length.ts";
-import { isHashedText } from "../msgpack/msgpack_containers.ts";
+import { isSafeStringKey } from "../msgpack/msgpack_containers.ts";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "../pickle/pickle.ts";
 import { encodePickle } from "../pickle/pickle_encode.ts";
 import { joinFrames } from "../framing/payload.ts";
@@ -114,7 +114,7 @@ class Describer {
     const shown = typeof name === "string" && name !== "" ? cut(name, NAME_MAX) : "Error";
     const classNames = typeof message === "string" ? classNamesOf(error) : [];
     const isPlain = classNames.every((className) => className === shown);
-    const left = !this.#goesOn(depth) && hasErrors(error, errors)
+    const left = !this.#mayDescend(depth) && hasErrors(error, errors)
       ? " (the errors inside it are left out)"
       : "";
     return {
@@ -124,13 +124,13 @@ class Describer {
         this.#cut(cleanedMessage(typeof message === "string" ? message : readable(error)), messageMax) +
         left,
       ...(typeof stack === "string" ? { stack: this.#cut(this.#cleaned(stack), stackMax) } : {}),
-      ...(cause !== undefined && this.#goesOn(depth) ? { cause: this.#cause(cause, depth + 1) } : {}),
+      ...(cause !== undefined && this.#mayDescend(depth) ? { cause: this.#cause(cause, depth + 1) } : {}),
       ...(Array.isArray(errors) && depth < CAUSES_MAX ? { errors: this.#all(errors, depth + 1) } : {}),
       ...this.#fields(error, depth),
     };
   }
 
-  #goesOn(depth: number): boolean {
+  #mayDescend(depth: number): boolean {
     return depth < CAUSES_MAX && this.#errors > 0;
   }
 
@@ -181,7 +181,7 @@ class Describer {
       for (const name of names) {
         const given = read(error, name);
         if (isError(given)) {
-          if (this.#goesOn(depth)) errorFields[name] = this.describe(given, depth + 1);
+          if (this.#mayDescend(depth)) errorFields[name] = this.describe(given, depth + 1);
           continue;
         }
         const [value, size] = sendable(given);
@@ -361,7 +361,7 @@ function checkSize(bytes: number): void {
 function fromPickle(pickle: Uint8Array, buffers: readonly Uint8Array[], depth: number): RemoteErrorInfo {
   checkSize(pickle.byteLength);
   // Keep only string keys of dicts and sets: no others are needed, and they could be chosen to collide.
-  return fromPython(decodePickle(pickle, buffers, (key) => isHashedText(key) ? key : undefined), depth);
+  return fromPython(decodePickle(pickle, buffers, (key) => isSafeStringKey(key) ? key : undefined), depth);
 }
 
 function fromPython(value: unknown, depth: number): RemoteErrorInfo {
@@ -379,14 +379,14 @@ function received(text: string, max: number): string {
 }
 
 /** The remaining budget for decoding an error, whose pickle can refer to one cause or field many times. */
-interface Rest {
+interface Budget {
   errors: number;
   bytes: number;
 }
 
 /** Decodes the attribute that {@linkcode encodeError} writes. */
-function fromAttribute(attribute: ReadonlyMap<unknown, unknown>, rest: Rest, depth = 0): RemoteErrorInfo {
-  rest.errors--;
+function fromAttribute(attribute: ReadonlyMap<unknown, unknown>, budget: Budget, depth = 0): RemoteErrorInfo {
+  budget.errors--;
   const read = (field: string, max: number): string | undefined => {
     const value = attribute.get(field);
     return typeof value === "string" ? received(value, max) : undefined;
@@ -395,13 +395,13 @@ function fromAttribute(attribute: ReadonlyMap<unknown, unknown>, rest: Rest, dep
   const given = attribute.get("classNames");
   const classNames = Array.isArray(given) ? given.filter((name) => typeof name === "string") : [];
   const inner = (value: unknown): RemoteErrorInfo[] =>
-    value instanceof Map && depth < CAUSES_MAX && rest.errors > 0
-      ? [fromAttribute(value, rest, depth + 1)]
+    value instanceof Map && depth < CAUSES_MAX && budget.errors > 0
+      ? [fromAttribute(value, budget, depth + 1)]
       : [];
   const [cause] = inner(attribute.get("cause"));
   const errors = attribute.get("errors");
-  const fields = decodeFrames(attribute.get("fields"), rest);
-  const thrown = decodeFrames(attribute.get("thrown"), rest);
+  const fields = decodeFrames(attribute.get("fields"), budget);
+  const thrown = decodeFrames(attribute.get("thrown"), budget);
   const errorFields = attribute.get("errorFields");
   return {
     name: read("name", NAME_MAX) ?? "Error",
@@ -433,12 +433,12 @@ function isObject(value: unknown): value is Record<string, unknown> {
 }
 
 /** Decodes a structured clone; undefined if there is none, or the byte budget is exhausted. */
-function decodeFrames(frames: unknown, rest: Rest): unknown {
+function decodeFrames(frames: unknown, budget: Budget): unknown {
   if (!Array.isArray(frames)) return undefined;
   const [body, ...buffers] = frames.filter((frame) => frame instanceof Uint8Array);
   if (body === undefined) return undefined;
-  rest.bytes -= buffers.reduce((sum, buffer) => sum + buffer.byteLength, body.byteLength);
-  return rest.bytes < 0 ? undefined : decodeClone(body, buffers);
+  budget.bytes -= buffers.reduce((sum, buffer) => sum + buffer.byteLength, body.byteLength);
+  return budget.bytes < 0 ? undefined : decodeClone(body, buffers);
 }
 
 /** Decodes an exception that was written by `pickle`, or by `tblib.pickling_support`, which Dask installs. */

@@ -17,13 +17,19 @@ import {
   DECIMALS_MAX,
   DENO_ERRORS,
   ERROR_FIELDS,
-  isShape,
 } from "../pickle/clone_format.ts";
 import { isStoredView } from "./stored_views.ts";
-import { LONG_TEXT_LENGTH, LongTexts } from "../msgpack/long_texts.ts";
+import { LONG_STRING_LENGTH, LongStrings } from "../msgpack/long_texts.ts";
 import { Encoder } from "../msgpack/msgpack_encode.ts";
-import { areSameNames, isBareArray, isBareDate, isIndex, isPlainPrototype } from "../msgpack/plain_data.ts";
-import { kindsWith, type RecordKind } from "../msgpack/record_kinds.ts";
+import {
+  areSameNames,
+  isBareArray,
+  isBareDate,
+  isIndex,
+  isPlainPrototype,
+  isShape,
+} from "../msgpack/plain_data.ts";
+import { type RecordShape, shapeCacheFor } from "../msgpack/record_kinds.ts";
 import { SerializationError, shownPath, Written } from "../msgpack/serialized.ts";
 import { adviceFor } from "./unsendable.ts";
 
@@ -67,7 +73,7 @@ type Step = PropertyKey | undefined;
 interface Shape {
   readonly number: number;
   readonly names: readonly string[];
-  recordKind: RecordKind | undefined;
+  recordShape: RecordShape | undefined;
 }
 
 /** The layout of an array, determined when its slot was written. */
@@ -113,7 +119,7 @@ class CloneWriter {
   readonly #shapes = new Map<string | undefined, Shape[]>();
   #shapeCount = 0;
   #buffers: CloneBuffers | undefined = undefined;
-  #texts: LongTexts | undefined = undefined;
+  #texts: LongStrings | undefined = undefined;
 
   constructor(out: Encoder, root: string, addressOf?: AddressOf) {
     this.#out = out;
@@ -147,11 +153,11 @@ class CloneWriter {
   #slot(value: unknown, parent: number, step: Step): void { // hot: per value
     if (typeof value === "number" || typeof value === "boolean") this.#out.value(value);
     else if (typeof value === "string") {
-      const same = value.length < LONG_TEXT_LENGTH
+      const same = value.length < LONG_STRING_LENGTH
         ? undefined
-        : (this.#texts ??= new LongTexts()).note(value);
+        : (this.#texts ??= new LongStrings()).note(value);
       if (same === undefined) this.#text(value);
-      else this.#begin(CloneKind.SameText, same);
+      else this.#begin(CloneKind.SameString, same);
     } else if (value === null) this.#begin(CloneKind.Null);
     else if (typeof value === "object") this.#object(value, parent, step);
     else if (value === undefined) this.#begin(CloneKind.Undefined);
@@ -331,15 +337,15 @@ class CloneWriter {
     const names = Object.keys(object);
     const shape = this.#writeShape(names);
     if (shape === undefined) return this.#properties(object, names, id);
-    shape.recordKind ??= kindsWith(names.length)?.named(names);
-    if (shape.recordKind !== undefined) return this.#fieldsOfKind(object, shape.recordKind, id);
+    shape.recordShape ??= shapeCacheFor(names.length)?.named(names);
+    if (shape.recordShape !== undefined) return this.#fieldsOfShape(object, shape.recordShape, id);
     for (let i = 0; i < names.length; i++) {
       const name = names[i] as string;
       this.#slot((object as Readonly<Record<string, unknown>>)[name], id, name);
     }
   }
 
-  #fieldsOfKind(object: object, { names, read }: RecordKind, id: number): void { // hot: per object
+  #fieldsOfShape(object: object, { names, read }: RecordShape, id: number): void { // hot: per object
     const values = read(object);
     for (let i = 0; i < names.length; i++) {
       if (typeof values[i] === "number") i = this.#out.numbers(values, i);
@@ -358,7 +364,7 @@ class CloneWriter {
     const isNew = similar.length < SIMILAR_SHAPES_MAX && this.#shapeCount < SHAPES_MAX && isShape(names);
     this.#out.value(isNew ? names : null);
     if (!isNew) return undefined;
-    const shape = { number: this.#shapeCount++, names, recordKind: undefined };
+    const shape = { number: this.#shapeCount++, names, recordShape: undefined };
     this.#shapes.set(names[0], [shape, ...similar]);
     return shape;
   }

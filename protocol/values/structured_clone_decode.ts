@@ -14,15 +14,14 @@ import {
   DECIMALS_MAX,
   DENO_ERRORS,
   ERROR_FIELDS,
-  isShape,
 } from "../pickle/clone_format.ts";
 import { markStored } from "./stored_views.ts";
-import { LONG_TEXT_LENGTH, LongTexts } from "../msgpack/long_texts.ts";
+import { LONG_STRING_LENGTH, LongStrings } from "../msgpack/long_texts.ts";
 import { expectElements } from "../msgpack/msgpack_containers.ts";
-import { define, isIndex } from "../msgpack/plain_data.ts";
+import { define, isIndex, isShape } from "../msgpack/plain_data.ts";
 import { decodeSeries, type SeriesReader } from "../msgpack/msgpack_decode.ts";
 import { ownBytes, sharedBytes } from "../framing/payload.ts";
-import { kindsWith, type RecordKind } from "../msgpack/record_kinds.ts";
+import { type RecordShape, shapeCacheFor } from "../msgpack/record_kinds.ts";
 import { isWide, wideRecords } from "../msgpack/wide_records.ts";
 
 /** The value read for a slot of the kind `Nothing`. */
@@ -110,7 +109,7 @@ interface Shape {
   readonly hasIndex: boolean;
   /** Whether one of the names is a property of `Object.prototype`. */
   readonly hasInherited: boolean;
-  recordKind: RecordKind | undefined;
+  recordShape: RecordShape | undefined;
 }
 
 class CloneReader {
@@ -122,7 +121,7 @@ class CloneReader {
   readonly #kinds: unknown[] = [];
   readonly #shapes: Shape[] = [];
   readonly #scratch: unknown[] = [null];
-  #texts: LongTexts | undefined = undefined;
+  #texts: LongStrings | undefined = undefined;
   #buffers: readonly ArrayBufferLike[] = [];
   #offsets: readonly unknown[] = [];
   #views = 0;
@@ -164,11 +163,11 @@ class CloneReader {
       if (kind >= CloneKind.Array) return this.#add(kind, this.#newObject(kind));
       if (kind === CloneKind.Nothing) return NOTHING;
       if (kind === CloneKind.SameObject) return this.#sameObject();
-      if (kind === CloneKind.SameText && !isKey) return this.#sameText();
+      if (kind === CloneKind.SameString && !isKey) return this.#sameString();
       value = this.#primitiveOf(kind);
     } else if (typeof value === "object") throw damaged("an invalid slot");
-    if (typeof value === "string" && value.length >= LONG_TEXT_LENGTH && !isKey) {
-      (this.#texts ??= new LongTexts()).note(value);
+    if (typeof value === "string" && value.length >= LONG_STRING_LENGTH && !isKey) {
+      (this.#texts ??= new LongStrings()).note(value);
     }
     return value;
   }
@@ -194,7 +193,7 @@ class CloneReader {
     return this.#objects[id] ?? missing(`object ${id}`);
   }
 
-  #sameText(): string {
+  #sameString(): string {
     const signature = indexOf(this.#input.next());
     return this.#texts?.get(signature) ?? missing(`text ${signature}`);
   }
@@ -305,8 +304,8 @@ class CloneReader {
       ? this.#shapes[given] ?? missing(`shape ${given}`)
       : this.#newShape(listOf(given));
     const { names, hasIndex, hasInherited } = shape;
-    if (!hasInherited) shape.recordKind ??= kindsWith(names.length)?.named(names);
-    if (shape.recordKind !== undefined) return shape.recordKind.fill(object, this.#values(names.length));
+    if (!hasInherited) shape.recordShape ??= shapeCacheFor(names.length)?.named(names);
+    if (shape.recordShape !== undefined) return shape.recordShape.fill(object, this.#values(names.length));
     if (hasIndex) expectElements(object);
     else if (isWide(names.length)) wideRecords.expect(names);
     for (let i = 0; i < names.length; i++) {
@@ -328,7 +327,7 @@ class CloneReader {
   #newShape(names: readonly unknown[]): Shape {
     if (!isShape(names)) throw damaged("an invalid shape");
     const hasInherited = names.some((name) => name in Object.prototype);
-    const shape = { names, hasIndex: names.some(isIndex), hasInherited, recordKind: undefined };
+    const shape = { names, hasIndex: names.some(isIndex), hasInherited, recordShape: undefined };
     this.#shapes.push(shape);
     return shape;
   }

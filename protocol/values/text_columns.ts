@@ -14,7 +14,7 @@
 import { isNumberList } from "../../internal/v8/float_lists.ts";
 import { damaged } from "../pickle/clone_format.ts";
 import { lengthOf, UNSUITED } from "./columns_format.ts";
-import { LONG_TEXT_LENGTH, type LongTexts } from "../msgpack/long_texts.ts";
+import { LONG_STRING_LENGTH, type LongStrings } from "../msgpack/long_texts.ts";
 import type { SeriesReader } from "../msgpack/msgpack_decode.ts";
 import { type Encoder, REPEATED_MAX } from "../msgpack/msgpack_encode.ts";
 
@@ -30,15 +30,15 @@ const WIDE = /[\u0100-\uffff]/;
 /**
  * Writes the strings of a column.
  *
- * @param longTexts The long strings seen in the whole value.
+ * @param longStrings The long strings seen in the whole value.
  * @throws {Error} {@linkcode UNSUITED}, if a string has lone surrogates, or long strings repeat too much.
  */
-export function writeTexts(out: Encoder, texts: readonly string[], longTexts: LongTexts): void {
+export function writeStrings(out: Encoder, texts: readonly string[], longStrings: LongStrings): void {
   const positions = new Map<string, number>();
   const codes = codesOf(texts, positions);
   out.value(codes);
   const distinct = codes === null ? texts : [...positions.keys()];
-  out.value(lengthsOf(distinct, longTexts));
+  out.value(lengthsOf(distinct, longStrings));
   for (let from = 0, to = 0; from < distinct.length; from = to) {
     to = endOfRun(distinct, from);
     const some = distinct.slice(from, to);
@@ -82,14 +82,14 @@ function codesOf(texts: readonly string[], positions: Map<string, number>): numb
   return codes;
 }
 
-function lengthsOf(texts: readonly string[], longTexts: LongTexts): number[] {
+function lengthsOf(texts: readonly string[], longStrings: LongStrings): number[] {
   const lengths: number[] = [];
   for (let i = 0; i < texts.length; i++) { // hot: per text
     const text = texts[i] as string;
-    if (text.length >= LONG_TEXT_LENGTH) longTexts.note(text);
+    if (text.length >= LONG_STRING_LENGTH) longStrings.note(text);
     lengths.push(text.length);
   }
-  if (longTexts.repeated > REPEATED_MAX) throw UNSUITED; // structured clone writes each only once
+  if (longStrings.repeated > REPEATED_MAX) throw UNSUITED; // structured clone writes each only once
   return lengths;
 }
 
@@ -105,7 +105,7 @@ function endOfRun(texts: readonly string[], from: number): number {
  *
  * @throws {SerializationError} If the input is damaged.
  */
-export function readTexts(input: SeriesReader, count: number): string[] {
+export function readStrings(input: SeriesReader, count: number): string[] {
   const codes = input.next();
   const distinct = cutRuns(input, input.next());
   if (codes === null && distinct.length === count) return distinct;
@@ -113,7 +113,9 @@ export function readTexts(input: SeriesReader, count: number): string[] {
     throw damaged("strings are missing");
   }
   // Repeated long strings would expand enormously if the value were serialized again.
-  if (distinct.some(({ length }) => length > HASHED_LENGTH_MAX)) throw damaged("a long string in a dictionary");
+  if (distinct.some(({ length }) => length > HASHED_LENGTH_MAX)) {
+    throw damaged("a long string in a dictionary");
+  }
   const texts: string[] = [];
   for (let i = 0; i < count; i++) { // hot: per text
     const text = distinct[codes[i] as number];

@@ -19,8 +19,8 @@ export function readable(value: object): string {
   if (json !== "{}") return prefix + json;
   const text = textOf(value);
   if (!text.startsWith("[object ")) return text;
-  const facts = jsonOf(factsOf(value));
-  return prefix === "" ? text : facts === "{}" ? `a thrown ${className}` : prefix + facts;
+  const values = jsonOf(getterValues(value));
+  return prefix === "" ? text : values === "{}" ? `a thrown ${className}` : prefix + values;
 }
 
 /** Like `JSON.stringify`, but also shows bigints, Maps, Sets and cycles. Returns `{}` on failure. */
@@ -43,17 +43,17 @@ function jsonOf(value: object): string {
 }
 
 /** Returns the primitive values of an object's inherited getters, such as the `status` of a `Response`. */
-function factsOf(value: object): Record<string, unknown> {
-  const facts: Record<string, unknown> = {};
+function getterValues(value: object): Record<string, unknown> {
+  const values: Record<string, unknown> = {};
   let prototype: object | null = Object.getPrototypeOf(value);
   for (let depth = 0; prototype !== null && prototype !== Object.prototype && depth < CLASSES_MAX; depth++) {
     for (const [name, { get }] of Object.entries(Object.getOwnPropertyDescriptors(prototype))) {
-      const fact = get === undefined ? undefined : read(value, name);
-      if (["string", "number", "boolean"].includes(typeof fact) && fact !== "") facts[name] ??= fact;
+      const result = get === undefined ? undefined : read(value, name);
+      if (["string", "number", "boolean"].includes(typeof result) && result !== "") values[name] ??= result;
     }
     prototype = Object.getPrototypeOf(prototype);
   }
-  return facts;
+  return values;
 }
 
 /** Reads a field of a thrown value, which can be any object, even one whose getters throw. */

@@ -308,7 +308,7 @@ Deno.test("serializeArguments writes plain arguments as one frame, and deseriali
   assertThrows(
     () => deserializeArguments(encodeMsgpack({ a: 1 })),
     SerializationError,
-    "no array, but Object",
+    "expected an array, got Object",
   );
 });
 
@@ -486,7 +486,12 @@ Deno.test("deserializeValue refuses collections whose header does not fit, and w
     ]
   ) {
     const payload = new Serialized({ ...good, ...fields }, [encodeMsgpack(1)]);
-    assertThrows(() => deserializeValue(payload), SerializationError, "does not match", JSON.stringify(fields));
+    assertThrows(
+      () => deserializeValue(payload),
+      SerializationError,
+      "does not match",
+      JSON.stringify(fields),
+    );
   }
   const lines = ["no", "way"].map((line) => new TextEncoder().encode(line));
   assertThrows(

@@ -26,7 +26,7 @@ const BYTES_MAX = 2 ** 20;
 export const NONE_BEGUN: ActorReplies = { replies: [], hasMore: false };
 
 /** Error codes that `isLinkFailure` in `comm/` matches. In a task, such errors arrive without their class. */
-const LINK_FAILURES = ["COMM_AUTH", "COMM_CLOSED", "TIMEOUT"];
+const CONNECTION_FAILURES = ["COMM_AUTH", "COMM_CLOSED", "TIMEOUT"];
 
 /**
  * A registered symbol, because a task's module may import a different copy of this package than its worker.
@@ -53,15 +53,15 @@ export class ActorLostError extends DistributedError {
   /** Address of the actor's worker; undefined if the actor was lost before the client learned it. */
   readonly worker: Address | undefined;
 
-  /** Creates the error. `begun` names a method call that may have started. */
-  constructor(key: Key, worker: Address | undefined, begun?: string, options?: ErrorOptions) {
-    const call = begun === undefined ? "" : `. The call of "${begun}" may or may not have started`;
+  /** Creates the error. `started` names a method call that may have started. */
+  constructor(key: Key, worker: Address | undefined, started?: string, options?: ErrorOptions) {
+    const call = started === undefined ? "" : `. The call of "${started}" may or may not have started`;
     const place = worker === undefined ? "" : ` on ${worker}`;
     const why = options?.cause === undefined ? "" : ` (${messageOf(options.cause)})`;
-    const hope = LINK_FAILURES.includes(codeOf(options?.cause))
+    const hint = CONNECTION_FAILURES.includes(codeOf(options?.cause))
       ? ". If only the connection broke, later calls will reach it again"
       : "";
-    super("ACTOR_LOST", `Actor "${key}"${place} is lost, and its state with it${why}${call}${hope}`, options);
+    super("ACTOR_LOST", `Actor "${key}"${place} is lost, and its state with it${why}${call}${hint}`, options);
     this.key = key;
     this.worker = worker;
   }

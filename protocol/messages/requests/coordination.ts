@@ -37,7 +37,7 @@ import {
 } from "../types/common.ts";
 import { DIAGNOSTICS } from "./diagnostics.ts";
 import type { TaskExplanation, TaskReason } from "../types/facts.ts";
-import { factsByTask, keyFromWire, keyList, keysFromWire } from "../types/keys.ts";
+import { keyFromWire, keyList, keysFromWire, recordsByTask } from "../types/keys.ts";
 import { type Numbered, numberOf } from "../types/numbered.ts";
 import { ADMINISTER, converted, nothing, OBSERVE, SUBMIT, WORKERS } from "../types/operations.ts";
 import type { PerformanceFacts } from "../types/performance.ts";
@@ -56,8 +56,8 @@ const leased = (message: RawMessage) => ({
 /** Parses the reply to `explain`, converting the keys of the tasks and of their blockers. */
 function explanations(value: unknown): TaskExplanation[] | undefined {
   const all: TaskExplanation[] = [];
-  for (const task of factsByTask<TaskExplanation>(value, "key") ?? [undefined]) {
-    const blockers = factsByTask<TaskReason>(task?.blockers, "key");
+  for (const task of recordsByTask<TaskExplanation>(value, "key") ?? [undefined]) {
+    const blockers = recordsByTask<TaskReason>(task?.blockers, "key");
     if (task === undefined || blockers === undefined) return undefined;
     all.push({ ...task, blockers });
   }
@@ -210,7 +210,7 @@ function restrictionsOf(message: RawMessage) {
   return { worker: new Map(restrictions) };
 }
 
-/** Requests that extensions answer, by operation. */
+/** Requests that extensions handle, by operation. */
 export const COORDINATION = {
   semaphore_register: forTasks(row("semaphore_register", (message) => ({
     name: checkKey(message, "name"),
@@ -359,7 +359,7 @@ export const COORDINATION = {
     ...question(
       "get_story",
       (message) => ({ keys_or_stimuli: checkKeys(message, "keys_or_stimuli") }),
-      converted("a list of transitions", (value) => factsByTask<StoryRow>(value, 0)),
+      converted("a list of transitions", (value) => recordsByTask<StoryRow>(value, 0)),
     ),
     access: OBSERVE,
   },
@@ -448,7 +448,7 @@ export const COORDINATION = {
   ...DIAGNOSTICS,
 } as const;
 
-/** A request that an extension answers. */
+/** A request that an extension handles. */
 export type CoordinationRequest = ReturnType<
   typeof COORDINATION[keyof typeof COORDINATION]["request"]
 >;

@@ -17,7 +17,7 @@ import {
   type RawMessage,
   refuse,
 } from "../types/common.ts";
-import { factsByTask } from "../types/keys.ts";
+import { recordsByTask } from "../types/keys.ts";
 import { converted, OBSERVE } from "../types/operations.ts";
 import { question, row } from "../types/rows.ts";
 import type { StartStop } from "../types/start_stop.ts";
@@ -106,7 +106,7 @@ export const DIAGNOSTICS = {
       count: optionalNumber(message, "count"),
       start_index: optionalNumber(message, "start_index"),
       stop_index: optionalNumber(message, "stop_index"),
-    }), converted("a list of runs", (value) => factsByTask<TaskRecord>(value, "key"))),
+    }), converted("a list of runs", (value) => recordsByTask<TaskRecord>(value, "key"))),
     access: OBSERVE,
   },
   get_task_stream_index: { ...row("get_task_stream_index", () => ({}), Number), access: OBSERVE },

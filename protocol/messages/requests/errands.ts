@@ -65,7 +65,7 @@ function checkOnError(message: RawMessage): OnError {
 }
 
 /** Parses the field `msg`: the request to forward to workers, unchanged. */
-function passedOn(message: RawMessage): { readonly msg: RawMessage & { readonly op: string } } {
+function forwardedRequest(message: RawMessage): { readonly msg: RawMessage & { readonly op: string } } {
   const { msg } = message as { readonly msg?: unknown };
   if (!isRecord(msg) || !isName(msg["op"])) return refuse(message, "msg", `a request: a map with "op"`);
   return { msg: msg as RawMessage & { readonly op: string } };
@@ -92,7 +92,7 @@ const named = (message: RawMessage): { readonly name: string; readonly runtime: 
 export const ERRANDS = {
   broadcast: {
     ...row("broadcast", ADMINISTER, (message) => ({
-      ...passedOn(message),
+      ...forwardedRequest(message),
       workers: checkNames(message, "workers"),
       hosts: checkNames(message, "hosts"),
       nanny: message["nanny"] === true,
@@ -102,7 +102,7 @@ export const ERRANDS = {
   },
   proxy: {
     ...row("proxy", ADMINISTER, (message) => ({
-      ...passedOn(message),
+      ...forwardedRequest(message),
       worker: checkName(message, "worker") as Address,
     }), (value) => value),
     mayWait: true,

@@ -8,7 +8,7 @@
 
 import { isLongNumber } from "../../../internal/collections/text_map.ts";
 import { DEPTH_MAX } from "../../msgpack/keys.ts";
-import { isHashedText } from "../../msgpack/msgpack_containers.ts";
+import { isSafeStringKey } from "../../msgpack/msgpack_containers.ts";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "../../pickle/pickle.ts";
 import {
   checkKeys,
@@ -55,9 +55,9 @@ const PROGRESS = "distributed.diagnostics.progressbar";
 /** Maximum number of dict or set keys whose hashes a peer can make collide: numbers and very long strings. */
 const COLLIDING_MAX = 1000;
 /** Maximum characters of expanded keys per byte of their pickle, in which they can share strings. */
-const ROOM_PER_BYTE = 128;
+const CHARACTERS_PER_BYTE = 128;
 /** A tuple or a byte counts as this many characters, because it takes about as long to process. */
-const PART_ROOM = 32;
+const PART_CHARACTERS = 32;
 
 /** Wraps a numeric string key such as `"20260101"`. A peer can choose its hash, but not that of an object. */
 class Digits {
@@ -92,10 +92,10 @@ function pickledSource(pickle: Uint8Array): FeedSource {
   let colliding = 0;
   const setup = decodePickle(pickle, [], (key) => {
     if (typeof key === "string" && isLongNumber(key)) return new Digits(key);
-    if (typeof key === "object" || isHashedText(key) || ++colliding <= COLLIDING_MAX) return key;
+    if (typeof key === "object" || isSafeStringKey(key) || ++colliding <= COLLIDING_MAX) return key;
     throw new MessageError(`Cannot handle "feed": more than ${COLLIDING_MAX} keys are numbers, or very long`);
   });
-  return sourceOf(setup, ROOM_PER_BYTE * pickle.length);
+  return sourceOf(setup, CHARACTERS_PER_BYTE * pickle.length);
 }
 
 /** @param room Maximum total characters of all keys. */
@@ -152,7 +152,7 @@ function plainKeys(keys: ReadonlySet<unknown>, room: number): unknown[] {
   let left = room;
   const plain = (key: unknown, depth: number): unknown => {
     const bytes = key instanceof Uint8Array ? key.length : 0;
-    left -= typeof key === "object" ? PART_ROOM * (1 + bytes) : PART_ROOM + String(key).length;
+    left -= typeof key === "object" ? PART_CHARACTERS * (1 + bytes) : PART_CHARACTERS + String(key).length;
     if (left < 0 || depth > DEPTH_MAX) {
       throw new MessageError(`Cannot handle "feed": the keys of a progress bar are too long, or too deep`);
     }

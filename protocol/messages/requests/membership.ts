@@ -51,7 +51,7 @@ export interface RegisterClient {
   readonly client: ClientId;
   /** Versions of the client's host and packages. */
   readonly versions: Versions;
-  /** Always false: the answer is a stream message. */
+  /** Always false: the response is a stream message. */
   readonly reply: false;
   /**
    * Not in Dask: seconds for which the client tries to reconnect if the connection breaks. The scheduler
@@ -276,7 +276,7 @@ export function isStreamStart(value: unknown): value is readonly [StreamStart, .
   const start: unknown = Array.isArray(value) ? value[0] : undefined;
   if (!isRecord(start) || start["op"] !== "stream-start") return false;
   const { heard = 0 } = start;
-  return TEXTS.every((field) => isTextOrAbsent(start[field])) && isInteger(heard);
+  return TEXTS.every((field) => isStringOrAbsent(start[field])) && isInteger(heard);
 }
 
 /** Parses a `client_pulse` message. Throws {@linkcode MessageError}. */
@@ -324,7 +324,7 @@ export function parseRegisterWorker(message: RawMessage): RegisterWorker {
 /** Whether `value` is a response to {@linkcode RegisterWorker}. */
 export function isRegisterWorkerReply(value: unknown): value is RegisterWorkerReply {
   return isRecord(value) && (value["status"] === "OK" || value["status"] === "error") &&
-    isTextOrAbsent(value["message"]) && hasInterval(value) && isPlugins(value["worker-plugins"] ?? {});
+    isStringOrAbsent(value["message"]) && hasInterval(value) && isPlugins(value["worker-plugins"] ?? {});
 }
 
 function isPlugins(value: unknown): value is Readonly<Record<string, Uint8Array>> {
@@ -355,7 +355,7 @@ export interface Restart {
   readonly op: "restart";
   /** Seconds to wait for the workers; null for no limit. */
   readonly timeout: number | null;
-  /** Whether the answer waits until the workers are back. */
+  /** Whether the response waits until the workers are back. */
   readonly wait_for_workers: boolean;
   /** ID of the stimulus that caused this message. Only Dask's Python scheduler needs it. */
   readonly stimulus_id?: string;
@@ -474,7 +474,7 @@ function hasInterval(reply: RawMessage): boolean {
   return interval === undefined || isNumber(interval);
 }
 
-function isTextOrAbsent(value: unknown): boolean {
+function isStringOrAbsent(value: unknown): boolean {
   return value === undefined || isText(value);
 }
 

@@ -7,7 +7,15 @@
 
 import { type Address, isName, isRecord, isText, optionalNumber, type RawMessage } from "../types/common.ts";
 import { restartSeconds } from "./membership.ts";
-import { type Access, converted, EVERYBODY, expecting, lacking, named, plain } from "../types/operations.ts";
+import {
+  type Access,
+  converted,
+  EVERYBODY,
+  expecting,
+  named,
+  plain,
+  unimplemented,
+} from "../types/operations.ts";
 import { pluginAdd, pluginRemove } from "./plugins.ts";
 import { CLOSE, ECHO, LINKS } from "./server_operations.ts";
 
@@ -18,7 +26,7 @@ const CONTROL: Access = { client: "administer", roles: ["scheduler"] };
 type LogLine = readonly [level: string, line: string];
 
 /** A nanny's response to `identity`. */
-export interface NannySelf {
+export interface NannyIdentity {
   /** Always `"Nanny"`. */
   readonly type: "Nanny";
   /** Name of the nanny's worker, or else the nanny's address. */
@@ -49,7 +57,7 @@ export const NANNY_OPERATIONS = named({
     request: plain("identity"),
     reply: expecting(
       "the identity of a nanny",
-      (value): value is NannySelf => isRecord(value) && value["type"] === "Nanny",
+      (value): value is NannyIdentity => isRecord(value) && value["type"] === "Nanny",
     ),
   },
   "echo": ECHO,
@@ -72,7 +80,7 @@ export const NANNY_OPERATIONS = named({
   },
   "plugin_add": pluginAdd("plugin_add"),
   "plugin_remove": pluginRemove("plugin_remove"),
-  ...lacking(["connection_stream", "dump_state", "run"]),
+  ...unimplemented(["connection_stream", "dump_state", "run"]),
 });
 
 /** The topic to which a nanny logs that it killed its worker for using too much memory, as in Dask. */

@@ -78,7 +78,7 @@ export interface Identity extends Plain<"identity"> {
 
 /** Any peer → scheduler: asks for the number of threads of each worker. */
 export interface Ncores extends Plain<"ncores"> {
-  /** Addresses or names, or null for all. Unknown ones are left out of the answer. */
+  /** Addresses or names, or null for all. Unknown ones are left out of the response. */
   readonly workers: readonly string[] | null;
 }
 

@@ -23,10 +23,10 @@ import {
   converted,
   EVERYBODY,
   expecting,
-  lacking,
   named,
   OBSERVE,
   plain,
+  unimplemented,
 } from "../types/operations.ts";
 import {
   type GetDataReply,
@@ -93,14 +93,13 @@ export interface MonitorInfo {
 export type Speeds = Readonly<Record<string, number>>;
 
 /** Parses the seconds for which a benchmark measures each size: at most 2; 0 measures nothing. */
-function lasting(message: RawMessage): { readonly duration: number } {
+function durationOf(message: RawMessage): { readonly duration: number } {
   return { duration: Math.min(optionalSeconds(message, "duration") ?? 0.1, 2) };
 }
 
 const speeds = (value: unknown): Speeds => value as Speeds;
 
-const NO_PICKLES =
-  "This worker can't read Python pickles: select Python workers, or use a TypeScript client";
+const NO_PICKLES = "This worker can't read Python pickles: select Python workers, or use a TypeScript client";
 
 /** Requests to a worker. */
 export const WORKER_OPERATIONS = named({
@@ -109,7 +108,7 @@ export const WORKER_OPERATIONS = named({
     access: EVERYBODY,
     answer: "question",
     request: plain("identity"),
-    reply: expecting("the identity of a worker", isWorkerSelf),
+    reply: expecting("the identity of a worker", isWorkerOwnIdentity),
   },
   "echo": ECHO,
   "links": LINKS,
@@ -203,14 +202,14 @@ export const WORKER_OPERATIONS = named({
   "benchmark_disk": {
     access: { client: "administer", roles: ["scheduler"] },
     answer: "small",
-    request: (message: RawMessage) => ({ op: "benchmark_disk" as const, ...lasting(message) }),
+    request: (message: RawMessage) => ({ op: "benchmark_disk" as const, ...durationOf(message) }),
     reply: speeds,
     mayWait: true,
   },
   "benchmark_memory": {
     access: { client: "administer", roles: ["scheduler"] },
     answer: "small",
-    request: (message: RawMessage) => ({ op: "benchmark_memory" as const, ...lasting(message) }),
+    request: (message: RawMessage) => ({ op: "benchmark_memory" as const, ...durationOf(message) }),
     reply: speeds,
     mayWait: true,
   },
@@ -219,7 +218,7 @@ export const WORKER_OPERATIONS = named({
     answer: "small",
     request: (message: RawMessage) => {
       const address = checkAddress(message, "address");
-      return { op: "benchmark_network" as const, address, ...lasting(message) };
+      return { op: "benchmark_network" as const, address, ...durationOf(message) };
     },
     reply: speeds,
     mayWait: true,
@@ -228,7 +227,7 @@ export const WORKER_OPERATIONS = named({
   // The caller mistook this worker for a scheduler, so refuse in the format that a scheduler would use.
   "register-client": misplaced(SCHEDULER_OPERATIONS["register-client"]),
   "register-worker": misplaced(SCHEDULER_OPERATIONS["register-worker"]),
-  ...lacking([
+  ...unimplemented([
     "actor_attribute",
     "connection_stream",
     "dump_state",
@@ -248,6 +247,6 @@ function misplaced({ refusal }: { refusal(text: string, time: number): unknown }
   return { access: ADMINISTER, isLacking: true, refusal } as const;
 }
 
-function isWorkerSelf(value: unknown): value is WorkerSelf {
+function isWorkerOwnIdentity(value: unknown): value is WorkerSelf {
   return isRecord(value) && value["type"] === "Worker";
 }

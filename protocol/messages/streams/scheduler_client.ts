@@ -18,13 +18,13 @@ import {
 } from "../types/common.ts";
 import { parseTopicReport } from "../requests/coordination.ts";
 import {
-  lacking,
   type MessageOf,
   named,
   streamParser,
   streamParts,
   THE_SCHEDULER,
   unchecked,
+  unimplemented,
 } from "../types/operations.ts";
 import { keyParts, type Parts } from "../types/parts.ts";
 import { withShortError } from "../types/short_error.ts";
@@ -202,7 +202,7 @@ export const CLIENT_REPORTS = named({
   "restart": { access: THE_SCHEDULER, parse: unchecked<RestartReport> },
   "still-wanted": { access: THE_SCHEDULER, parse: parseStillWanted, parts: keyParts },
   "resumed": { access: THE_SCHEDULER, parse: unchecked<Resumed> },
-  ...lacking(["error"]),
+  ...unimplemented(["error"]),
 });
 
 /** Any message from the scheduler on a client's stream, after the registration. */

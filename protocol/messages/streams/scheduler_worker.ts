@@ -30,13 +30,13 @@ import {
 } from "../types/common.ts";
 import { keyFromWire } from "../types/keys.ts";
 import {
-  lacking,
   type MessageOf,
   named,
   streamParser,
   streamParts,
   THE_SCHEDULER,
   unchecked,
+  unimplemented,
 } from "../types/operations.ts";
 import { functionParts, holderParts, keyParts, type Parts, resultParts, valueParts } from "../types/parts.ts";
 import { checkBodies, type HashedBody, parseRunSpec, type RunSpec } from "../types/run_spec.ts";
@@ -388,7 +388,7 @@ export const WORKER_COMMANDS = named({
   },
   "tell-console": { access: THE_SCHEDULER, parse: parseTellConsole },
   "close-stream": { access: THE_SCHEDULER, parse: unchecked<CloseStream> },
-  ...lacking(["shuffle-fail"]),
+  ...unimplemented(["shuffle-fail"]),
 });
 
 /** Any message from the scheduler on a worker's stream, after the registration. */

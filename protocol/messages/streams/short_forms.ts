@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type ShortForm, ShortForms, type ValueReader } from "../../msgpack/short_forms.ts";
+import { type CompactForm, ShortForms, type ValueReader } from "../../msgpack/short_forms.ts";
 import { EMPTY } from "../types/common.ts";
 import type { KeyInMemory } from "./scheduler_client.ts";
 import type { ComputeTask } from "./scheduler_worker.ts";
@@ -17,7 +17,7 @@ const REFERENCES_MAX = 50;
 
 const NONE: readonly never[] = [];
 
-const computeTask: ShortForm<ComputeTask> = { // hot: per task
+const computeTask: CompactForm<ComputeTask> = { // hot: per task
   op: "compute-task",
   size: 13,
   fits: ({ run_spec: spec, inputs, actor, span_id: span }) =>
@@ -66,7 +66,7 @@ function readRunSpec(from: ValueReader): readonly unknown[] { // hot: per task
   return carried === null ? [hash, args, references] : [hash, args, references, carried];
 }
 
-const taskFinished: ShortForm<TaskFinished> = { // hot: per task
+const taskFinished: CompactForm<TaskFinished> = { // hot: per task
   op: "task-finished",
   size: 11,
   fits: ({ startstops, metadata }) => startstops.at(-1)?.action === "compute" && isEmpty(metadata),
@@ -108,7 +108,7 @@ function readSteps(from: ValueReader): unknown { // hot: per task
   return Array.isArray(earlier) ? [...earlier, run] : earlier; // the message's parser rejects non-arrays
 }
 
-const keyInMemory: ShortForm<KeyInMemory> = { // hot: per task
+const keyInMemory: CompactForm<KeyInMemory> = { // hot: per task
   op: "key-in-memory",
   size: 5,
   fits: ({ type, workers }) => type !== undefined && workers !== undefined,
@@ -129,7 +129,7 @@ const keyInMemory: ShortForm<KeyInMemory> = { // hot: per task
   }),
 };
 
-const releaseWorkerData: ShortForm<ReleaseWorkerData> = { // hot: per task
+const releaseWorkerData: CompactForm<ReleaseWorkerData> = { // hot: per task
   op: "release-worker-data",
   size: 2,
   fits: () => true,

@@ -7,7 +7,7 @@ import {
   MsgpackError,
 } from "../../framing/message.ts";
 import { UNLIMITED } from "../../framing/message_limits.ts";
-import { SHORT_FORM, SHORT_FORM_VALUES } from "../../msgpack/short_forms.ts";
+import { COMPACT_FORM_VALUES, SHORT_FORM } from "../../msgpack/short_forms.ts";
 import { serializeValue } from "../../values/values.ts";
 import { type Address, type FunctionHash, type Key, MessageError } from "../types/common.ts";
 import { isLacking, type StreamTable } from "../types/operations.ts";
@@ -139,7 +139,7 @@ Deno.test("A compact form omits the fields that equal those of the previous mess
   const nbytes = (messages: readonly unknown[]) =>
     encodeMessage(messages, { forms: SHORT_FORMS })[0]?.length ?? 0;
   assert(nbytes(tasks) - nbytes(tasks.slice(1)) < 20);
-  const large = { ...task, stimulus_id: "t", annotations: { any: new Array(SHORT_FORM_VALUES).fill(0) } };
+  const large = { ...task, stimulus_id: "t", annotations: { any: new Array(COMPACT_FORM_VALUES).fill(0) } };
   const messages = [...SHORT, ...tasks, large, ...LONG, { ...task, stimulus_id: "t" }, ...SHORT.toReversed()];
   for (let i = 0; i < 2; i++) { // no state carries over from an earlier batch
     const read = decodeMessage(encodeMessage(messages, { forms: SHORT_FORMS }), LIMITS) as readonly unknown[];
@@ -167,13 +167,13 @@ Deno.test("Messages with more values than their readers allow in a compact form 
   const names = Array.from({ length: 50 }, (_, i) => `k${i}`);
   const workers = (count: number) => new Array<Address>(count).fill(PEER);
   const large = [
-    { ...task, annotations: { any: new Array<number>(SHORT_FORM_VALUES).fill(0) } },
+    { ...task, annotations: { any: new Array<number>(COMPACT_FORM_VALUES).fill(0) } },
     {
       ...task,
       run_spec: ["ab", Uint8Array.of(0x90), names.map((name, i) => [name, i])],
       inputs: names.map((name) => [name, 8, workers(20)]),
     },
-    { ...report, workers: workers(SHORT_FORM_VALUES) },
+    { ...report, workers: workers(COMPACT_FORM_VALUES) },
     { ...task, annotations: { any: serializeValue([1]) } },
   ];
   for (const message of large) {
@@ -208,7 +208,7 @@ Deno.test("Compact forms are rejected if they were not negotiated, are unknown, 
   const unknown = body.slice();
   unknown[2] = 99;
   assertThrows(() => decodeMessage([unknown], LIMITS), MsgpackError, "no compact form 99");
-  const [high, low] = [SHORT_FORM_VALUES >> 8, SHORT_FORM_VALUES & 0xff];
+  const [high, low] = [COMPACT_FORM_VALUES >> 8, COMPACT_FORM_VALUES & 0xff];
   const much = Uint8Array.of(
     0x91,
     SHORT_FORM,
@@ -218,9 +218,9 @@ Deno.test("Compact forms are rejected if they were not negotiated, are unknown, 
     0xdc,
     high,
     low,
-    ...new Uint8Array(SHORT_FORM_VALUES + 1),
+    ...new Uint8Array(COMPACT_FORM_VALUES + 1),
   );
-  assertThrows(() => decodeMessage([much], LIMITS), MsgpackError, `more than ${SHORT_FORM_VALUES} values`);
+  assertThrows(() => decodeMessage([much], LIMITS), MsgpackError, `more than ${COMPACT_FORM_VALUES} values`);
 });
 
 Deno.test("A compact form within another is refused: repeated values would double with each", () => {

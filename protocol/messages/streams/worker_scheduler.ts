@@ -119,7 +119,7 @@ export interface Reschedule {
   readonly op: "reschedule";
   /** Key of the task. */
   readonly key: Key;
-  /** Not in Dask: echo of {@linkcode ComputeTask.run_id}, in the answer to {@linkcode RecallTasks}. */
+  /** Not in Dask: echo of {@linkcode ComputeTask.run_id}, in the response to {@linkcode RecallTasks}. */
   readonly run_id?: number;
   /** ID of the stimulus that caused this message. */
   readonly stimulus_id: string;
@@ -287,7 +287,7 @@ function checkStartStops(message: RawMessage): void {
   refuse(message, "startstops", "a list of timed steps");
 }
 
-/** Worker → scheduler: answer to {@linkcode StealRequest}. */
+/** Worker → scheduler: response to {@linkcode StealRequest}. */
 export interface StealResponse {
   /** Operation name. */
   readonly op: "steal-response";

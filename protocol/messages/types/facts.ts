@@ -85,7 +85,7 @@ export interface WorkerIdentity {
   readonly metrics: WorkerMetrics;
 }
 
-/** A scheduler's answer to `identity`. */
+/** A scheduler's response to `identity`. */
 export interface SchedulerIdentity {
   /** Always `"Scheduler"`. */
   readonly type: "Scheduler";
@@ -141,7 +141,7 @@ export interface WaitingFacts {
   readonly graphs: number;
 }
 
-/** A worker's answer to `identity`. */
+/** A worker's response to `identity`. */
 export interface WorkerSelf {
   /** Always `"Worker"`. */
   readonly type: "Worker";

@@ -60,17 +60,17 @@ export function keyList(value: unknown): Key[] | undefined {
  * Parses a reply that is a list of per-task records, converting the key in the field `name` of each. Returns
  * `undefined` if the reply is invalid. Records with string keys are not copied.
  */
-export function factsByTask<Facts extends object>(
+export function recordsByTask<Row extends object>(
   value: unknown,
-  name: keyof Facts & (string | number),
-): readonly Facts[] | undefined {
+  name: keyof Row & (string | number),
+): readonly Row[] | undefined {
   if (!Array.isArray(value)) return undefined;
-  const all: Facts[] = [];
-  for (const facts of value as readonly (Facts | null)[]) {
-    const key = typeof facts === "object" && facts !== null ? keyFromWire(facts[name]) : undefined;
+  const all: Row[] = [];
+  for (const row of value as readonly (Row | null)[]) {
+    const key = typeof row === "object" && row !== null ? keyFromWire(row[name]) : undefined;
     if (key === undefined) return undefined;
-    if (key === facts?.[name]) all.push(facts);
-    else all.push(Object.assign(Array.isArray(facts) ? [...facts] : { ...facts }, { [name]: key }) as Facts);
+    if (key === row?.[name]) all.push(row);
+    else all.push(Object.assign(Array.isArray(row) ? [...row] : { ...row }, { [name]: key }) as Row);
   }
   return all;
 }

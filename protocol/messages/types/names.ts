@@ -88,7 +88,7 @@ export function isResources(value: unknown): value is Readonly<Record<string, nu
 export const RESOURCE_ROUNDING = 1e-9;
 
 /** Reserved annotation names, which schedulers and workers interpret. */
-const MEANT: readonly string[] = [
+const RESERVED_ANNOTATIONS: readonly string[] = [
   "priority",
   "workers",
   "allow_other_workers",
@@ -105,14 +105,15 @@ const ANNOTATIONS_MAX = 10_000;
 /** Validates user-defined annotations. */
 export const OWN_ANNOTATIONS: Kind = {
   wanted: `an object that JSON can hold, of at most ${ANNOTATIONS_MAX} characters, without the names ${
-    MEANT.join(", ")
+    RESERVED_ANNOTATIONS.join(", ")
   }, which are reserved`,
   accepts: (value) =>
-    isPlainRecord(value) && !MEANT.some((name) => Object.hasOwn(value, name)) && isJson(value, 0) &&
+    isPlainRecord(value) && !RESERVED_ANNOTATIONS.some((name) => Object.hasOwn(value, name)) &&
+    isJson(value, 0) &&
     JSON.stringify(value).length <= ANNOTATIONS_MAX,
   fault: (value) => {
     if (!isPlainRecord(value)) return undefined;
-    const meant = MEANT.find((name) => Object.hasOwn(value, name));
+    const meant = RESERVED_ANNOTATIONS.find((name) => Object.hasOwn(value, name));
     if (meant !== undefined) return `one with ${JSON.stringify(meant)}`;
     return isJson(value, 0)
       ? `one of ${JSON.stringify(value).length} characters`

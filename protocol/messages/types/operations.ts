@@ -1,7 +1,8 @@
 /**
  * Types and helpers for the operation tables. There is one table for each role that handles requests
  * (`scheduler_operations.ts`, `worker_operations.ts`, `nanny_operations.ts`), and one for each direction of a
- * stream (`client_scheduler.ts`, `scheduler_client.ts`, `worker_scheduler.ts`, `scheduler_worker.ts`). Both
+ * stream (`protocol/messages/streams/client_scheduler.ts`, `protocol/messages/streams/scheduler_client.ts`,
+ * `protocol/messages/streams/worker_scheduler.ts`, `protocol/messages/streams/scheduler_worker.ts`). Both
  * ends take their types and validation from these tables; no other place lists operations.
  *
  * @module
@@ -57,11 +58,11 @@ export function whyDenied({ client, roles = [] }: Access, name: string, grant: G
  * - `parts`: the handler yields small messages, each written immediately.
  * - `stream`: no response; the comm becomes a stream.
  */
-export type AnswerSize = "small" | "question" | "large" | "counted" | "parts" | "stream";
+export type ResponseKind = "small" | "question" | "large" | "counted" | "parts" | "stream";
 
 /**
  * A row of a table: how both ends parse a request and its reply, which peers may send it, and how a server
- * answers it.
+ * responds.
  */
 export interface Operation<Request = unknown, Reply = unknown> {
   /** Name of the operation on the wire. */
@@ -69,12 +70,12 @@ export interface Operation<Request = unknown, Reply = unknown> {
   /** Peers that may send the request. */
   readonly access: Access;
   /** Kind of response. */
-  readonly answer: AnswerSize;
+  readonly answer: ResponseKind;
   /** Parses a request, at the server. Throws {@linkcode MessageError} if it is invalid. */
   request(message: RawMessage): Request;
   /** Parses the reply, at the caller. Throws {@linkcode MessageError} if it is invalid. */
   reply(value: unknown): Reply;
-  /** Whether more messages follow this part of the answer. Absent: the answer is one message. */
+  /** Whether more messages follow this part of the response. Absent: the response is one message. */
   isPart?(reply: Reply): boolean;
   /** Whether the caller confirms this reply with {@linkcode CONFIRMATION}. Absent: never. */
   isConfirmed?(reply: Reply): boolean;
@@ -113,7 +114,7 @@ export const CONFIRMATION = "OK";
 /** Sent ahead of a slow response to show that the server is alive. Only between peers of this package. */
 export const KEEP_ALIVE: Readonly<{ op: "keep-alive" }> = { op: "keep-alive" };
 
-/** Whether a message is {@linkcode KEEP_ALIVE}; no answer has such a field. */
+/** Whether a message is {@linkcode KEEP_ALIVE}; no response has such a field. */
 export function isKeepAlive(message: unknown): boolean {
   return typeof message === "object" && message !== null && "op" in message && message.op === KEEP_ALIVE.op;
 }
@@ -132,7 +133,7 @@ export interface LackingOperation {
   refusal?(text: string, time: number): unknown;
 }
 
-/** Table of the requests that a role answers, by name. */
+/** Table of the requests that a role handles, by name. */
 export type OperationTable = Readonly<Record<string, Operation | LackingOperation>>;
 
 /** A row of a stream's table: a one-way message, which gets no response. */
@@ -202,7 +203,7 @@ export function named<const Rows extends Readonly<Record<string, Row>>>(rows: Ro
  *
  * @param instead Advice on what to do instead, by operation.
  */
-export function lacking<const Op extends string>(
+export function unimplemented<const Op extends string>(
   ops: readonly Op[],
   instead: { readonly [Name in NoInfer<Op>]?: string } = {},
 ): Readonly<Record<Op, Omit<LackingOperation, "op">>> {
@@ -287,7 +288,7 @@ export function nothing(): null {
   return null;
 }
 
-/** Returns a row for tools that send an operation to any role and accept any answer. */
+/** Returns a row for tools that send an operation to any role and accept any response. */
 export function untyped(op: string): Operation<RawMessage, unknown> {
   return { op, access: ADMINISTER, answer: "small", request: (message) => message, reply: (value) => value };
 }

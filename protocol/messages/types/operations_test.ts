@@ -9,7 +9,6 @@ import {
   isKeepAlive,
   isLacking,
   KEEP_ALIVE,
-  lacking,
   mayUse,
   named,
   nothing,
@@ -22,6 +21,7 @@ import {
   type StreamTable,
   SUBMIT,
   unchecked,
+  unimplemented,
   untyped,
 } from "./operations.ts";
 import { NANNY_OPERATIONS } from "../requests/nanny_operations.ts";
@@ -44,7 +44,7 @@ const STREAMS: Readonly<Record<string, StreamTable>> = {
 const SIZES = ["small", "question", "large", "counted", "parts", "stream"];
 
 for (const [name, table] of Object.entries(REQUESTS)) {
-  Deno.test(`${name}: each row has a name, access, a size and both parsers, or is marked as lacking`, () => {
+  Deno.test(`${name}: each row has a name, access, a size and both parsers, or is marked as unimplemented`, () => {
     for (const [op, row] of Object.entries(table)) {
       assertEquals(row.op, op);
       assert(row.access.client !== undefined || (row.access.roles?.length ?? 0) > 0, op);
@@ -60,7 +60,7 @@ for (const [name, table] of Object.entries(REQUESTS)) {
 }
 
 for (const [name, table] of Object.entries(STREAMS)) {
-  Deno.test(`${name}: each row has a name, access and a parser, or is marked as lacking; one ends the stream`, () => {
+  Deno.test(`${name}: each row has a name, access and a parser, or is marked as unimplemented; one ends the stream`, () => {
     for (const [op, row] of Object.entries(table)) {
       assertEquals(row.op, op);
       assert(row.access.client !== undefined || (row.access.roles?.length ?? 0) > 0, op);
@@ -218,7 +218,7 @@ for (const [role, kind, tables] of DASK) {
 }
 
 Deno.test("named copies each row's key into its op", () => {
-  const table = named({ a: { access: OBSERVE, parse: unchecked }, ...lacking(["b", "c"]) });
+  const table = named({ a: { access: OBSERVE, parse: unchecked }, ...unimplemented(["b", "c"]) });
   assertEquals([table.a.op, table.b.op, table.c.op], ["a", "b", "c"]);
   assertEquals([table.a, table.b].map((row) => isLacking(row)), [false, true]);
 });
@@ -234,7 +234,7 @@ Deno.test("mayUse compares a client's level, and a role's name", () => {
 Deno.test("streamParser dispatches by operation, and passes unknown ones to its callback", () => {
   const rows = named({
     known: { access: OBSERVE, parse: ({ x }: RawMessage) => ({ x }) },
-    ...lacking(["missing"]),
+    ...unimplemented(["missing"]),
   });
   const parse = streamParser(rows, (op) => op);
   assertEquals(parse({ op: "known", x: 1, y: 2 }), { x: 1 });

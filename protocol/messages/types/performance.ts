@@ -30,7 +30,7 @@ export interface DurationCounts {
 }
 
 /** Statistics of a span (`distributed/spans.py`). */
-export interface SpanFacts {
+export interface SpanInfo {
   /** Names of the enclosing spans, followed by the span's own name. */
   readonly name: readonly string[];
   /** ID of the span. */
@@ -50,7 +50,7 @@ export interface PerformanceFacts {
   /** Sums of all workers since the scheduler's start. */
   readonly digests: Digests;
   /** The latest spans. */
-  readonly spans: readonly SpanFacts[];
+  readonly spans: readonly SpanInfo[];
   /** Histograms of run time and of waiting time, by task prefix. */
   readonly durations: Readonly<
     Record<string, { readonly run: DurationCounts; readonly wait: DurationCounts }>

@@ -30,7 +30,7 @@ export function row<const Op extends string, Fields extends object, Reply>(
   return { access: SUBMIT, answer: "small", request: (message) => ({ op, ...fields(message) }), reply };
 }
 
-/** Returns the row of a request that only reads, and whose answer may be large. */
+/** Returns the row of a request that only reads, and whose response may be large. */
 export function question<const Op extends string, Fields extends object, Reply>(
   op: Op,
   fields: (message: RawMessage) => Fields,

@@ -113,7 +113,7 @@ export function parseRunSpec(value: unknown): RunSpec {
   if (value instanceof Pickled) return value;
   if (
     Array.isArray(value) && typeof value[0] === "string" && isTaskArguments(value[1]) &&
-    (value.length === 3 || (value.length === 4 && isCarried(value[3])))
+    (value.length === 3 || (value.length === 4 && isInlinedInputs(value[3])))
   ) {
     const references = referencesFromWire(value[2]);
     if (references !== undefined) {
@@ -145,12 +145,12 @@ export function referencesFromWire(value: unknown): readonly Reference[] | undef
   return all;
 }
 
-function isCarried(value: unknown): value is CarriedInputs {
+function isInlinedInputs(value: unknown): value is CarriedInputs {
   return Array.isArray(value) && value.length === 2 && value[0] instanceof Uint8Array &&
-    Array.isArray(value[1]) && value[1].every(isPlaceRun);
+    Array.isArray(value[1]) && value[1].every(isPositionRun);
 }
 
-function isPlaceRun(value: unknown): value is PlaceRun {
+function isPositionRun(value: unknown): value is PlaceRun {
   return Array.isArray(value) && value.length >= 2 && isSize(value[0]) && value.every(isStep);
 }
 

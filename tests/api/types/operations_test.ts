@@ -8,11 +8,11 @@ import type { ClientStreamMessage } from "../../../protocol/messages/streams/cli
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_client.ts";
 import type { Address, Key } from "../../../protocol/messages/types/common.ts";
 import {
-  lacking,
   named,
   OBSERVE,
   plain,
   type ServedBy,
+  unimplemented,
 } from "../../../protocol/messages/types/operations.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../../protocol/messages/requests/worker_operations.ts";
@@ -38,7 +38,7 @@ const TABLE = named({
   },
   watch: { access: OBSERVE, answer: "stream", request: plain("watch"), reply: () => "begun" },
   fetch: { access: OBSERVE, answer: "counted", request: plain("fetch"), reply: () => "data" },
-  ...lacking(["divide"]),
+  ...unimplemented(["divide"]),
 });
 
 named({
@@ -114,7 +114,7 @@ async function _asks(pool: ConnectionPool, address: Address, keys: readonly Key[
   await pool.call(address, WORKER_OPERATIONS.get_data, { keys });
   // @ts-expect-error: no scheduler has results
   await pool.call(address, SCHEDULER_OPERATIONS.get_data, { keys, who: null });
-  // @ts-expect-error: an operation that is lacking can't be asked for
+  // @ts-expect-error: an operation that is unimplemented can't be asked for
   await pool.call(address, WORKER_OPERATIONS.actor_attribute, {});
 }
 
@@ -123,13 +123,13 @@ function _streams(client: BatchedSend<ClientStreamMessage>, worker: BatchedSend<
   worker.send({ op: "keep-alive" });
   // @ts-expect-error: it is a worker that says so
   client.send({ op: "keep-alive" });
-  // @ts-expect-error: it is lacking
+  // @ts-expect-error: it is unimplemented
   worker.send({ op: "steal-response" });
   // @ts-expect-error: the key is left out
   client.send({ op: "report-key" });
 }
 
-Deno.test("Messages of streams are those of the rows that are not lacking", () => {
+Deno.test("Messages of streams are those of the rows that are not unimplemented", () => {
   sameType<Extract<ClientReport["op"], "error" | "lost-data">, "lost-data">(true);
   sameType<Extract<WorkerCommand["op"], "shuffle-fail" | "free-keys">, "free-keys">(true);
 });
