@@ -1,5 +1,5 @@
 /**
- * Makes the certificates of a cluster: a CA, and a pair for each role.
+ * Creates the certificates of a cluster: a CA, and a certificate and key for each role.
  *
  * ```sh
  * deno run --allow-read=certs --allow-write=certs jsr:@dask/distributed/security/create certs

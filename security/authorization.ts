@@ -1,7 +1,6 @@
 /**
- * Decides which role and rights a peer has by its certificate.
- *
- * Pure: it takes rules and a certificate, and returns a grant or undefined.
+ * Maps a peer's certificate to a role and an access level, by the rules in the `authorization` option. Does
+ * no I/O.
  *
  * @module
  */
@@ -14,9 +13,9 @@ import { hexFingerprints } from "./x509/twins.ts";
 import { type Certificate, hexOf } from "./x509/certificate.ts";
 
 /**
- * A rule that matches certificates and gives them a role. All fields that are set must match; a rule without
- * fields matches every certificate. `*` matches one or more characters: in a URI within one part of the path,
- * in a DNS name between two dots, in OU and CN anywhere.
+ * A rule that assigns a role to matching certificates. All fields that are set must match; a rule without
+ * patterns matches every certificate. `*` matches one or more characters: within one path segment of a URI,
+ * within one label of a DNS name, and anywhere in OU and CN.
  */
 export interface CertificateRule {
   /** URI in the subject alternative names, such as `spiffe://acme/worker/*`. */
@@ -40,7 +39,7 @@ export interface CertificateRule {
  * rule is refused.
  */
 export interface Authorization {
-  /** In order. */
+  /** The rules, in order of precedence. */
   readonly rules: readonly CertificateRule[];
 }
 
@@ -49,11 +48,11 @@ const ACCESS: readonly unknown[] = ["observe", "submit", "administer"];
 const PATTERNS = ["uri", "dns", "ou", "cn", "fingerprint"] as const;
 const FIELDS: readonly string[] = [...PATTERNS, "role", "access"];
 
-/** {@linkcode Authorization}, ready to be asked. */
+/** The compiled form of {@linkcode Authorization}. */
 export class Rules {
   readonly #rules: readonly CompiledRule[];
 
-  /** Compiles rules that {@linkcode checkAuthorization} took. */
+  /** Compiles rules that {@linkcode checkAuthorization} has validated. */
   constructor(authorization: Authorization) {
     this.#rules = authorization.rules.map((rule) => new CompiledRule(rule));
   }
@@ -65,9 +64,9 @@ export class Rules {
 }
 
 /**
- * Checks rules from outside.
+ * Validates user-supplied authorization rules.
  *
- * @throws {SecurityError} If one can't be used; the message has its position and field.
+ * @throws {SecurityError} If a rule is invalid; the message names its index and field.
  */
 export function checkAuthorization(value: unknown): Authorization {
   if (!isPlain(value) || !Array.isArray(value["rules"])) {
@@ -99,7 +98,8 @@ function checkRule(rule: unknown, path: string): void {
         }`,
       );
     }
-    // A field that is there and undefined was meant to narrow the rule: without it, it might fit everybody.
+    // Reject an explicit `undefined`: the field was meant to narrow the rule, which might otherwise match
+    // anyone.
     if (typeof value !== "string" || value === "") {
       throw new SecurityError(`"${path}.${field}" must be text that is not empty`);
     }
@@ -162,8 +162,8 @@ function named({ subject }: Certificate, type: string): string[] {
 function pattern(text: string | undefined, star: string, flags: string): RegExp | undefined {
   if (text === undefined) return undefined;
   const [first, ...others] = text.split("*").map(RegExp.escape);
-  // A part between two stars is taken where it first fits, for good: no later place leaves more to the rest,
-  // and to try them all takes a power of the name's length.
+  // Match each part between two stars atomically at its first occurrence, which leaves the most for the rest.
+  // Backtracking would take polynomial time in the length of the name.
   const rest = others.map((part, i) =>
     i === others.length - 1 ? star + part : `(?=(${star}?${part}))(?:\\${i + 1})`
   );

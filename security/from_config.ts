@@ -1,5 +1,5 @@
 /**
- * From Dask's settings (`distributed.comm.tls.…`) to the fields of a `Security` record.
+ * Converts Dask's settings (`distributed.comm.tls.…`) to the fields of a `Security` record.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { SecurityError } from "./material/errors.ts";
 
 const TLS = "distributed.comm.tls";
 
-/** Fields that are texts, and their settings below `distributed.comm.tls`. */
+/** The string fields of `Security`, and their settings under `distributed.comm.tls`. */
 const TEXTS = {
   tlsCaFile: "ca-file",
   tlsCiphers: "ciphers",
@@ -22,16 +22,16 @@ const TEXTS = {
   tlsCrlFile: "crl-file",
 } as const;
 
-/** Returns the setting with the text of a field; undefined if there is none. */
+/** Returns the name of the setting for a string field; undefined for other fields. */
 export function settingOf(field: string): string | undefined {
   return Object.hasOwn(TEXTS, field) ? `${TLS}.${TEXTS[field as keyof typeof TEXTS]}` : undefined;
 }
 
 /**
- * What `config` says of certificates and policy.
+ * Reads the certificates and the TLS policy from `config`.
  *
- * @param check Makes a record of the fields that were found; refuses unknown ones.
- * @throws {SecurityError | ConfigError} If a setting can't be used; the message has its name.
+ * @param check Validates the fields that were found, and returns the record.
+ * @throws {SecurityError | ConfigError} If a setting is invalid; the message names it.
  */
 export function securityFromConfig<Checked>(config: Config, check: (fields: unknown) => Checked): Checked {
   const texts = Object.entries(TEXTS).map(([field, name]) => [field, config.text(`${TLS}.${name}`)]);
@@ -39,7 +39,7 @@ export function securityFromConfig<Checked>(config: Config, check: (fields: unkn
   const revoked = config.get(`${TLS}.revoked`) ?? undefined;
   const authorization = config.get(`${TLS}.authorization`);
   if (authorization === null && config.isGiven(`${TLS}.authorization`)) {
-    // Rules that were cut off or commented out must not be rules that let everybody in.
+    // An empty setting, such as rules that were commented out, must not silently let everybody in.
     throw new SecurityError(
       `"${TLS}.authorization" is empty (${
         config.origin(`${TLS}.authorization`)
@@ -62,10 +62,10 @@ export function securityFromConfig<Checked>(config: Config, check: (fields: unkn
   }
 }
 
-/** What holds if a setting is missing. */
+/** Default values of the version settings. */
 const DEFAULTS: Readonly<Record<string, unknown>> = { "min-version": 1.2 };
 
-/** Settings hold numbers, as in Dask. */
+/** Reads a TLS version setting, which is a number as in Dask, and returns it as a `Security` field. */
 function version(
   config: Config,
   field: "tlsMinVersion" | "tlsMaxVersion",
@@ -73,7 +73,7 @@ function version(
 ): Readonly<Record<string, string>> {
   const key = `${TLS}.${name}`;
   const value = config.get(key) ?? undefined;
-  // A setting that repeats the default does not ask for TLS: Dask's own file has `min-version: 1.2`.
+  // A setting that only repeats the default must not enable TLS: Dask's own file has `min-version: 1.2`.
   if (value === undefined || !config.isGiven(key) || value === DEFAULTS[name]) return {};
   if (value === 1.2 || value === 1.3) return { [field]: value === 1.2 ? "1.2" : "1.3" };
   throw new SecurityError(

@@ -1,12 +1,12 @@
 /**
- * Facts about the peer of a TLS link.
+ * Types that describe a TLS session and the peer's certificate.
  *
  * @module
  */
 
 import type { Grant } from "../protocol/messages/types/grant.ts";
 
-/** Facts about the certificate of the peer of a `tls://` link. */
+/** Details of the certificate of a `tls://` connection's peer. */
 export interface PeerCertificate {
   /** Name in logs: `subject`; if that has no common name, a URI or DNS name, or the fingerprint. */
   readonly name: string;
@@ -17,13 +17,13 @@ export interface PeerCertificate {
   /** SHA-256 of the certificate, upper-case hexadecimal with colons. */
   readonly fingerprint256: string;
   /**
-   * Tells peers apart: equal for certificates with the same subject and the same alternative names, such as
-   * one and its renewal. Without any name it stands for the key.
+   * Identifies the peer: equal for certificates with the same subject and alternative names, such as a
+   * certificate and its renewal. For a certificate without any name, it is derived from the public key.
    */
   readonly identity: string;
   /** Serial number, upper-case hexadecimal. */
   readonly serial?: string;
-  /** When it ends, such as `"2027-01-31T12:00:00.000Z"`. */
+  /** Expiry time, such as `"2027-01-31T12:00:00.000Z"`. */
   readonly validTo?: string;
   /**
    * Role and rights of the certificate. Absent if `authorization` is not configured: then everything is
@@ -32,7 +32,7 @@ export interface PeerCertificate {
   readonly grant?: Grant;
 }
 
-/** TLS facts of a link. */
+/** Details of a connection's TLS session. */
 export interface TlsInfo {
   /** `"TLSv1.2"` or `"TLSv1.3"`. */
   readonly protocol: string;

@@ -17,11 +17,11 @@ import {
 } from "./x509/certificate.ts";
 import { identityOf } from "./x509/identity.ts";
 
-/** What of a {@linkcode TlsContext} is no secret. */
+/** The parts of a {@linkcode TlsContext} that are not secret. */
 export interface TlsContextOptions {
-  /** Which certificate is shown. */
+  /** The role whose certificate is presented. */
   readonly role: TlsRole;
-  /** Whether plain text is forbidden beside it. */
+  /** Whether unencrypted connections are forbidden. */
   readonly requireEncryption: boolean;
   /** Lowest TLS version. */
   readonly minVersion: "1.2" | "1.3";
@@ -29,21 +29,21 @@ export interface TlsContextOptions {
   readonly maxVersion: "1.2" | "1.3";
   /** Allowed suites; absent: all. */
   readonly ciphers: ReadonlySet<string> | undefined;
-  /** TCP keep-alive probes. */
+  /** Whether TCP keep-alive is enabled. */
   readonly keepAlive: boolean;
-  /** Send small messages at once. */
+  /** Whether small messages are sent without delay (`TCP_NODELAY`). */
   readonly noDelay: boolean;
-  /** Own certificate. */
+  /** The role's certificate. */
   readonly certificate: Certificate;
-  /** Own certificate, and what is sent behind it. */
+  /** The role's certificate, followed by its intermediates. */
   readonly chain: readonly Certificate[];
 }
 
 /** Result of a TLS handshake. */
 export interface HandshakeFacts {
-  /** Whether it verified the peer's chain against our CA. */
+  /** Whether the TLS layer verified the peer's chain against our CA. */
   readonly authorized: boolean;
-  /** The peer's certificate, DER; `undefined` if it showed none. */
+  /** The peer's certificate, DER; `undefined` if it presented none. */
   readonly certificate: Uint8Array | undefined;
   /** Negotiated version, such as `"TLSv1.3"`. */
   readonly protocol: string | null;
@@ -54,10 +54,10 @@ export interface HandshakeFacts {
 const VERSIONS: readonly string[] = ["TLSv1.2", "TLSv1.3"];
 
 /**
- * Accepts or refuses a peer whose handshake is complete. The TLS layer was told to do most of this as well;
- * it is asserted again, because a link without it is not worth having.
+ * Accepts or refuses a peer whose handshake is complete. The TLS layer is configured to enforce most of this
+ * too; the checks are repeated as defence in depth.
  *
- * @throws {TlsRefusedError} If the peer is refused; always final.
+ * @throws {TlsRefusedError} If the peer is refused; the refusal is always final.
  */
 export function checkPeer(
   facts: HandshakeFacts,
@@ -73,7 +73,7 @@ export function checkPeer(
   }
   const parsed = read(certificate, peer);
   const name = certificateName(parsed);
-  // Deno's client accepts a v1 server that can't sign: the public certificate alone would do (decision 0018).
+  // Deno's client accepts a v1 server certificate without proof of its key, so a public copy would suffice.
   if (parsed.version !== 3) {
     throw policyRefusal(
       peer,

@@ -1,5 +1,5 @@
 /**
- * Records for roles that run elsewhere.
+ * Makes a `Security` record self-contained, so that it can be sent to a role that runs elsewhere.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { TlsRole } from "./roles.ts";
 import type { Security } from "./security.ts";
 import { pem } from "./x509/pem.ts";
 
-/** Bytes of a file; revocation lists can be long. */
+/** Maximum file size in bytes. It is large because revocation lists can be long. */
 const MAX_BYTES = 64 * 1024 * 1024;
 
 /** First byte of DER. */
@@ -41,6 +41,6 @@ async function contentOf(field: string, value: unknown): Promise<unknown> {
   if (!isFile || typeof value !== "string" || isPemText(value)) return value;
   const bytes = await readBytes(`"${field}" file "${value}"`, value, MAX_BYTES);
   if (bytes[0] !== DER) return textOf(bytes);
-  if (field !== "tlsCrlFile") await readPems(field, value); // refuses it, and tells how to convert it
+  if (field !== "tlsCrlFile") await readPems(field, value); // throws, with instructions for converting to PEM
   return pem("X509 CRL", bytes);
 }

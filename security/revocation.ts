@@ -1,6 +1,6 @@
 /**
- * Certificates that are not to be trusted any more: revocation lists (RFC 5280, 5) and a list of our own.
- * Deno's TLS layer takes revocation lists and ignores them, so that they are enforced here.
+ * Certificate revocation: revocation lists (CRLs; RFC 5280, 5) and the `tlsRevoked` option. Deno's TLS layer
+ * accepts CRLs but ignores them, so they are enforced here.
  *
  * @module
  */
@@ -29,31 +29,34 @@ import { extensionList } from "./x509/extensions.ts";
 
 const logger = getLogger("distributed.security");
 
-/** A revocation list, read but not checked. */
+/** A parsed revocation list whose signature and dates have not been checked. */
 export interface RevocationList {
-  /** Name of the CA that signed it. The list is about certificates of this CA. */
+  /** Name of the CA that signed the list, and whose certificates it covers. */
   readonly issuer: readonly NameAttribute[];
-  /** When it was made. */
+  /** Time at which the list was issued. */
   readonly thisUpdate: Date;
-  /** When there is a newer one at the latest; absent: never. */
+  /** Time by which the next list is due; absent if the list never expires. */
   readonly nextUpdate: Date | undefined;
   /** Serial numbers of the revoked certificates, upper-case hexadecimal. */
   readonly serials: ReadonlySet<string>;
-  /** DER. */
+  /** The whole list, DER. */
   readonly raw: Uint8Array;
 }
 
-/** CRL number and authority key id change nothing for us; reason, invalidity date neither. */
+/** Extensions that are safe to ignore: CRL number, authority key id, reason code and invalidity date. */
 const HARMLESS = new Set(["2.5.29.20", "2.5.29.35", "2.5.29.21", "2.5.29.24"]);
-/** As `openssl x509 -fingerprint` prints one; serial numbers it prints without colons, or in lower case. */
+/**
+ * Matches a SHA-1 fingerprint as `openssl x509 -fingerprint` prints it. OpenSSL prints serial numbers without
+ * colons or in lower case.
+ */
 const SHA1_FINGERPRINT = /^[0-9A-F]{2}(?::[0-9A-F]{2}){19}$/;
-/** More than any list that makes sense in memory. */
+/** Maximum size in bytes of a file of revocation lists. */
 const MAX_BYTES = 64 * 1024 * 1024;
 
 /**
- * The lists in a file: PEM blocks with anything around them, or DER, one behind the other.
+ * Parses the revocation lists in a file: PEM blocks, ignoring text around them, or concatenated DER.
  *
- * @throws {SecurityError} If there is none, or one can't be read.
+ * @throws {SecurityError} If there is no list, or one is malformed.
  */
 export function parseLists(bytes: Uint8Array, label: string): RevocationList[] {
   if (bytes[0] === Tag.sequence) return parseDerLists(bytes, label);
@@ -100,7 +103,7 @@ function parseList(raw: Uint8Array): RevocationList {
     while (!entries.done) {
       const entry = entries.enter(Tag.sequence);
       serials.add(serialText(entry.next(Tag.integer).content));
-      entry.next(); // when
+      entry.next(); // revocation date
       if (!entry.done) refuseUnknown(entry.enter(Tag.sequence));
     }
   }
@@ -108,10 +111,7 @@ function parseList(raw: Uint8Array): RevocationList {
   return { issuer, thisUpdate, nextUpdate, serials, raw };
 }
 
-/**
- * A critical extension that we don't know may say that the list is about something else: a part, a
- * difference.
- */
+/** Rejects unknown critical extensions, which may mark the list as partial or as a delta CRL. */
 function refuseUnknown(extensions: DerReader): void {
   for (const { oid, critical } of extensionList(extensions)) {
     if (critical && !HARMLESS.has(oid)) {
@@ -120,7 +120,9 @@ function refuseUnknown(extensions: DerReader): void {
   }
 }
 
-/** The file that was parsed last. Each reload reads it, and a refused one is tried again and again. */
+/**
+ * Caches the last parsed file, because every reload reads it, and a failed reload is retried at every poll.
+ */
 let lastParsed: { readonly digest: string; readonly lists: readonly RevocationList[] } | undefined;
 
 /**
@@ -138,12 +140,11 @@ export async function readLists(value: string): Promise<RevocationList[]> {
 }
 
 /**
- * Checks who signed `lists`, and when.
+ * Verifies the signatures and validity periods of `lists`.
  *
- * @param issuers Certificates that may have signed: the trusted CAs and what stands behind the own
- * certificate.
- * @param isHeld Whether a list is in use already: then it may have expired, which refuses new peers.
- * @throws {SecurityError} If one is not signed by any of them, or is not valid at `now`.
+ * @param issuers Possible signers: the trusted CAs and the role's own intermediates.
+ * @param isHeld Whether a list is already in use. Such a list may be expired, which only refuses new peers.
+ * @throws {SecurityError} If a list is not signed by one of `issuers`, or is not valid at `now`.
  */
 export function checkLists(
   lists: readonly RevocationList[],
@@ -209,15 +210,15 @@ export function checkRevoked(value: unknown): readonly string[] {
   return [...value as string[]];
 }
 
-/** Revoked certificates. */
+/** Checks certificates against the revocation lists and `tlsRevoked`. */
 export class Revocation {
   readonly #lists: readonly RevocationList[];
   readonly #fingerprints = new Set<string>();
   readonly #serials = new Set<string>();
-  /** Whether a CA signed a list, by the CA's fingerprint. */
+  /** Caches whether a CA signed a list, by list and by the CA's fingerprint. */
   readonly #signers = new Map<RevocationList, Map<string, boolean>>();
 
-  /** Of lists and entries that were checked. */
+  /** Takes revocation lists and `tlsRevoked` entries that were already validated. */
   constructor(lists: readonly RevocationList[], revoked: readonly string[]) {
     this.#lists = lists;
     for (const entry of revoked.map(hexOf)) {
@@ -226,12 +227,12 @@ export class Revocation {
     }
   }
 
-  /** The lists. */
+  /** The revocation lists. */
   get lists(): readonly RevocationList[] {
     return this.#lists;
   }
 
-  /** Whether a list is one of these, byte for byte. */
+  /** Whether an identical list is loaded. */
   has(list: RevocationList): boolean {
     return this.#lists.some((one) => isSame(one, list));
   }
@@ -244,10 +245,10 @@ export class Revocation {
   }
 
   /**
-   * The first certificate of a path that is revoked, and why, to be put behind "its certificate"; nothing if
-   * none is.
+   * Returns the first revoked certificate of a path, with a reason that continues the phrase "its
+   * certificate"; undefined if none is revoked.
    *
-   * @param path Each with its issuer behind it.
+   * @param path Certificates, each followed by its issuer.
    */
   refusal(
     path: readonly Certificate[],
@@ -264,7 +265,7 @@ export class Revocation {
     return undefined;
   }
 
-  /** Why a path lets no new peer in: a list that counts for it is out of date. */
+  /** Returns a reason to refuse new peers if the revocation list for a certificate of `path` has expired. */
   staleness(path: readonly Certificate[], now: Date): string | undefined {
     for (const [at, { issuer }] of path.entries()) {
       const own = this.#listsOf(path, at);
@@ -277,7 +278,10 @@ export class Revocation {
     return undefined;
   }
 
-  /** The lists that are about `path[at]`: signed by the key that signed it. Two CAs may have one name. */
+  /**
+   * Returns the lists that cover `path[at]`. They are matched by signing key, because two CAs may share a
+   * name.
+   */
   #listsOf(path: readonly Certificate[], at: number): RevocationList[] {
     const [certificate, issuer = certificate] = path.slice(at, at + 2);
     if (certificate === undefined || issuer === undefined) return [];

@@ -1,11 +1,11 @@
 /**
- * The three kinds of endpoints.
+ * The roles that can have a TLS certificate.
  *
  * @module
  */
 
 /**
- * The role in which a program uses a link. It decides which certificate is shown. Without `authorization`,
- * any certificate of the CA can play any role.
+ * The role in which a process connects, which determines the certificate that it presents. Without
+ * `authorization`, any certificate from the CA can be used for any role.
  */
 export type TlsRole = "client" | "scheduler" | "worker";

@@ -21,13 +21,13 @@ import { type TemporaryOptions, temporaryPems } from "./material/temporary.ts";
 export type { TemporaryOptions } from "./material/temporary.ts";
 
 /**
- * Socket options for `tcp://` and `tls://` links. The list is closed: anything else is refused, so that no
- * option can weaken verification.
+ * Socket options for `tcp://` and `tls://` connections. Any other option is rejected, so that none can weaken
+ * verification.
  */
 export interface ExtraConnArgs {
-  /** TCP keep-alive probes. @default {true} */
+  /** Whether to enable TCP keep-alive. @default {true} */
   readonly keepAlive?: boolean;
-  /** Send small messages at once. @default {true} */
+  /** Whether to send small messages without delay (`TCP_NODELAY`). @default {true} */
   readonly noDelay?: boolean;
 }
 
@@ -35,8 +35,8 @@ export interface ExtraConnArgs {
  * Certificates, keys and TLS options. All fields are optional. A certificate, key or CA is a path, or PEM
  * text if it contains a newline.
  *
- * Both ends of a `tls://` link always verify each other against `tlsCaFile` and nothing else. Host names are
- * not checked, so use a CA that signs for this cluster only. No option turns verification off.
+ * Both ends of a `tls://` connection always verify each other against `tlsCaFile` and nothing else. Host
+ * names are not checked, so use a CA that signs for this cluster only. No option turns verification off.
  */
 export type Security = Readonly<{
   /** Refuse to listen and to connect in plain text. @default {true} if any `tls…` field is given */
@@ -44,27 +44,27 @@ export type Security = Readonly<{
   /** The only CA that is trusted; the file can contain several certificates. */
   tlsCaFile?: string;
   /**
-   * Allowed suites: a cipher string of OpenSSL, such as `"ECDHE+AESGCM:!AES128"`. It says which suites of TLS
-   * 1.2 are allowed; those of TLS 1.3 all are, unless it names some.
+   * Allowed cipher suites as an OpenSSL cipher string, such as `"ECDHE+AESGCM:!AES128"`. It selects the TLS
+   * 1.2 suites; all TLS 1.3 suites are allowed unless the string names some.
    *
-   * @default All that Deno offers, which are safe
+   * @default All suites that Deno offers, which are safe
    */
   tlsCiphers?: string;
   /** Lowest TLS version. @default {"1.2"} */
   tlsMinVersion?: "1.2" | "1.3";
   /** Highest TLS version. @default {"1.3"} */
   tlsMaxVersion?: "1.2" | "1.3";
-  /** Certificate of a client, with the chain behind it if there is one. */
+  /** Certificate of a client, followed by its intermediate CAs, if any. */
   tlsClientCert?: string;
-  /** Its private key. @default The key in the certificate's file */
+  /** Private key of the client. @default The key in the certificate's file */
   tlsClientKey?: string;
   /** Certificate of a scheduler. */
   tlsSchedulerCert?: string;
-  /** Its private key. @default The key in the certificate's file */
+  /** Private key of the scheduler. @default The key in the certificate's file */
   tlsSchedulerKey?: string;
   /** Certificate of a worker. */
   tlsWorkerCert?: string;
-  /** Its private key. @default The key in the certificate's file */
+  /** Private key of the worker. @default The key in the certificate's file */
   tlsWorkerKey?: string;
   /** Revocation lists of the CA, PEM or DER; the file can contain several. */
   tlsCrlFile?: string;
@@ -76,22 +76,25 @@ export type Security = Readonly<{
   extraConnArgs?: ExtraConnArgs;
 }>;
 
-/** Makers of {@linkcode Security} records. */
+/** Functions that create and describe {@linkcode Security} records. */
 export interface SecurityMakers {
   /**
-   * Makes a throw-away CA and a certificate and key for each role, in memory, valid for a year, for a cluster
-   * within one program. The record hides its keys from inspection and from `JSON.stringify`.
+   * Creates a throw-away CA, and a certificate and key for each role. They exist only in memory and are valid
+   * for a year, which suits a cluster that one program starts. The record hides its keys from inspection and
+   * from `JSON.stringify`.
    */
   temporary(options?: TemporaryOptions): Promise<Security>;
   /**
-   * Makes a record from Dask's settings `distributed.comm.tls.…` and `distributed.comm.require-encryption`.
-   * Roles use it for all fields that are not set.
+   * Creates a record from Dask's settings `distributed.comm.tls.…` and `distributed.comm.require-encryption`.
+   * Roles fall back to these settings for all fields that are not set.
    *
-   * @param config Default: the configuration of this program.
-   * @throws {SecurityError | ConfigError} If a setting can't be used; the message has its name.
+   * @param config Default: the configuration of this process.
+   * @throws {SecurityError | ConfigError} If a setting is invalid; the message names it.
    */
   fromConfig(config?: Config): Security;
-  /** Describes a record for people: paths as they are, `"Temporary (In-memory)"` instead of PEM text. */
+  /**
+   * Returns a copy of a record that is safe to display: PEM text is replaced by `"Temporary (In-memory)"`.
+   */
   describe(security: Security): Readonly<Record<string, unknown>>;
 }
 
@@ -103,7 +106,7 @@ const TEMPORARY_OPTIONS: Kinds<TemporaryOptions> = {
 };
 
 /**
- * Makers of {@linkcode Security} records.
+ * Functions that create and describe {@linkcode Security} records.
  *
  * ```ts
  * import { Security } from "jsr:@dask/distributed";
@@ -159,10 +162,10 @@ const PAIRS = [
 ] as const;
 
 /**
- * A record from outside as a {@linkcode Security}: every field known, of the right type, and no
- * contradiction. Reads no file. Unset (`undefined`) fields are dropped.
+ * Validates a user-supplied {@linkcode Security} record: all fields must be known, have the right type, and
+ * be consistent. Reads no files. Fields that are `undefined` are dropped.
  *
- * @throws {SecurityError} If something is wrong; the message names the field.
+ * @throws {SecurityError} If the record is invalid; the message names the field.
  */
 export function checkSecurity(record: unknown): Security {
   if (typeof record !== "object" || record === null || Array.isArray(record)) {
@@ -182,7 +185,7 @@ export function checkSecurity(record: unknown): Security {
   return hasText(security) ? hidden(security, "Security", () => describe(security)) : security;
 }
 
-/** Whether any field asks for TLS, so that plain text would be a silent fall-back. */
+/** Whether any field implies TLS, in which case the role must not silently fall back to plain TCP. */
 export function asksForTls(security: Security | undefined): boolean {
   return security !== undefined &&
     Object.entries(security).some(([field, value]) =>
@@ -190,7 +193,7 @@ export function asksForTls(security: Security | undefined): boolean {
     );
 }
 
-/** Whether plain text is forbidden. Unset: if any `tls…` field is given, as in Dask. */
+/** Whether unencrypted connections are forbidden. Default, as in Dask: true if any `tls…` field is given. */
 export function requiresEncryption(security: Security | undefined): boolean {
   return security?.requireEncryption ?? asksForTls(security);
 }
@@ -203,7 +206,7 @@ function unknownField(field: string): SecurityError {
   return new SecurityError(`Unknown security option "${field}": ${hint}`);
 }
 
-/** Copies nested values, so that later changes have no effect. */
+/** Validates a field, and copies nested values so that later changes by the caller have no effect. */
 function checkedValue(field: string, kind: Kind, value: unknown): unknown {
   if (kind === "authorization") return checkAuthorization(value);
   if (kind === "revoked") return checkRevoked(value);
@@ -218,7 +221,7 @@ function checkValue(field: string, kind: Kind, value: unknown): void {
     }
     return;
   }
-  // Values of the wrong type are named by their type only: one of them may hold a key.
+  // Report only the type of a wrong value, because the value may contain a key.
   if (typeof value !== kind || value === null) {
     throw new SecurityError(`Security option "${field}" must be ${article(kind)}, not ${kindOf(value)}`);
   }
@@ -280,7 +283,9 @@ function hasText(security: Security): boolean {
   return Object.values(security).some((value) => typeof value === "string" && isPemText(value));
 }
 
-/** Names a wrong value. A text may hold a key, so that it is named by its type only. */
+/**
+ * Describes an invalid value. Strings and objects are described only by type, because they may contain a key.
+ */
 function kindOf(value: unknown): string {
   if (Array.isArray(value)) return "an array";
   const isNamed = typeof value === "string" || (typeof value === "object" && value !== null);

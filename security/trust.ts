@@ -1,6 +1,6 @@
 /**
- * Decides which peers a role accepts, after the TLS layer has verified them: revocation and authorization,
- * for new and open links. Immutable: a reload creates a new object.
+ * Decides which peers a role accepts after the TLS layer has verified them, by revocation and authorization,
+ * for both new and open connections. A `Trust` is immutable: a reload creates a new one.
  *
  * @module
  */
@@ -13,21 +13,19 @@ import type { Revocation } from "./revocation.ts";
 
 import { type Certificate, certificateName } from "./x509/certificate.ts";
 
-/**
- * Why a peer is refused: which counter it belongs to, and words that go behind "TLS link with … refused: ".
- */
+/** Why a peer is refused. */
 export interface Refused {
-  /** Counter. */
+  /** The refusal counter to increment. */
   readonly kind: RefusalKind;
-  /** Reason. */
+  /** Text that continues the message "TLS connection with … refused: ". */
   readonly reason: string;
 }
 
-/** A peer that is let in. */
+/** A peer that is accepted. */
 export interface Admitted {
   /** Role and rights; undefined without rules. */
   readonly grant: Grant | undefined;
-  /** From its certificate to the CA that vouches for it. */
+  /** The certificates from the peer's own up to the trusted CA. */
   readonly path: readonly Certificate[];
 }
 
@@ -37,17 +35,17 @@ export class Trust {
   readonly cas: readonly Certificate[];
   /** Revoked certificates. */
   readonly revocation: Revocation;
-  /** Authorization rules; undefined for Dask's rule, which allows everything. */
+  /** Authorization rules; undefined if every certificate may do everything, as in Dask. */
   readonly rules: Rules | undefined;
 
-  /** Combines parts that were checked before. */
+  /** Combines parts that were already validated. */
   constructor(cas: readonly Certificate[], revocation: Revocation, rules: Rules | undefined) {
     this.cas = cas;
     this.revocation = revocation;
     this.rules = rules;
   }
 
-  /** Judges a new peer by what it sent. */
+  /** Checks the certificate chain of a new peer. */
   admit(chain: readonly Certificate[], demands: Required<PathDemands>): Admitted | Refused {
     const verdict = this.#judge(chain, demands, "");
     if ("kind" in verdict) return verdict;
@@ -58,8 +56,8 @@ export class Trust {
   }
 
   /**
-   * Judges the peer of a living link, which came in under another trust. That a certificate ended ends no
-   * link.
+   * Checks the peer of an open connection again after a reload. Expiry is ignored: it never closes a
+   * connection.
    */
   keep(chain: readonly Certificate[]): Admitted | Refused {
     return this.#judge(chain, {}, " any more");
@@ -92,8 +90,8 @@ export class Trust {
   }
 
   /**
-   * A path without a CA that is revoked, if there is one: a renewed CA may stand beside its revoked
-   * predecessor.
+   * Finds a path to a trusted CA, preferring one without revoked CAs, because a renewed CA may be listed next
+   * to its revoked predecessor.
    */
   #path(chain: readonly Certificate[], demands: PathDemands): readonly Certificate[] | undefined {
     const [leaf, ...rest] = chain;

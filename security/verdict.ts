@@ -1,15 +1,15 @@
 /**
- * Codes and texts of the TLS layer, in words with what to do.
+ * Translates the error codes and messages of the TLS layer into explanations that say what to do.
  *
- * Which end an error comes from is what matters: "we refused the peer's certificate" and "the peer refused
- * ours" have different remedies. An alert that we received is the peer's verdict; everything else is ours.
+ * It matters which side refused: "we refused the peer's certificate" and "the peer refused ours" have
+ * different remedies. A received TLS alert is the peer's refusal; any other error is ours.
  *
  * @module
  */
 
 import { codeOf, DistributedError } from "../internal/errors.ts";
 
-/** Which side ended a TLS link. */
+/** Which side refused a TLS connection. */
 export type RefusingSide = "here" | "peer";
 
 /**
@@ -19,12 +19,12 @@ export type RefusingSide = "here" | "peer";
 export type RefusalKind = "handshake" | "revoked" | "unauthorized";
 
 /**
- * TLS, or the policy on top of it, refused a link.
+ * TLS, or this package's certificate policy, refused a connection.
  *
  * ```ts
  * import { TlsRefusedError } from "jsr:@dask/distributed/security";
  *
- * // Whether a retry makes no sense, by an error or its causes.
+ * // Whether an error or one of its causes shows that retrying is pointless.
  * function isFinal(error: unknown): boolean {
  *   if (error instanceof TlsRefusedError) return error.final;
  *   return error instanceof Error && error.cause !== undefined && isFinal(error.cause);
@@ -33,14 +33,14 @@ export type RefusalKind = "handshake" | "revoked" | "unauthorized";
  * ```
  */
 export class TlsRefusedError extends DistributedError {
-  /** Whether trying again can't help: a certificate was refused, say. */
+  /** Whether retrying is pointless, for example because a certificate was refused. */
   readonly final: boolean;
   /** The side that refused. */
   readonly side: RefusingSide;
-  /** The reason. */
+  /** Category of the refusal. */
   readonly kind: RefusalKind;
 
-  /** Made by the transport; `message` says what to do about it. */
+  /** Creates the error. For internal use. */
   constructor(
     message: string,
     verdict: { final: boolean; side: RefusingSide; kind?: RefusalKind },
@@ -53,13 +53,13 @@ export class TlsRefusedError extends DistributedError {
   }
 }
 
-/** The peer of a link, for messages about it. */
+/** Describes the peer of a connection, for error messages. */
 export interface TlsPeer {
-  /** `"dial"`: we connected to it. `"accept"`: it connected to us. */
+  /** `"dial"` if we connected to the peer, `"accept"` if it connected to us. */
   readonly way: "dial" | "accept";
-  /** `host:port`. */
+  /** The peer's `host:port`. */
   readonly address: string;
-  /** Own certificate in words, for "the peer refused …". */
+  /** Quoted name of our own certificate, for messages such as "the peer refused …". */
   readonly own: string;
   /** Subject of the peer's certificate, if it is known. */
   readonly shown?: string;
@@ -87,7 +87,7 @@ const ALERTS: readonly Rule[] = [
     ...PEER,
     reason: ({ own }) => `it does not trust the issuer of our certificate ${own}`,
   }],
-  // RFC 8446 has one alert for both.
+  // RFC 8446 uses this alert both for expired certificates and for those that are not valid yet.
   [/CERTIFICATE_?EXPIRED/i, {
     ...PEER,
     reason: ({ own }) => `our certificate ${own} has expired or is not valid yet, by its clock`,
@@ -141,8 +141,8 @@ const OWN_VERDICTS: readonly Rule[] = [
     ...HERE,
     reason: () => 'its certificate does not lead to the CA in "tlsCaFile"',
   }],
-  // These codes do not identify the fault: Deno reports UNABLE_TO_VERIFY for almost everything,
-  // INVALID_PURPOSE for an issuer that is no CA, and UNHANDLED_CRITICAL_EXTENSION for name constraints. Where
+  // These codes do not identify the problem: Deno reports UNABLE_TO_VERIFY for almost everything,
+  // INVALID_PURPOSE for an issuer that is not a CA, and UNHANDLED_CRITICAL_EXTENSION for name constraints. If
   // the peer's certificates are known, `diagnosis.ts` gives the exact reason instead.
   [/UNABLE_TO_VERIFY|INVALID_PURPOSE|UNHANDLED_CRITICAL_EXTENSION|PATH_LENGTH_EXCEEDED/i, {
     ...HERE,
@@ -181,7 +181,7 @@ const OWN_VERDICTS: readonly Rule[] = [
   }],
 ];
 
-/** Closed without a word: what a refused certificate looks like from the other end, and a dying peer too. */
+/** The peer disconnected without an alert: it may have refused our certificate, or may be shutting down. */
 const HANG_UP: Verdict = {
   side: "peer",
   final: false,
@@ -193,9 +193,9 @@ const HANG_UP: Verdict = {
 };
 
 /**
- * The refusal that `error` is, or `error` itself if it is none: no connection, say.
+ * Converts `error` to a `TlsRefusedError` if it is a TLS refusal; returns other errors unchanged.
  *
- * @param during Whether the handshake was under way: then a reset is a refusal as well.
+ * @param during When the error occurred. During the handshake, a connection reset also counts as a refusal.
  */
 export function asRefusal(error: Error, peer: TlsPeer, during: "handshake" | "link"): Error {
   if (error instanceof TlsRefusedError) return error;
@@ -205,12 +205,12 @@ export function asRefusal(error: Error, peer: TlsPeer, during: "handshake" | "li
   return refused(verdict, peer, error);
 }
 
-/** A peer that hung up during the handshake, with nothing said. */
+/** Returns the error for a peer that disconnected during the handshake without sending an alert. */
 export function hungUp(peer: TlsPeer): TlsRefusedError {
   return refused(HANG_UP, peer, undefined);
 }
 
-/** A verdict of our own policy. */
+/** Returns the error for a peer that our own policy refuses. */
 export function policyRefusal(
   peer: TlsPeer,
   reason: string,
@@ -220,7 +220,7 @@ export function policyRefusal(
 }
 
 /**
- * The refusal of a peer whose chain is good, but which did not sign the handshake with its certificate's key.
+ * Returns the error for a peer with a valid chain that did not sign the handshake with its certificate's key.
  */
 export function wrongKey(peer: TlsPeer, cause: Error): TlsRefusedError {
   return policyRefusal(
@@ -232,7 +232,8 @@ export function wrongKey(peer: TlsPeer, cause: Error): TlsRefusedError {
 }
 
 function verdictOf(text: string, code: string, during: "handshake" | "link"): Verdict | undefined {
-  // Deno gives its own "peer is incompatible: …" the code of the alert that it sends.
+  // Deno reports its own "peer is incompatible: …" with the code of the alert that it sent, not one it
+  // received.
   if (/alert/i.test(text) && !/peer is incompatible/i.test(text)) {
     return ALERTS.find(([pattern]) => pattern.test(text))?.[1] ??
       { ...PEER, final: false, reason: () => `it ended the handshake with ${text.trim()}` };

@@ -1,9 +1,9 @@
 /**
- * Addresses: `scheme://location`, as `distributed/comm/addressing.py` reads them. Pure; names are looked up
- * in `host.ts`.
+ * Parses and formats addresses (`scheme://location`) as `distributed/comm/addressing.py` does. Does no I/O;
+ * host names are resolved in `host.ts`.
  *
  * The canonical form identifies peers everywhere (`who_has`, the scheduler's workers): compare addresses as
- * text, after {@linkcode normalizeAddress}.
+ * strings, after {@linkcode normalizeAddress}.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { isIPv6 } from "node:net";
 import type { Address } from "../../protocol/messages/types/common.ts";
 import { AddressError } from "./errors.ts";
 
-/** Kinds of links that this package has. */
+/** Address schemes that this package supports. */
 export type Scheme = "tcp" | "tls" | "inproc";
 
 /** Default port of schedulers. */
@@ -20,7 +20,7 @@ export const DEFAULT_PORT = 8786;
 
 const SCHEMES: readonly Scheme[] = ["tcp", "tls", "inproc"];
 
-/** Schemes of Dask that this package does not have. */
+/** Schemes of Dask that this package does not support, with their names for error messages. */
 const FOREIGN: Readonly<Record<string, string>> = {
   ws: "WebSocket links",
   wss: "WebSocket links",
@@ -30,9 +30,9 @@ const FOREIGN: Readonly<Record<string, string>> = {
 
 /** A parsed address. */
 export interface ParsedAddress {
-  /** Scheme. */
+  /** Scheme, without `://`. */
   readonly scheme: Scheme;
-  /** Host without brackets, may be empty for "all"; for `inproc` the whole location. */
+  /** Host without brackets; empty for all interfaces. For `inproc`, the whole location. */
   readonly host: string;
   /** Port, if the address has one. */
   readonly port: number | undefined;
@@ -40,17 +40,18 @@ export interface ParsedAddress {
 
 /** An address with any scheme, split as by Dask's `parse_address`. */
 export interface SplitAddress {
-  /** Before the last `://`, or the default. */
+  /** The part before the last `://`, or the default scheme. */
   readonly scheme: string;
-  /** After it. */
+  /** The part after the last `://`. */
   readonly location: string;
 }
 
 /**
- * Splits at the last `://`. Source: `parse_address`.
+ * Splits an address at the last `://`. Source: `parse_address`.
  *
- * @param options `defaultScheme` is used if there is none, default `"tcp"`; `strict` refuses that.
- * @throws {AddressError} If `strict` and there is no scheme.
+ * @param options `defaultScheme` (default `"tcp"`) applies to an address without a scheme; `strict` rejects
+ * such an address.
+ * @throws {AddressError} If `strict` is set and the address has no scheme.
  */
 export function splitAddress(
   address: string,
@@ -74,10 +75,10 @@ export function normalizeAddress(address: string, defaultScheme = "tcp"): Addres
 }
 
 /**
- * Reads an address completely.
+ * Parses an address into scheme, host and port.
  *
- * @param defaultScheme Used if the address has none.
- * @throws {AddressError} If the scheme is not one of {@linkcode Scheme}, or host or port can't be read.
+ * @param defaultScheme Used if the address has no scheme.
+ * @throws {AddressError} If the scheme is not a {@linkcode Scheme}, or the host or port is invalid.
  */
 export function parseAddress(address: string, defaultScheme = "tcp"): ParsedAddress {
   const { scheme, location } = splitAddress(address, { defaultScheme });
@@ -87,21 +88,21 @@ export function parseAddress(address: string, defaultScheme = "tcp"): ParsedAddr
   return { scheme, host, port: port === undefined ? undefined : checkPort(address, port) };
 }
 
-/** Writes an address. IPv6 hosts get their brackets. */
+/** Formats an address. IPv6 hosts are put in brackets. */
 export function formatAddress(scheme: Scheme, host: string, port?: number): Address {
   return `${scheme}://${formatHostPort(host, port)}` as Address;
 }
 
-/** Writes `host:port`, or only the host. Source: `unparse_host_port`. */
+/** Formats `host:port`, or only the host if there is no port. Source: `unparse_host_port`. */
 export function formatHostPort(host: string, port?: number): string {
   const bracketed = host.includes(":") && !host.startsWith("[") ? `[${host}]` : host;
   return port === undefined ? bracketed : `${bracketed}:${port}`;
 }
 
 /**
- * Host and port of a `tcp` or `tls` address. Source: `get_address_host_port`.
+ * Returns the host and port of a `tcp` or `tls` address. Source: `get_address_host_port`.
  *
- * @throws {AddressError} For `inproc`, and for what can't be read.
+ * @throws {AddressError} If the address is invalid, or is an `inproc` address.
  */
 export function addressHostPort(address: string): { readonly host: string; readonly port: number } {
   const { scheme, host, port } = parseAddress(address);
@@ -123,10 +124,10 @@ export function isWildcard(host: string): boolean {
 }
 
 /**
- * Completes the address that others are told for a listener: it has the listener's scheme and port if it has
- * none.
+ * Completes the address that a listener advertises to peers. A missing scheme or port is taken from the
+ * listen address.
  *
- * @throws {AddressError} If it has another scheme, or does not name a host.
+ * @throws {AddressError} If `wanted` has a different scheme, or does not name a host.
  */
 export function advertisedAddress(wanted: string, listenAddress: Address): Address {
   const own = parseAddress(listenAddress);
@@ -145,11 +146,11 @@ export function advertisedAddress(wanted: string, listenAddress: Address): Addre
 export interface ListenArguments {
   /** Host, host with port, or a whole address. */
   readonly host?: string | undefined;
-  /** Port; 0 for any. */
+  /** Port; 0 picks a free port. */
   readonly port?: number | undefined;
   /** `"tcp"`, `"tls"` or `"inproc"`, with or without `://`. Takes precedence over the scheme of `host`. */
   readonly protocol?: string | undefined;
-  /** Port if neither `host` nor `port` has one. Default: 0, any. */
+  /** Port to use if neither `host` nor `port` specifies one. Default: 0, a free port. */
   readonly defaultPort?: number | undefined;
 }
 
@@ -157,7 +158,7 @@ export interface ListenArguments {
  * Returns the address to listen on. Source: `address_from_user_args`. Without options it returns the default
  * scheme on all interfaces, not `""`.
  *
- * @throws {AddressError} If the port is said twice and differs, or the result can't be read.
+ * @throws {AddressError} If `host` and `port` specify different ports, or the resulting address is invalid.
  */
 export function listenAddress(options: ListenArguments): Address {
   const protocol = options.protocol?.replace(/:\/\/$/, "");
@@ -183,8 +184,8 @@ export function listenAddress(options: ListenArguments): Address {
 }
 
 /**
- * Adds the brackets that an IPv6 address without a port may lack. One that stands for an IPv4 address becomes
- * that: not all systems can connect to the other form.
+ * Puts a bare IPv6 address in brackets. An IPv4-mapped address becomes the plain IPv4 address, because not
+ * all systems can connect to the mapped form.
  */
 export function withBrackets(host: string): string {
   const { scheme, location } = splitAddress(host, { defaultScheme: "" });
@@ -193,7 +194,7 @@ export function withBrackets(host: string): string {
   return `${scheme === "" ? "" : `${scheme}://`}${within ?? `[${location}]`}`;
 }
 
-/** Returns a host as options give it, without the port that it may have. */
+/** Removes the port, if any, from the value of a `host` option. */
 export function withoutPort(host: string): string {
   return isIPv6(splitAddress(host, { defaultScheme: "" }).location) ? host : host.replace(/:\d+$/, "");
 }

@@ -1,8 +1,9 @@
 /**
- * The interface of links that carry messages. Code above `comm/` does not depend on their scheme.
+ * The `Comm` interface: a connection that carries messages. Code above `comm/` does not depend on the
+ * transport.
  *
- * A message is what `protocol/framing/message.ts` encodes: plain data, with opaque `Serialized` payloads
- * inside that stay opaque (a comm never decodes a value).
+ * A message is anything that `protocol/framing/message.ts` encodes: plain data that may contain `Serialized`
+ * payloads. A comm never deserializes these payloads.
  *
  * @module
  */
@@ -13,143 +14,147 @@ import type { CommClosed } from "./errors.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import type { LinkMessageLimits } from "./message_limits.ts";
 
-/** The first message of each side on a new link (`distributed/comm/core.py`, `handshake_info`). */
+/**
+ * The first message that each side sends on a new connection (`distributed/comm/core.py`, `handshake_info`).
+ */
 export interface HandshakeInfo {
-  /** Compression that this side prefers, or null. */
+  /** The sender's preferred compression, or null. */
   readonly compression: string | null;
   /** Version of Python; `[0, 0, 0]` for this package. */
   readonly python: readonly number[];
-  /** Highest pickle protocol that it can read. */
+  /** Highest pickle protocol that the sender can read. */
   readonly "pickle-protocol": number;
-  /** Not in Dask: present if the peer is a role of this package. */
+  /** Not in Dask: present if the sender runs this package rather than Python. */
   readonly javascript?: JavascriptHandshake;
 }
 
 /** Additions of this package to the handshake; Python peers ignore them. */
 export interface JavascriptHandshake {
-  /** Always 1: version 0.1.0 takes a peer with another number for Python's. */
+  /** Always 1, because version 0.1.0 treats a peer with any other number as a Python peer. */
   readonly protocol: 1;
-  /** Version of the additions in `docs/wire.md`: 22. Version 0.1.0 counts as 1, and is refused. */
+  /** Version of the protocol additions in `docs/wire.md`: 22. Release 0.1.0 counts as 1, and is refused. */
   readonly wire: number;
   /** Names of the protocol extensions that the role supports; see `sharedFeatures`. Absent: none. */
   readonly features?: readonly string[];
-  /** Limits on messages to this side. Absent: none. */
+  /** Limits on the messages that the sender accepts. Absent: no limits. */
   readonly limits?: LinkMessageLimits;
   /** Id of the event loop that the role runs in (`internal/async/event_loop.ts`). */
   readonly loop?: string;
-  /** Milliseconds of silence after which the role gives up its peer. Absent: never. */
+  /** Milliseconds without incoming data after which the sender drops its peer. Absent: no timeout. */
   readonly silence?: number;
-  /** No other code runs in the role's event loop, so it is never busy for long. */
+  /** Set if no other code runs in the sender's event loop, so that the loop is never blocked for long. */
   readonly alone?: true;
 }
 
-/** A link that carries messages. */
+/** A connection that carries messages. */
 export interface Comm extends AsyncDisposable {
-  /** This end, such as `tls://127.0.0.1:40112`. */
+  /** Address of the local end, such as `tls://127.0.0.1:40112`. */
   readonly localAddress: Address;
-  /** The other end: the dialled address, or for an accepted comm its ephemeral one. */
+  /** Address of the peer: the dialled address, or the peer's ephemeral address for an accepted comm. */
   readonly peerAddress: Address;
-  /** IP address that a dialled link has reached; absent where there is none. */
+  /** IP address that an outgoing connection reached; absent for other comms. */
   readonly peerIp?: string | undefined;
-  /** The peer's first message. */
+  /** The peer's handshake message. */
   readonly peerInfo: HandshakeInfo;
   /**
-   * How large a message may be that is written here: what the other end told in its handshake, for what the
-   * link is used for now. Infinite where it told nothing. Split what can be split; a larger message is
-   * refused by {@linkcode Comm.write}.
+   * Size limits on outgoing messages, as announced in the peer's handshake for the comm's current use
+   * (requests or stream). Infinite if the peer announced none. {@linkcode Comm.write} rejects larger
+   * messages, so callers should split them.
    */
   readonly peerLimits: MessageLimits;
-  /** TLS facts; absent unless the scheme is `tls`. */
+  /** Details of the TLS session; absent unless the scheme is `tls`. */
   readonly tls?: TlsInfo;
-  /** The link of which this is a channel, if it is one; see {@linkcode Comm.becomeCarrier}. */
+  /** The underlying connection, if this comm is a multiplexed channel; see {@linkcode Comm.becomeCarrier}. */
   readonly carrier?: Comm | undefined;
-  /** Whether the link has ended. */
+  /** Whether the connection is closed. */
   readonly closed: boolean;
   /**
-   * Bytes that were written here and that the transport has not taken yet; absent where messages become no
-   * bytes.
+   * Number of bytes written to this comm that the transport has not sent yet; absent for in-process comms.
    */
   readonly queuedBytes?: number;
-  /** Bytes that the transport has taken; absent as {@linkcode Comm.queuedBytes}. */
+  /** Number of bytes that the transport has sent; absent for in-process comms. */
   readonly sentBytes?: number;
-  /** Bytes that were received; absent as {@linkcode Comm.queuedBytes}. */
+  /** Number of bytes received; absent for in-process comms. */
   readonly receivedBytes?: number;
   /**
-   * Returns the next message. Only one call at a time.
+   * Returns the next message. Calls must not overlap.
    *
-   * @throws {CommClosed} If the link ended, by either side.
+   * @throws {CommClosed} If either side closed the connection.
    */
   read(): Promise<unknown>;
   /**
-   * Sends a message. Resolves once its bytes are handed to the transport and there is room for more, which is
-   * the back-pressure. Calls may overlap: messages keep the order of the calls.
+   * Sends a message. Resolves once its bytes are handed to the transport and there is room for more, which
+   * provides back-pressure. Calls may overlap: messages are sent in call order.
    *
-   * @throws {CommClosed} If the link ended before. A failed write aborts the comm, because it is unknown how
-   * much was sent.
+   * @throws {CommClosed} If the connection closed first. A failed write aborts the comm, because it is
+   * unknown how much was sent.
    * @throws {MessageTooLarge} If the message exceeds {@linkcode Comm.peerLimits}. Nothing was sent, and the
    * comm can still be used.
    */
   write(message: unknown): Promise<void>;
   /**
-   * Returns a pause for other work if this process was busy for long; otherwise undefined. Code that handles
-   * a large message calls this from time to time.
+   * Returns a promise that yields to the event loop if this process has been busy for long; otherwise
+   * undefined. Code that handles a large message calls this periodically.
    */
   pause(): Promise<void> | undefined;
   /**
-   * Call this before a request is handled. Returns what to wait for if this process is busy, and requests of
-   * peers that have used less come first. Absent where messages come from this process.
+   * Schedules requests fairly among peers; call it before handling a request. Returns a promise to await if
+   * this process is busy and peers that have used less CPU time go first. Absent for in-process comms.
    *
-   * @param peer Name of the peer: what it uses on all of its links counts together.
+   * @param peer Name of the peer. CPU time is summed over all of the peer's connections.
    */
   turn?(peer: string): Promise<void> | undefined;
-  /** Does a part of a request's work, and counts its time for {@linkcode Comm.turn}. */
+  /** Runs `work` for a request, and charges its CPU time to `peer`; see {@linkcode Comm.turn}. */
   charge?<T>(peer: string, work: () => T): T;
   /**
-   * Same as {@linkcode Comm.write} in two steps: encodes a message, and returns the function that sends it.
-   * So an error in a message is known before the next one is written.
+   * {@linkcode Comm.write} in two steps: encodes a message now, and returns a function that sends it. The
+   * caller thus learns of an encoding error before it writes the next message.
    *
-   * @throws {MessageTooLarge} As {@linkcode Comm.write}.
-   * @throws {MsgpackError} If a value in the message has no form on the wire.
+   * @throws {MessageTooLarge} If the message exceeds {@linkcode Comm.peerLimits}.
+   * @throws {MsgpackError} If a value in the message cannot be encoded.
    */
   prepare(message: unknown): () => Promise<void>;
   /**
-   * Turns the link into a stream, on which messages may be larger. Both ends call this: the server before its
-   * answer, the caller after it.
+   * Switches the comm from request/response use to stream use, which allows larger messages. Both ends call
+   * this: the server before it sends its response, the caller after receiving it.
    */
   becomeStream(): void;
   /**
-   * Turns the link into a carrier of channels, each of which is a comm to the same peer. Both ends call this
-   * after the last message; from then on they can only close it. Absent where a link is made of no bytes.
+   * Switches the connection to multiplexing channels, each of which is a comm to the same peer. Both ends
+   * call this after their last message; afterwards they can only close this comm. Absent for in-process
+   * comms.
    *
-   * @param accept Gets the channels that the peer opens. Absent on the side that dialled, which opens them.
-   * @throws {CommClosed} If the link ended, or the peer has sent more already.
+   * @param accept Receives the channels that the peer opens. Absent on the dialling side, which opens them.
+   * @throws {CommClosed} If the connection is closed, or the peer has already sent more data.
    */
   becomeCarrier?(accept?: (channel: Comm) => void): Channels;
-  /** Sends waiting messages, then ends the link. Idempotent. */
+  /** Flushes queued messages, then closes the connection. Idempotent. */
   close(): Promise<void>;
-  /** As `ByteStream.askMachine`; absent where a link is made of no bytes. */
+  /** Probes the peer's machine; see `ByteStream.askMachine`. Absent for in-process comms. */
   askMachine?(): void;
-  /** Ends the link at once. Pending reads and writes reject, with `reason` if there is one. Idempotent. */
+  /**
+   * Drops the connection immediately. Pending reads and writes reject, with `reason` if given. Idempotent.
+   */
   abort(reason?: CommClosed): void;
 }
 
-/** The channels of a link. */
+/** The channels that are multiplexed over one connection. */
 export interface Channels {
-  /** Resolves when the link has ended: to the reason, unless that was an orderly end. */
+  /** Resolves when the connection has closed: to the error, or to undefined after a graceful close. */
   readonly ended: Promise<Error | undefined>;
-  /** Returns a new channel; undefined if the link has ended, or is to. */
+  /** Opens a new channel. Returns undefined if the connection is closed or retired. */
   open(): Comm | undefined;
-  /** Whether somebody still has a channel. */
+  /** Whether any channel is still open. */
   isInUse(): boolean;
-  /** Opens no more channels, and closes the link when the last one has ended. */
+  /** Stops opening channels, and closes the connection once the last channel has closed. */
   retire(): void;
-  /** Ends the link at once. */
+  /** Drops the connection immediately. */
   abort(): void;
 }
 
-/** Accepts comms. */
+/** Accepts incoming connections. */
 export interface Listener extends AsyncDisposable {
-  /** Address that it is bound to, such as `tls://0.0.0.0:8786`. */
+  /** Address that the listener is bound to, such as `tls://0.0.0.0:8786`. */
   readonly listenAddress: Address;
   /** Address that peers connect to: `listenAddress` with a concrete host. */
   readonly contactAddress: Address;

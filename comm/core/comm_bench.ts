@@ -1,5 +1,6 @@
 /**
- * Round trips, batches and throughput of links whose two ends are in one process: both ends' cost together.
+ * Benchmarks round trips, batches and throughput of comms. Both ends run in one process, so the times include
+ * the cost of both.
  *
  * `deno bench -A comm/core/comm_bench.ts`
  *

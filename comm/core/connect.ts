@@ -1,5 +1,5 @@
 /**
- * Connecting: an address becomes a {@linkcode Comm}, after as many tries as make sense.
+ * Connects to an address, with retries, and returns a {@linkcode Comm}.
  *
  * @module
  */
@@ -18,26 +18,26 @@ export const CONNECT_TIMEOUT = "30s";
 
 /** Options of a connection. */
 export interface ConnectOptions extends DialOptions {
-  /** Tries at most. Default: as many as fit into the time. */
+  /** Maximum number of attempts. Default: as many as fit into the timeout. */
   readonly tries?: number | undefined;
   /** Cancels the attempt; the promise rejects with its reason. */
   readonly signal?: AbortSignal | undefined;
-  /** Time, for tests. */
+  /** Replaces the system clock in tests. */
   readonly clock?: Clock | undefined;
-  /** Randomness of pauses, for tests. */
+  /** Replaces the random source for back-off jitter in tests. */
   readonly random?: (() => number) | undefined;
-  /** Called with the error of each try that fails. */
+  /** Called with the error of each failed attempt. */
   readonly onFailure?: ((error: unknown) => void) | undefined;
 }
 
 /**
- * Connects, and tries again after failures that may be temporary. Returns a comm whose handshake is complete.
+ * Connects, retrying after failures that may be temporary. Returns a comm whose handshake is complete.
  *
- * @param address Such as `"tls://10.0.0.7:8786"`; the port may be left out if it is 8786.
- * @throws {AddressError} If the address can't be read.
- * @throws {SecurityError} If the options forbid such a link, or have no certificates for it.
- * @throws {CommAuthError} If one end refused the other. Final.
- * @throws {CommTimeoutError} If there is no link within `timeout`.
+ * @param address Such as `"tls://10.0.0.7:8786"`; the port may be omitted if it is 8786.
+ * @throws {AddressError} If the address is invalid.
+ * @throws {SecurityError} If the options forbid plain TCP, or have no certificates for TLS.
+ * @throws {CommAuthError} If one end refused the other. This is not retried.
+ * @throws {CommTimeoutError} If no connection is established within `timeout`.
  */
 export async function connect(address: string, options: ConnectOptions = {}): Promise<Comm> {
   const { signal, timeout = CONNECT_TIMEOUT, tries, clock, random, onFailure } = options;

@@ -1,5 +1,5 @@
 /**
- * How people are told where the dashboard is.
+ * Formats the dashboard URL that is shown to users (the setting `distributed.dashboard.link`).
  *
  * @module
  */
@@ -11,11 +11,11 @@ import { runtime } from "../../internal/runtime.ts";
 const LINK = "distributed.dashboard.link";
 
 /**
- * Returns how the configuration has the dashboard's URL told to people, who may reach it only through a proxy
- * (`distributed/utils.py`, `format_dashboard_link`); undefined if they are told the URL itself. `{scheme}`,
- * `{host}` and `{port}` are those of the URL, other names are environment variables.
+ * Returns a function that rewrites the dashboard's URL with the configured template, for users who reach it
+ * through a proxy (`distributed/utils.py`, `format_dashboard_link`); undefined if no template is set.
+ * `{scheme}`, `{host}` and `{port}` come from the URL; other placeholders are environment variables.
  *
- * @throws {ConfigError} If a variable is not there, or may not be read.
+ * @throws {ConfigError} If such a variable is not set, or the permission to read it is missing.
  */
 export function dashboardLinks(config: Config): ((url: string) => string) | undefined {
   const template = config.isGiven(LINK) ? config.text(LINK) : undefined;
@@ -29,7 +29,9 @@ export function dashboardLinks(config: Config): ((url: string) => string) | unde
   return (url) => parts.map((part) => typeof part === "string" ? part : part(new URL(url))).join("");
 }
 
-/** What a template can have of the dashboard's URL, which leaves out usual ports. */
+/**
+ * Placeholders that are filled from the dashboard's URL. `URL` omits default ports, so they are added here.
+ */
 const OF_URL: Readonly<Record<string, (url: URL) => string>> = {
   scheme: ({ protocol }) => protocol.slice(0, -1),
   host: ({ hostname }) => hostname,

@@ -1,5 +1,5 @@
 /**
- * One try to connect: a link that carries bytes, then Dask's handshake on it.
+ * A single connection attempt: opens a byte stream, then performs Dask's handshake on it.
  *
  * @module
  */
@@ -22,21 +22,24 @@ import type { Attempt } from "./retry.ts";
 import { dialKnownFirst } from "./scheduler_route.ts";
 import { openStreamComm } from "./stream_comm.ts";
 
-/** A host that TLS can name (SNI), as Dask does for proxies that route by it; without a dot at its end. */
+/**
+ * Matches host names that are valid for TLS SNI, and captures the name without a trailing dot. Like Dask, we
+ * send SNI for proxies that route by it.
+ */
 const DNS_NAME = /^(?=.{1,253}$)((?:\w(?:[\w-]{0,61}\w)?\.)*[a-z](?:[\w-]{0,61}\w)?)\.?$/i;
 
-/** Options of one try. */
+/** Options of one connection attempt. */
 export interface DialOptions extends LinkOptions {
-  /** Whether the link is to show that the peer answers. Then it is a new connection, never a channel. */
+  /** Whether the connection is a liveness probe. A probe always opens a new connection, never a channel. */
   readonly isProbe?: boolean | undefined;
 }
 
-/** Returns one try to connect, which can be made again and again. */
+/** Returns a function that makes one connection attempt per call. */
 export function dialling(peerAddress: Address, parsed: ParsedAddress, options: DialOptions): Attempt<Comm> {
   return (signal, onLink) => dial(peerAddress, parsed, options, signal, onLink);
 }
 
-/** Opens a link, calls `onLink`, and exchanges handshakes. Drops the link when `signal` is aborted. */
+/** Opens a byte stream, calls `onConnected`, and exchanges handshakes. Aborting `signal` drops the stream. */
 async function dial(
   peerAddress: Address,
   parsed: ParsedAddress,
@@ -47,7 +50,7 @@ async function dial(
   const stream = await dialStream(peerAddress, parsed, options, signal);
   onLink();
   const { hostname, port } = stream.localAddr;
-  // The interface of a link-local address: it is that of both ends, and the system leaves it out.
+  // The OS omits the zone (interface) of a link-local address. Both ends share it, so use the peer's.
   const [, zone] = parsed.host.split("%");
   return await openStreamComm(stream, {
     localAddress: formatAddress(parsed.scheme, zone === undefined ? hostname : `${hostname}%${zone}`, port),
@@ -65,10 +68,10 @@ async function dial(
 }
 
 /**
- * Opens a link that only carries bytes, for somebody else who exchanges handshakes on it.
+ * Opens a raw byte stream, for a caller that performs the handshake itself.
  *
- * @throws {SecurityError} If the options forbid such a link.
- * @throws {DistributedError} If the address leads to no socket.
+ * @throws {SecurityError} If the options forbid such a connection.
+ * @throws {DistributedError} If the address is an `inproc` address, which has no socket.
  */
 export async function dialBytes(
   address: string,
@@ -90,7 +93,7 @@ async function dialStream(
   const sni = expect === "scheduler" ? schedulerSni ?? DNS_NAME.exec(host)?.[1] : undefined;
   const dialOne = (hostname: string, signal: AbortSignal, onConnect: () => void) => {
     if (scheme !== "tls") return dialTcp({ hostname, port, signal });
-    // `checkLink` has refused this before.
+    // Unreachable: `checkLink` has already rejected this case.
     if (context === undefined) throw new TypeError("TLS without certificates");
     return tlsTransport.dial({ hostname, port, context, expect, signal, sni, onConnect });
   };

@@ -1,5 +1,5 @@
 /**
- * Errors of links. Match on `code` or the class; messages may change.
+ * Connection errors. Match on `code` or the class; messages may change.
  *
  * @module
  */
@@ -21,7 +21,7 @@ export class AddressError extends DistributedError {
   /** The invalid address. */
   readonly address: string;
 
-  /** Made by `comm/`. */
+  /** Creates the error. For internal use. */
   constructor(address: string, message: string, options?: ErrorOptions) {
     super("BAD_ADDRESS", message, options);
     this.address = address;
@@ -29,7 +29,7 @@ export class AddressError extends DistributedError {
 }
 
 /**
- * A link ended: one side closed it, or the connection failed.
+ * A connection is closed: one side closed it, or it failed.
  *
  * ```ts
  * import { Client, CommClosed, Scheduler } from "jsr:@dask/distributed";
@@ -42,10 +42,10 @@ export class AddressError extends DistributedError {
  * ```
  */
 export class CommClosed extends DistributedError {
-  /** The other end. */
+  /** Address of the peer. */
   readonly address: Address;
 
-  /** Made by `comm/`. */
+  /** Creates the error. For internal use. */
   constructor(address: Address, message: string, options?: ErrorOptions) {
     super("COMM_CLOSED", message, options);
     this.address = address;
@@ -53,7 +53,7 @@ export class CommClosed extends DistributedError {
 }
 
 /**
- * One end refused the other's identity, such as its certificate. Trying again does not help.
+ * One end refused the other's identity, such as its certificate. Retrying does not help.
  *
  * ```ts
  * import { Client, CommAuthError, Scheduler, Security } from "jsr:@dask/distributed";
@@ -71,8 +71,8 @@ export class CommAuthError extends CommClosed {
 }
 
 /**
- * No link could be opened within the time-out, or the peer took a request and did not answer it in time.
- * `cause` is the error of the last try to open a link.
+ * No connection was established within the timeout, or the peer did not respond to a request in time. `cause`
+ * is the error of the last connection attempt.
  *
  * ```ts
  * import { Client, CommTimeoutError } from "jsr:@dask/distributed";
@@ -83,17 +83,17 @@ export class CommAuthError extends CommClosed {
  * ```
  */
 export class CommTimeoutError extends TimeoutError {
-  /** The other end. */
+  /** Address of the peer. */
   readonly address: Address;
 
-  /** Made by `comm/`. */
+  /** Creates the error. For internal use. */
   constructor(address: Address, message: string, options?: ErrorOptions) {
     super(message, options);
     this.address = address;
   }
 }
 
-/** Whether a link broke, could not be opened, or brought no answer in time. Another way may work. */
+/** Whether `error` is a connection failure or timeout, so that a retry or another peer may succeed. */
 export function isLinkFailure(error: unknown): error is CommClosed | CommTimeoutError {
   return error instanceof CommClosed || error instanceof CommTimeoutError;
 }

@@ -1,5 +1,5 @@
 /**
- * Dask's handshake on an accepted link. The result is a {@linkcode Comm}.
+ * The server side of Dask's handshake: turns an accepted byte stream into a {@linkcode Comm}.
  *
  * @module
  */
@@ -19,16 +19,16 @@ const logger = getLogger("distributed.comm");
 
 /** Options of a listener. */
 export interface CommTaker extends LinkOptions {
-  /** Takes a new comm; it owns it from then on. Must not throw. */
+  /** Receives each new comm, and takes ownership of it. Must not throw. */
   readonly onComm: (comm: Comm) => void;
 }
 
-/** Logs a peer that only checked whether the port is open (`knock.ts`), or did not wait for an answer. */
+/** Logs a peer that disconnected before the handshake, such as a TCP probe (`knock.ts`). */
 export function onLeft(peerAddress: string): void {
   logger.debug(`${peerAddress} came and went without a word`);
 }
 
-/** Exchanges handshakes and hands over the comm. Returns false if that failed. */
+/** Exchanges handshakes and passes the comm to `options.onComm`. Returns false if the handshake failed. */
 export async function greet(
   stream: ByteStream,
   scheme: Scheme,
@@ -72,7 +72,8 @@ export async function greet(
 }
 
 /**
- * A peer that ends the link right after the TLS handshake may have refused our certificate; the log says so.
+ * Adds a hint to the error if the peer disconnected right after the TLS handshake, because it may have
+ * refused our certificate.
  */
 function suspected(error: unknown, { context }: CommTaker): unknown {
   if (!(error instanceof ClosedBeforeHandshake) || !error.afterTls || context === undefined) return error;
@@ -84,7 +85,7 @@ function suspected(error: unknown, { context }: CommTaker): unknown {
   );
 }
 
-/** Hands over a comm to the listener's owner. */
+/** Passes a comm to `options.onComm`. Aborts the comm if that callback throws. */
 export function handOver(comm: Comm, options: CommTaker): void {
   try {
     options.onComm(comm);

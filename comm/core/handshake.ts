@@ -1,6 +1,7 @@
 /**
- * The first message of each side (`distributed/comm/core.py`, `handshake_info` and
- * `handshake_configuration`). Both write at once; neither waits for the other before it has written.
+ * Builds and parses the handshake, the first message on a connection (`distributed/comm/core.py`,
+ * `handshake_info` and `handshake_configuration`). Each side sends its handshake without waiting for the
+ * other's.
  *
  * @module
  */
@@ -29,11 +30,11 @@ export const WIRE_VERSION = 22;
  */
 export const FEATURES: readonly string[] = [];
 
-/** The agreed options. They apply to what this side writes. */
+/** Options that both sides agreed on in the handshake. They apply to outgoing messages. */
 export interface Negotiated {
-  /** Lower one of the two. */
+  /** The lower of the two sides' pickle protocols. */
   readonly pickleProtocol: number;
-  /** The compression that both sides named, or null. */
+  /** The compression if both sides offered the same one; otherwise null. */
   readonly compression: string | null;
 }
 
@@ -43,22 +44,24 @@ export class HandshakeError extends Error {
   override readonly name: string = "HandshakeError";
 }
 
-/** The peer answered a plain-text link with TLS. */
+/** The peer responded with TLS on a plain TCP connection. */
 export class SpeaksTlsError extends HandshakeError {
   /** Class name. */
   override readonly name = "SpeaksTlsError";
 }
 
-/** The peer ended the link before its first message. Over TLS, this can be a refusal. */
+/**
+ * The peer closed the connection before sending its handshake. Over TLS, this can mean that it refused us.
+ */
 export class ClosedBeforeHandshake extends Error {
   /** Class name. */
   override readonly name = "ClosedBeforeHandshake";
   /** Whether the TLS handshake succeeded on this side. */
   readonly afterTls: boolean;
-  /** Whether it had sent a part of a message. */
+  /** Whether the peer had sent part of a message. */
   readonly hasBegun: boolean;
 
-  /** Made while a link is opened. */
+  /** Creates the error. */
   constructor(message: string, afterTls: boolean, options?: ErrorOptions, hasBegun = false) {
     super(message, options);
     this.afterTls = afterTls;
@@ -67,10 +70,10 @@ export class ClosedBeforeHandshake extends Error {
 }
 
 /**
- * Returns this side's first message. Between processes of one host nothing is compressed, as in Dask.
+ * Returns this side's handshake message. As in Dask, it offers no compression to a peer on the same host.
  *
- * @param compression From `distributed.comm.compression`, resolved to a name or nothing.
- * @param more What else peers of this package are told. Default: nothing.
+ * @param compression From `distributed.comm.compression`, resolved to a name or null.
+ * @param more Additional fields for peers that run this package. Default: none.
  */
 export function handshakeInfo(
   localAddress: string,
@@ -124,7 +127,7 @@ function parseJavascript(javascript: RawMessage): JavascriptHandshake {
   const limits = parseMessageLimits(javascript["limits"]);
   return {
     protocol: 1,
-    wire: typeof wire === "number" ? wire : 1, // version 0.1.0 does not tell it
+    wire: typeof wire === "number" ? wire : 1, // release 0.1.0 does not send this field
     ...Array.isArray(features) && { features: features.filter((name) => typeof name === "string") },
     ...limits !== undefined && { limits },
     ...typeof loop === "string" && { loop },
@@ -133,7 +136,7 @@ function parseJavascript(javascript: RawMessage): JavascriptHandshake {
   };
 }
 
-/** Returns why a peer is incompatible; undefined if it is not. Python's roles are always compatible. */
+/** Returns why a peer's wire version is incompatible, or undefined. Python peers are always compatible. */
 export function wireFault({ javascript }: HandshakeInfo): string | undefined {
   if (javascript === undefined || javascript.wire === WIRE_VERSION) return undefined;
   return `the other end speaks version ${javascript.wire} of the wire protocol, and this one version ${WIRE_VERSION}: ` +
@@ -150,12 +153,12 @@ export function sharedFeatures(peer: HandshakeInfo, own: readonly string[] = FEA
   return new Set(own.filter((name) => peer.javascript?.features?.includes(name)));
 }
 
-/** Returns the short forms of messages that a peer knows. */
+/** Returns the compact message encodings that a peer supports, if any. */
 export function formsFor({ javascript }: HandshakeInfo): ShortForms | undefined {
   return javascript?.wire === WIRE_VERSION ? SHORT_FORMS : undefined;
 }
 
-/** Whether a peer is a role of Python's Dask, and not of this package. */
+/** Whether the peer runs Python's Dask rather than this package. */
 export function isPython({ javascript }: HandshakeInfo): boolean {
   return javascript === undefined;
 }
@@ -165,7 +168,7 @@ export function sharesEventLoop({ javascript }: HandshakeInfo): boolean {
   return javascript?.loop === EVENT_LOOP;
 }
 
-/** Whether the peer may be alive and say nothing for long, while this thread goes on. */
+/** Whether the peer's event loop can be blocked for long while ours runs, so that it is silent but alive. */
 export function mayBeBusy(peer: HandshakeInfo): boolean {
   return !sharesEventLoop(peer) && peer.javascript?.alone !== true;
 }

@@ -1,5 +1,5 @@
 /**
- * What the host of an address means: the part of `distributed/comm/addressing.py` that looks up names.
+ * Resolves host names and recognizes loopback addresses. Source: `distributed/comm/addressing.py`.
  *
  * @module
  */
@@ -13,10 +13,10 @@ import { addressHost, formatAddress, isWildcard, parseAddress } from "./address.
 import { AddressError } from "./errors.ts";
 
 /**
- * Replaces a host name by its IP address, IPv4 if it has one. Source: `resolve_address`.
+ * Replaces the host name in an address by its IP address, preferring IPv4. Source: `resolve_address`.
  *
- * @param signal Gives up the wait for a name; the promise rejects with its reason.
- * @throws {AddressError} If the name is unknown.
+ * @param signal Cancels the DNS lookup; the promise rejects with the signal's reason.
+ * @throws {AddressError} If the name cannot be resolved.
  */
 export async function resolveAddress(address: string, signal?: AbortSignal): Promise<Address> {
   const { scheme, host, port } = parseAddress(address);
@@ -39,8 +39,8 @@ async function resolveHost(address: string, host: string, signal: AbortSignal | 
 }
 
 /**
- * Whether both addresses are on one machine, as far as their text tells. Source: `Comm.same_host`, without
- * looking up names: links have IP addresses at both ends.
+ * Whether both addresses are on the same machine. Source: `Comm.same_host`, but without DNS lookups, because
+ * a connection has IP addresses at both ends.
  */
 export function sameHost(a: string, b: string): boolean {
   const left = addressHost(a);
@@ -49,15 +49,15 @@ export function sameHost(a: string, b: string): boolean {
 }
 
 /**
- * Whether a host is a loopback address, in whatever form systems take it (`127.1`, `::ffff:127.0.0.1`), or
- * `localhost`. Other names are not: what they mean can change.
+ * Whether a host is `localhost` or a loopback address in any notation (`127.1`, `::ffff:127.0.0.1`). Other
+ * host names never count, because what they resolve to can change.
  */
 export function isLoopback(host: string): boolean {
   if (LOOPBACK.test(host)) return true;
-  if (!/^[\da-fx.:]+[\da-f]$/i.test(host)) return false; // a name
+  if (!/^[\da-fx.:]+[\da-f]$/i.test(host)) return false; // a host name, not an IP address
   const url = `http://${host.includes(":") ? `[${host}]` : host}`;
   return URL.canParse(url) && LOOPBACK.test(new URL(url).hostname);
 }
 
-/** Loopback addresses as URLs have them, also without brackets. */
+/** Matches loopback addresses as `URL` normalizes them, with or without brackets. */
 const LOOPBACK = /^(localhost|\[?::1\]?|127(\.\d+){3}|\[::ffff:7f[0-9a-f]{2}:[0-9a-f]+\])$/;

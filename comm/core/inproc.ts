@@ -1,10 +1,10 @@
 /**
- * Links inside one program. Source: `distributed/comm/inproc.py`.
+ * In-process comms (`inproc://`). Source: `distributed/comm/inproc.py`.
  *
- * Nothing is serialized, yet the ends stay isolated: containers (arrays, maps, sets) are copied when they are
- * written, so neither end sees what the other does to a message later. Bytes and payloads (`Uint8Array`,
- * `Serialized`, `Pickled`) are handed over by reference. As on every link, neither side may change them.
- * A message arrives as it would from a socket: a `Float` as a number, a value that can't be sent is refused.
+ * Nothing is serialized, yet the ends stay isolated: containers (arrays, maps, sets) are copied on write, so
+ * neither end sees the other's later changes to a message. Bytes and payloads (`Uint8Array`, `Serialized`,
+ * `Pickled`) are passed by reference; as on every comm, neither side may modify them. A message arrives as it
+ * would from a socket: a `Float` becomes a number, and a value that cannot be encoded is rejected.
  *
  * @module
  */
@@ -21,7 +21,7 @@ import type { Comm, HandshakeInfo, Listener } from "./comm.ts";
 import { CommClosed } from "./errors.ts";
 import { handshakeInfo } from "./handshake.ts";
 
-/** Messages that may wait for a reader before writers wait too. */
+/** Number of unread messages at which writers start to wait. */
 const ROOM = 64;
 
 const listeners = new Map<string, (comm: Comm) => void>();
@@ -32,9 +32,9 @@ function newAddress(): Address {
 }
 
 /**
- * Connects to a listener of this program. The listener's end is handed out in the same turn.
+ * Connects to a listener in this process. The listener receives its end of the comm synchronously.
  *
- * @throws {CommClosed} If no listener is there.
+ * @throws {CommClosed} If nothing listens at `address`.
  */
 export function connectInproc(address: Address): Comm {
   const onComm = listeners.get(address);
@@ -51,9 +51,9 @@ export function connectInproc(address: Address): Comm {
 }
 
 /**
- * Listens at `address`, or at a new one if its location is empty.
+ * Listens at `address`, or at a newly generated address if `address` is just `inproc://`.
  *
- * @throws {TypeError} If another listener is there.
+ * @throws {TypeError} If the address is in use.
  */
 export function listenInproc(address: Address, onComm: (comm: Comm) => void): Listener {
   const own = address === "inproc://" ? newAddress() : address;
@@ -72,14 +72,14 @@ class InprocComm implements Comm {
   readonly peerInfo: HandshakeInfo;
   readonly peerLimits = UNLIMITED;
   peer: InprocComm | undefined = undefined;
-  /** Sent by the peer, not yet read. */
+  /** Messages from the peer that have not been read yet. */
   #inbox: unknown[] = [];
   #reader: PromiseWithResolvers<unknown> | undefined = undefined;
-  /** Resolved when the peer may write on. */
+  /** Resolves when the inbox has room again, so that the peer may continue to write. */
   #room: PromiseWithResolvers<void> | undefined = undefined;
-  /** Nothing can be written any more, and nothing read by this side's doing. */
+  /** Set once this end is closed; reads and writes reject with this error. */
   #ended: CommClosed | undefined = undefined;
-  /** The peer ended the link: what it had sent can still be read. */
+  /** Set once the peer has closed its end. Messages in the inbox can still be read. */
   #peerEnded: CommClosed | undefined = undefined;
 
   constructor(localAddress: Address, peerAddress: Address) {
@@ -116,7 +116,7 @@ class InprocComm implements Comm {
     try {
       return this.#send(copyMessage(message, 0));
     } catch (error) {
-      return Promise.reject(error); // it can't be copied: the link stays
+      return Promise.reject(error); // the message cannot be copied; the comm stays open
     }
   }
 
@@ -135,7 +135,9 @@ class InprocComm implements Comm {
     if (room !== undefined) await room;
   }
 
-  /** Resolves when there is room for more. */
+  /**
+   * Delivers a message from the peer. If the inbox is full, returns a promise that resolves when it has room.
+   */
   #receive(message: unknown): Promise<void> | undefined {
     const reader = this.#reader;
     if (reader !== undefined) {
@@ -161,7 +163,7 @@ class InprocComm implements Comm {
   becomeStream(): void {}
 
   close(): Promise<void> {
-    // What was written lies in the peer's inbox already, so there is nothing to wait for.
+    // All written messages are already in the peer's inbox, so there is nothing to flush.
     this.#end("closed");
     return Promise.resolve();
   }
@@ -191,8 +193,10 @@ class InprocComm implements Comm {
   }
 
   /**
-   * @param aborted What its writes that wait reject with; after a close they are done, for we have the
-   * messages.
+   * Handles the peer closing its end.
+   *
+   * @param aborted If the peer aborted, the error for its pending writes. After a graceful close they
+   * resolve, because their messages are in our inbox.
    */
   #peerGone(aborted: CommClosed | undefined): void {
     if (this.#peerEnded !== undefined) return;
@@ -211,8 +215,8 @@ class InprocComm implements Comm {
 }
 
 /**
- * Copies containers, keeps leaves; refuses what can't be encoded for a socket, and gives what would be
- * decoded there.
+ * Copies a message as if it had been encoded and decoded for a socket: containers are copied, leaves are
+ * shared, and values that cannot be encoded throw.
  */
 function copyMessage(value: unknown, depth: number): unknown {
   switch (typeof value) {
@@ -262,7 +266,7 @@ function copyRecord(value: Record<string, unknown>, depth: number): Record<strin
   return copy;
 }
 
-/** A map whose keys are all strings arrives as a record. */
+/** Copies a `Map`. If all keys are strings, the copy is a plain object, as after decoding MessagePack. */
 function copyMap(value: ReadonlyMap<unknown, unknown>, depth: number): unknown {
   const copy = new Map<unknown, unknown>();
   const record: Record<string, unknown> = {};

@@ -1,6 +1,6 @@
 /**
- * Finds out whether a process or its machine can still be reached. The operating system answers, so a process
- * that is busy needs no thread for it.
+ * TCP probes, which check whether a process or its machine is still reachable. The peer's operating system
+ * answers them, so they succeed even while the process is busy.
  *
  * @module
  */
@@ -15,29 +15,28 @@ import { hostPort } from "../transport/tls/hand_out.ts";
 import { DEFAULT_PORT, parseAddress } from "./address.ts";
 import { dialKnownFirst, type SchedulerRoute } from "./scheduler_route.ts";
 
-/** Milliseconds after a refused connection until the next try. */
+/** Milliseconds between a failed attempt and the next one. */
 const PAUSE_MS = 250;
 
-/** Milliseconds of a try: after an outage, the system would wait for as long again before its next packet. */
+/** Timeout of one attempt, in ms. It is short because the OS backs off its SYN retries during an outage. */
 const ATTEMPT_MS = 2000;
 
-/** Reasons for which this machine can't open any connection. */
+/** Error codes that indicate a local problem: this machine cannot open any connection. */
 const OWN_FAULTS: ReadonlySet<unknown> = new Set([
   ...["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM", "EADDRNOTAVAIL", "EACCES", "EPERM"],
 ]);
 
-/** A peer could not be asked, for a reason on this side. It says nothing about the peer. */
+/** A probe could not be sent because of a local problem. The state of the peer is unknown. */
 export class NotAskedError extends Error {
   /** Class name. */
   override readonly name = "NotAskedError";
 }
 
 /**
- * Resolves when a connection to `address` could be opened; it is closed at once, without a word. Tries again
- * until then.
+ * Retries until a TCP connection to `address` succeeds, then closes it without sending anything.
  *
- * @param route Tells the IP address to try first, if `address` is that of the role's scheduler.
- * @throws The reason of `signal`, when that is aborted.
+ * @param route Provides the IP address to try first, if `address` is the scheduler's.
+ * @throws The reason of `signal`, when it is aborted.
  * @throws {NotAskedError} If this machine can't open connections.
  */
 export function knock(address: Address, signal: AbortSignal, route?: SchedulerRoute): Promise<void> {
@@ -45,21 +44,21 @@ export function knock(address: Address, signal: AbortSignal, route?: SchedulerRo
 }
 
 /**
- * Resolves when the machine of `address` answers, if only by refusing the connection: nobody needs to listen
- * there. Many firewalls let it say nothing. Tries again until then.
+ * Retries until the machine of `address` responds. A refused connection counts as a response, so nothing
+ * needs to listen there. Many firewalls drop such probes silently.
  *
- * @throws The reason of `signal`, when that is aborted.
- * @throws {NotAskedError} If this machine can't open connections, or this process may not.
+ * @throws The reason of `signal`, when it is aborted.
+ * @throws {NotAskedError} If this machine can't open connections, or this process lacks the permission.
  */
 export async function findMachine(address: Address, signal: AbortSignal): Promise<void> {
   const { host, port } = parseAddress(address);
   const place = hostPort(host, port ?? DEFAULT_PORT);
-  // Peers that only connect to us can be served without such a permission, and Deno must not ask for it.
+  // A server needs no permission to dial its peers, so it may lack it, and Deno must not prompt for it.
   if (!runtime.may({ name: "net", host: place })) throw new NotAskedError(`${place} may not be asked`);
   await tryUntil(address, signal, isRefusal);
 }
 
-/** Connects, until that succeeds or fails with an error that `isEnough`. */
+/** Retries connecting until it succeeds, or fails with an error that `isEnough` accepts. */
 async function tryUntil(
   address: Address,
   signal: AbortSignal,

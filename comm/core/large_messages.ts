@@ -1,5 +1,5 @@
 /**
- * Messages that are too large to be decoded in one go: others have their turn in between.
+ * Decodes large messages in slices, yielding to the event loop in between so that other peers are served.
  *
  * @module
  */
@@ -9,16 +9,18 @@ import { pauseIfBusy } from "../../internal/async/turns.ts";
 import { decodeMessage, decodeMessageInSlices } from "../../protocol/framing/message.ts";
 import type { DecodeLimits } from "../../protocol/msgpack/decode_limits.ts";
 
-/** Bytes of a message that is decoded in one go. As each can be a value, that takes some milliseconds. */
+/**
+ * Maximum bytes of a message that is decoded without yielding. At one value per byte, this takes a few ms.
+ */
 const SMALL_BYTES = 64 * 1024;
-/** Only one at a time, because a message takes up to sixty times its size while it is handled. */
+/** Allows one large message at a time, because a decoded message can take 60 times its size in memory. */
 const large = new Gate(1);
 
 /**
- * Decodes a message, at once if it is small.
+ * Decodes a message: synchronously if it is small; otherwise in slices, returning a promise.
  *
- * @param isOver Whether nobody waits for it any more. Then the result is undefined.
- * @throws {MsgpackError} If it is no message, or exceeds `limits`.
+ * @param isCancelled Whether the message is no longer needed. If so, the result is undefined.
+ * @throws {MsgpackError} If the frames are not a valid message, or exceed `limits`.
  */
 export function decodeFairly(
   frames: readonly Uint8Array[],
@@ -36,7 +38,7 @@ async function decodeInTurns(
   isOver: () => boolean,
 ): Promise<unknown> {
   const decoding = decodeMessageInSlices(frames, limits);
-  // The first slice is enough for a message whose bytes are payloads.
+  // A message that consists mostly of opaque payloads is done after the first slice.
   const first = decoding.next();
   if (first.done === true) return first.value;
   await large.enter();

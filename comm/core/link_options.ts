@@ -13,59 +13,56 @@ import type { HandshakeInfo } from "./comm.ts";
 import type { FullLinkLimits } from "./limits/limits.ts";
 import type { SchedulerRoute } from "./scheduler_route.ts";
 
-/** How often requests for data are sent again (`distributed.comm.retry`). */
+/** Retry policy for data requests (`distributed.comm.retry`). */
 export interface RequestRetries {
-  /** Tries after the first one. */
+  /** Number of retries after the first attempt. */
   readonly count: number;
-  /** Milliseconds before the third try; the pause doubles with each more. */
+  /** Milliseconds before the third attempt; the delay doubles with each further attempt. */
   readonly delayMin: number;
-  /** Longest pause, in milliseconds. */
+  /** Maximum delay in milliseconds. */
   readonly delayMax: number;
 }
 
-/** Options of links. */
+/** Options for connecting and listening. */
 export interface LinkOptions {
   /** Certificates, for `tls://`. */
   readonly context?: TlsContext | undefined;
   /** Whether `tcp://` is refused. Default: the setting of `context`; false without one. */
   readonly requireEncryption?: boolean | undefined;
-  /** What a dialled peer must be by `authorization`, if there is one. Default: scheduler or worker. */
+  /** Role that the dialled peer must have under the `authorization` rules. Default: scheduler or worker. */
   readonly expect?: "scheduler" | "worker" | undefined;
-  /** Name that is sent in the TLS handshake with a scheduler. Default: that in its address, if any. */
+  /** Server name (SNI) for TLS handshakes with a scheduler. Default: the host name in its address, if any. */
   readonly schedulerSni?: string | undefined;
-  /** Where the role's stream has reached its scheduler. Default: each link looks up the name. */
+  /** Tracks the scheduler's current IP address. Default: each connection resolves the host name. */
   readonly route?: SchedulerRoute | undefined;
   /** Compression that is offered to peers on other hosts. Default: none. */
   readonly compression?: string | null | undefined;
-  /** Time-out for connecting: milliseconds, or a text such as `"30s"`, the default. */
+  /** Timeout for connecting: milliseconds, or a string such as `"30s"`, the default. */
   readonly timeout?: number | string | undefined;
-  /**
-   * Milliseconds without a sign of life after which a peer is given up. Default: it is never, unless the
-   * link ends.
-   */
+  /** Milliseconds without data or heartbeats after which a peer is considered dead. Default: no timeout. */
   readonly silenceTimeout?: number | undefined;
   /**
-   * Whether no other code runs in this role's event loop. Peers that dial it are told, and do not take its
-   * silence for work. Default: false.
+   * Whether no other code runs in this role's event loop. This is announced in the handshake, so that peers
+   * do not mistake silence for a busy event loop. Default: false.
    */
   readonly isAlone?: boolean | undefined;
-  /** How often requests for data are sent again. Default: they are not. */
+  /** Retry policy for data requests. Default: no retries. */
   readonly retries?: RequestRetries | undefined;
-  /** Larger frames of values are cut. Default: 64 MiB. */
+  /** Maximum bytes of a payload frame; larger frames are split. Default: 64 MiB. */
   readonly shardBytes?: number | undefined;
   /** Limits on peers. */
   readonly limits?: Partial<FullLinkLimits> | undefined;
-  /** Where large values are read to. Default: memory of this thread alone. */
+  /** Allocates the buffers that large payloads are read into. Default: memory that is not shared. */
   readonly memory?: FrameMemory | undefined;
-  /** Replaces fields of this side's first message. */
+  /** Overrides fields of this side's handshake message. */
   readonly handshake?: Partial<HandshakeInfo> | undefined;
 }
 
 /**
- * Checks an address against the options.
+ * Checks that the options allow the scheme of an address.
  *
- * @param what `"connect to"` or `"listen on"`, for the message.
- * @throws {SecurityError} If the link would be plain and must not be, or would be TLS without certificates.
+ * @param what `"connect to"` or `"listen on"`, for the error message.
+ * @throws {SecurityError} For `tcp://` if encryption is required, and for `tls://` without certificates.
  */
 export function checkLink(
   what: string,

@@ -34,7 +34,7 @@ const peers = PeerLog.warnings(logger);
 
 /** Options of a listener. */
 export interface ListenOptions extends CommTaker {
-  /** Called with a peer that was refused, in addition to the log. */
+  /** Called for each refused peer, in addition to logging it. */
   readonly onRefused?: ((reason: unknown, peer: string) => void) | undefined;
   /** Host of the contact address if this listens on all interfaces. Default: see {@linkcode contactHost}. */
   readonly contactHost?: string | undefined;
@@ -43,11 +43,11 @@ export interface ListenOptions extends CommTaker {
 }
 
 /**
- * Listens at `address`. The default port is 0, any. Peers that are refused or silent are logged, and do not
- * delay others. Plain text that other machines can reach is warned about.
+ * Listens at `address`. The default port is 0, a free port. Refused or silent peers are logged, and do not
+ * delay others. Logs a warning if other machines can connect without encryption.
  *
- * @throws {AddressError} If the address can't be read.
- * @throws {SecurityError} If the options forbid such a listener, or have no certificates for it.
+ * @throws {AddressError} If the address is invalid.
+ * @throws {SecurityError} If the options forbid plain TCP, or have no certificates for TLS.
  * @throws {Deno.errors.AddrInUse} If the port is taken.
  * @throws {AddressError} If the address can't be bound for another reason.
  */
@@ -83,22 +83,22 @@ function bind(parsed: ParsedAddress, options: ListenOptions): Promise<Listener> 
   });
 }
 
-/** Options of a listener for streams. */
+/** Options of a listener for raw byte streams. */
 export type StreamListenOptions = Pick<ListenOptions, "context" | "limits" | "onRefused" | "contactHost">;
 
-/** What is known to who takes a stream. */
+/** Context that is passed along with each accepted byte stream. */
 export interface Accepted {
   /** Limits on peers. */
   readonly limits: FullLinkLimits;
   /** Aborted when the listener closes. */
   readonly ended: AbortSignal;
-  /** Logs and counts why a peer is refused. */
+  /** Logs why a peer is refused, and charges the refusal to its host's rate limit. */
   readonly refuse: (reason: unknown, peer: string) => void;
 }
 
 /**
- * Listens for connections that have passed admission and, with TLS, the policy. `take` resolves to whether
- * the peer speaks as it should: then its host is trusted more.
+ * Listens for byte streams that have passed the rate limits and, with TLS, the certificate checks. `take`
+ * handles a stream, and resolves to whether the peer followed the protocol; if so, its host counts as known.
  */
 export function listenForStreams(
   parsed: ParsedAddress,
@@ -109,8 +109,8 @@ export function listenForStreams(
 }
 
 /**
- * As {@linkcode listenForStreams}, for peers that have no certificate. What they may learn is next to
- * nothing, and never a comm comes of it.
+ * Like {@linkcode listenForStreams}, but does not require a client certificate. Such peers must be given
+ * almost no information, and never a comm.
  */
 export function listenToStrangers(
   parsed: ParsedAddress,
@@ -132,7 +132,7 @@ async function listenBy(
   const admission = new Admission(options.limits);
   const { limits } = admission;
   const handshakeTimeoutMs = limits.handshakeTimeout;
-  let where = formatAddress(scheme, hostname, port); // with the real port once it is known
+  let where = formatAddress(scheme, hostname, port); // updated with the actual port after binding
   const refuse = (reason: unknown, peer: string, costMs?: number) => {
     admission.refused(addressHost(peer), performance.now(), costMs);
     peers.about(peer, `Refused a connection from ${peer} on ${where}: ${messageOf(reason)}`);
@@ -160,7 +160,7 @@ async function listenBy(
     if (!started) stream.abort();
   };
   const { context } = options;
-  // `checkLink` has refused this before.
+  // Unreachable: `checkLink` has already rejected this case.
   if (scheme === "tls" && context === undefined) throw new TypeError("TLS without certificates");
   const bound = scheme === "tls" && context !== undefined
     ? await listenTls({
@@ -173,7 +173,7 @@ async function listenBy(
       onLeft: (peer, costMs) => {
         const peerHost = addressHost(`${scheme}://${peer}`);
         admission.settled(peerHost);
-        // Anybody can give a handshake up, and it was as much work as one that is refused.
+        // An abandoned handshake costs as much CPU time as a refused one, and anybody can cause it.
         if (costMs !== undefined) admission.refused(peerHost, performance.now(), costMs);
         onLeft(`${scheme}://${peer}`);
       },
@@ -192,7 +192,7 @@ async function listenBy(
       onAcceptError: (error) =>
         logger.error(`Cannot accept a connection on tcp://${hostname}, trying again: ${messageOf(error)}`),
     });
-  // A link-local address has a meaning only with its interface ("fe80::1%eth0"), which the system leaves out.
+  // A link-local address needs its interface ("fe80::1%eth0"), which the OS omits from the bound address.
   const addr = { hostname: hostname.includes("%") ? hostname : bound.addr.hostname, port: bound.addr.port };
   where = formatAddress(scheme, addr.hostname, addr.port);
   return new StreamListener(scheme, { addr, close: () => bound.close() }, handshakes, options.contactHost);
@@ -203,10 +203,10 @@ export function addressInUse(message: string, cause: unknown): Error {
   return marked(new Deno.errors.AddrInUse(message, { cause }), "EADDRINUSE");
 }
 
-/** What systems say of an address of another machine; Deno's TLS calls it an invalid argument. */
+/** Error codes for binding to an address that this machine does not have. Deno's TLS reports `EINVAL`. */
 const NO_ADDRESS: ReadonlySet<unknown> = new Set(["EADDRNOTAVAIL", "EINVAL"]);
 
-/** Throws the same error for the same reason with any transport. */
+/** Rethrows a bind error in a form that is the same for all transports. */
 export function refuseAddress(address: string, error: unknown): never {
   const fault = runtime.faultOf(error);
   if (fault === "unpermitted" || error instanceof SecurityError) throw error;
@@ -232,7 +232,7 @@ function whyNoAddress({ scheme, host }: ParsedAddress): string {
     "connect to can be another one, the contact address";
 }
 
-/** Returns the code of the operating system, which can be in the error's cause. */
+/** Returns the OS error code of `error` or of its cause. */
 function systemCode(error: unknown): unknown {
   if (!(error instanceof Error)) return undefined;
   return "code" in error ? error.code : systemCode(error.cause);

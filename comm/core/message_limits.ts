@@ -1,6 +1,6 @@
 /**
- * Limits on a peer's messages. They depend on the peer's rights and on the use of the link, which are known
- * before a message is decoded. Each end sends its limits in the handshake.
+ * Size limits on a peer's messages. They depend on the peer's rights and on how the connection is used, both
+ * of which are known before a message is decoded. Each end announces its limits in the handshake.
  *
  * @module
  */
@@ -15,26 +15,26 @@ import {
 } from "../../protocol/framing/message_limits.ts";
 import type { FullLinkLimits } from "./limits/limits.ts";
 
-/** Limits of one end of a link. */
+/** Message limits of one end of a connection. */
 export interface LinkMessageLimits {
-  /** Limits while the link carries requests and their answers. */
+  /** Limits while the connection carries requests and responses. */
   readonly request: MessageLimits;
-  /** Limits once the link is a stream. */
+  /** Limits once the connection has become a stream. */
   readonly stream: MessageLimits;
 }
 
-/** No limits, for peers that sent none and for links within a process. */
+/** No limits: for peers that announced none, and for in-process comms. */
 export const NO_MESSAGE_LIMITS: LinkMessageLimits = { request: UNLIMITED, stream: UNLIMITED };
 
-/** Minimum that every role of this package accepts. */
+/** Message size that every peer running this package accepts; lower announced limits are raised to it. */
 const LEAST: MessageLimits = { bytes: 65_536, frames: 16, values: 10_000 };
 
 /**
  * Returns the limits on a peer's messages.
  *
- * @param grant Rights of the peer; undefined if all peers may do everything.
- * @param isAccepted Whether the peer opened the link, and so sends requests. Else it sends answers, which can
- * be about the whole cluster.
+ * @param grant Rights of the peer; undefined if all peers have full rights.
+ * @param isAccepted Whether the peer opened the connection, and so sends requests. Otherwise it sends
+ * responses, which can be large because they may describe the whole cluster.
  */
 export function messageLimitsFor(
   limits: FullLinkLimits,
@@ -58,7 +58,7 @@ function atMost(limits: MessageLimits, most: MessageLimits): MessageLimits {
   };
 }
 
-/** Parses the peer's limits. Missing and invalid ones are no limits. */
+/** Parses the limits in a peer's handshake. A missing or invalid limit counts as unlimited. */
 export function parseMessageLimits(value: unknown): LinkMessageLimits | undefined {
   if (!isRecord(value)) return undefined;
   return { request: limitsOf(value["request"]), stream: limitsOf(value["stream"]) };

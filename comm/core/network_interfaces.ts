@@ -1,6 +1,6 @@
 /**
- * The network interfaces of this machine, its default route, and which of its addresses others are told
- * (`get_ip` in `distributed/utils.py`).
+ * Inspects this machine's network interfaces and default route, to choose the IP address that is advertised
+ * to peers (`get_ip` in `distributed/utils.py`).
  *
  * @module
  */
@@ -11,13 +11,13 @@ import { AddressError } from "./errors.ts";
 import { isLoopback } from "./host.ts";
 
 /**
- * The host that others are told for a listener that is bound to `host`.
+ * Returns the host to advertise for a listener that is bound to `host`.
  *
- * A wildcard (`""`, `0.0.0.0`, `::`) becomes `defaultHost` if there is one: a worker gives the local address
- * of its link to the scheduler. Otherwise an address of this machine that is not a loopback one, at best that
- * of the default route. That needs `--allow-sys=networkInterfaces`; it is used if granted and never asked
- * for. Without it there is no way to know, and it is the loopback address, so peers of other machines need an
- * explicit contact address.
+ * A wildcard (`""`, `0.0.0.0`, `::`) becomes `defaultHost` if given: a worker passes the local address of its
+ * connection to the scheduler. Otherwise it becomes a non-loopback address of this machine, preferably that
+ * of the default route. Finding one needs `--allow-sys=networkInterfaces`, which is never prompted for.
+ * Without that permission the result is the loopback address, so peers on other machines need an explicit
+ * contact address.
  *
  * Source: `ensure_concrete_host`.
  */
@@ -32,11 +32,11 @@ function machineHost(family: "IPv4" | "IPv6"): string {
   const rank = ({ name }: { name: string }) => name === routed ? 0 : INNER_BRIDGE.test(name) ? 2 : 1;
   const interfaces = (runtime.addresses() ?? []).toSorted((a, b) => rank(a) - rank(b));
   const usable = interfaces.filter(({ address }) => !isLoopback(address) && !address.startsWith("fe80:"));
-  // Servers have such an address on the link to their management board, where no peer is.
+  // Servers often have a link-local address for their management controller (BMC), which peers can't reach.
   const linkLocal = usable.filter(({ address }) => address.startsWith("169.254."));
   const outside = (kind: string) =>
     usable.find((one) => one.family === kind && !linkLocal.includes(one))?.address;
-  // A listener on "::" mostly takes IPv4 too, and that is what Dask's get_ip gives.
+  // A listener on "::" usually accepts IPv4 too, and Dask's get_ip also prefers IPv4.
   return outside("IPv4") ?? (family === "IPv6" ? outside("IPv6") : undefined) ?? linkLocal[0]?.address ??
     loopback;
 }
@@ -44,7 +44,9 @@ function machineHost(family: "IPv4" | "IPv6"): string {
 /** Interfaces that lead only to containers and virtual machines on this host. */
 const INNER_BRIDGE = /^(docker|podman|cni|virbr|lx[cd]br|vboxnet|vmnet|br-[\da-f]{12}$)/;
 
-/** The interface of the default route, where that can be read: on Linux, and Deno wants `--allow-all`. */
+/**
+ * Returns the interface of the default route. Works only on Linux, and under Deno only with `--allow-all`.
+ */
 function defaultInterface(): string | undefined {
   const path = "/proc/net/route";
   try {
@@ -60,9 +62,10 @@ function defaultInterface(): string | undefined {
 }
 
 /**
- * Returns the address of a network interface such as `eth0`: IPv4 if it has one. Source: `get_ip_interface`.
+ * Returns the address of a network interface such as `eth0`, preferring IPv4. Source: `get_ip_interface`.
  *
- * @throws {AddressError} If there is no such interface, or it has no address, or this program may not look.
+ * @throws {AddressError} If the interface does not exist or has no address, or the permission to list
+ * interfaces is missing.
  */
 export function interfaceAddress(name: string): string {
   const all = runtime.addresses();

@@ -1,6 +1,5 @@
 /**
- * Log lines that peers can cause. Their number is limited per host and for all hosts together; lines that are
- * left out are counted.
+ * Rate-limits log lines that peers can trigger, per host and over all hosts. Suppressed lines are counted.
  *
  * @module
  */
@@ -10,9 +9,9 @@ import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { addressHost } from "./address.ts";
 import { hostGroup } from "./limits/admission.ts";
 
-/** Maximum number of lines at once, and per second after that, about one host. */
+/** Rate limit on log lines about one host. */
 const HOST: Rate = { burst: 200, perSecond: 10 };
-/** The same about all hosts. */
+/** Rate limit on log lines about all hosts together. */
 const ALL: Rate = { burst: 1000, perSecond: 50 };
 /** Maximum number of remembered hosts. */
 const HOSTS_MAX = 2000;
@@ -22,9 +21,9 @@ interface Rate {
   readonly perSecond: number;
 }
 
-/** Number of lines that may be written now, and number of lines that were left out. */
+/** A token bucket for log lines, which also counts the suppressed lines. */
 class Allowance {
-  /** Lines that were left out since the last one. */
+  /** Number of lines suppressed since the last written line. */
   omitted = 0;
   readonly #rate: Rate;
   #tokens: number;
@@ -50,7 +49,10 @@ class Allowance {
     return false;
   }
 
-  /** Whether lines are left out for the first time in a while. */
+  /**
+   * Whether to report that lines are suppressed: true once, then again only after the bucket has half
+   * refilled.
+   */
   isNews(): boolean {
     const isNews = !this.#isTold;
     this.#isTold = true;
@@ -58,7 +60,7 @@ class Allowance {
   }
 }
 
-/** Writes log lines about peers, up to a limit. */
+/** A rate-limited log for lines about peers. */
 export class PeerLog {
   readonly #line: (text: string) => void;
   readonly #clock: Pick<Clock, "now">;
@@ -67,7 +69,7 @@ export class PeerLog {
 
   /**
    * @param line Writes one line.
-   * @param clock Time.
+   * @param clock Clock for the rate limits.
    */
   constructor(line: (text: string) => void, clock: Pick<Clock, "now"> = systemClock) {
     this.#line = line;
@@ -75,7 +77,7 @@ export class PeerLog {
     this.#all = new Allowance(ALL, clock.now());
   }
 
-  /** A log of warnings about peers. */
+  /** Returns a `PeerLog` that writes to `logger` at warning level. */
   static warnings(logger: Logger, clock: Pick<Clock, "now"> = systemClock): PeerLog {
     return new PeerLog((text) => logger.warning(text), clock);
   }

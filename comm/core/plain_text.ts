@@ -1,7 +1,7 @@
 /**
- * Plain text needs to be asked for by name: by an option or a flag, by the scheme of an address, or by the
- * setting `default-scheme`. Without that, a role uses it within this machine only. (Dask then listens on all
- * interfaces.)
+ * Keeps unencrypted TCP on the local machine unless the user explicitly requests it: with an option or flag,
+ * with the scheme of an address, or with the setting `default-scheme`. (Dask listens on all interfaces by
+ * default.)
  *
  * @module
  */
@@ -22,18 +22,19 @@ import {
 import { AddressError } from "./errors.ts";
 import { isLoopback } from "./host.ts";
 
-/** Scheme of an address that has none. */
+/** The scheme to use for addresses without one. */
 export interface DefaultScheme {
   /** The scheme. */
   readonly name: Scheme;
-  /** Whether somebody asked for it. If not, it is the built-in default, which is plain text. */
+  /** Whether the user chose the scheme. If not, it is the built-in default, unencrypted `tcp`. */
   readonly isNamed: boolean;
 }
 
 /**
- * Scheme of addresses that have none: TLS if there are certificates, else `distributed.comm.default-scheme`.
+ * Returns the scheme for addresses without one: TLS if there are certificates, otherwise
+ * `distributed.comm.default-scheme`.
  *
- * @throws {ConfigError} If the setting can't be used.
+ * @throws {ConfigError} If the setting is invalid.
  */
 export function defaultScheme(hasTls: boolean, config: Config): DefaultScheme {
   if (hasTls) return { name: "tls", isNamed: true };
@@ -46,16 +47,16 @@ export function defaultScheme(hasTls: boolean, config: Config): DefaultScheme {
 export interface Place {
   /** The address. */
   readonly address: Address;
-  /** Whether it is plain text that nobody asked for, and so within this machine only. */
+  /** Whether the address is unencrypted only by default, and therefore restricted to this machine. */
   readonly isPlainByDefault: boolean;
 }
 
 /**
- * Completes the address of a peer.
+ * Completes the address of a peer with the default scheme.
  *
- * @param scheme Scheme if `address` has none.
- * @throws {DistributedError} With code `PLAIN_TEXT`, if it is plain text to another machine, and nobody asked
- * for that.
+ * @param scheme Used if `address` has no scheme.
+ * @throws {DistributedError} With code `PLAIN_TEXT`, if the connection would go unencrypted to another
+ * machine without the user having requested that.
  */
 export function dialPlace(address: string, scheme: DefaultScheme, config: Config): Place {
   const whole = normalizeAddress(address, scheme.name);
@@ -71,23 +72,23 @@ export function dialPlace(address: string, scheme: DefaultScheme, config: Config
 
 /** Options for the address to listen on. */
 export interface ListenWish {
-  /** Host, host with port, or a whole address; all that Dask's `--host` takes, and IPv6 without brackets. */
+  /** Host, host with port, or a whole address: anything that Dask's `--host` accepts, or bare IPv6. */
   readonly host?: string | undefined;
-  /** Port; 0 for any. */
+  /** Port; 0 picks a free port. */
   readonly port?: number | undefined;
-  /** Port if neither `host` nor `port` has one. */
+  /** Port to use if neither `host` nor `port` specifies one. */
   readonly defaultPort?: number | undefined;
-  /** Scheme; takes precedence over that of `host`, but can't take TLS away. */
+  /** Scheme. Overrides the scheme in `host`, but cannot downgrade `tls://` to `tcp`. */
   readonly protocol?: Scheme | undefined;
 }
 
 /**
- * Decides where a role listens.
+ * Returns the address that a role listens on.
  *
- * @param scheme Scheme if `wish` has none.
- * @throws {AddressError} If the host can't be read, or contradicts the port or the protocol.
- * @throws {DistributedError} With code `PLAIN_TEXT`, if other machines could connect in plain text, and
- * nobody asked for that.
+ * @param scheme Used if `wish` specifies no scheme.
+ * @throws {AddressError} If the host is invalid, or contradicts the port or the protocol.
+ * @throws {DistributedError} With code `PLAIN_TEXT`, if other machines could connect unencrypted without the
+ * user having requested that.
  */
 export function listenPlace(wish: ListenWish, scheme: DefaultScheme, config: Config): Place {
   const { port, defaultPort } = wish;
@@ -122,7 +123,7 @@ export function plainTextNotice(address: string, config: Config): string {
   }`;
 }
 
-/** Returns the warning of a role that serves other machines in plain text, as it was asked to. */
+/** Returns the warning for a role that was explicitly asked to serve other machines without encryption. */
 export function openTextNotice(address: string): string {
   return `Listening in plain text at ${address}: everybody who reaches the port can read results and run ` +
     `code. To prevent that, use tls:// and ${CERTIFICATES}`;
@@ -132,7 +133,7 @@ const CERTIFICATES = "give certificates (--tls-ca-file, --tls-cert, --tls-key; i
 const BOTH_WAYS = `${CERTIFICATES}, or say --protocol tcp (in a program: protocol: "tcp") if everybody who ` +
   `reaches the port may run code here`;
 
-/** Certificates may be named in a place that was not read. That must not look as if there were none. */
+/** Returns a hint about configuration sources that were not read, because they may specify certificates. */
 function unreadHint(config: Config): string {
   const unread = unreadPlaces(config);
   return unread === undefined ? "" : `. Not read, so that certificates named there don't count: ${unread}`;

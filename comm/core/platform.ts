@@ -1,5 +1,5 @@
 /**
- * Time, ids and links of a role. Roles get them as arguments, so that the simulator can replace them.
+ * The clock, id source and network of a role. They are injected so that the simulator can replace them.
  *
  * @module
  */
@@ -13,31 +13,31 @@ import { findMachine, knock } from "./knock.ts";
 import { listen, type ListenOptions } from "./listen.ts";
 import type { SchedulerRoute } from "./scheduler_route.ts";
 
-/** Opens and accepts links. */
+/** Opens and accepts connections. */
 export interface Network {
-  /** As {@linkcode connect}. */
+  /** Opens a connection; see {@linkcode connect}. */
   connect(address: string, options?: ConnectOptions): Promise<Comm>;
-  /** As {@linkcode listen}. */
+  /** Starts a listener; see {@linkcode listen}. */
   listen(address: string, options: ListenOptions): Promise<Listener>;
-  /** As {@linkcode knock}. */
+  /** Probes a peer's port; see {@linkcode knock}. */
   knock(address: Address, signal: AbortSignal, route?: SchedulerRoute): Promise<void>;
-  /** As {@linkcode findMachine}. */
+  /** Probes a peer's machine; see {@linkcode findMachine}. */
   findMachine(address: Address, signal: AbortSignal): Promise<void>;
 }
 
 /** What a role needs from the machine that it runs on. */
 export interface Platform {
-  /** Time. */
+  /** Current time and timers. */
   readonly clock: Clock;
   /** Ids and randomness. */
   readonly ids: Ids;
-  /** Links. */
+  /** Opens and accepts connections. */
   readonly network: Network;
-  /** Whether its time is simulated. Then no other thread can work meanwhile. Default: no. */
+  /** Whether time is simulated, in which case real threads cannot be used. Default: false. */
   readonly isSimulated?: boolean;
 }
 
-/** The real one. */
+/** The real clock, ids and network. */
 export const systemPlatform: Platform = {
   clock: systemClock,
   ids: systemIds,

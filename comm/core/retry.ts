@@ -1,6 +1,6 @@
 /**
- * Retries of connections. Source: `connect` in `distributed/comm/core.py`, and our rule for links that end
- * between TLS and the first message (`docs/architecture.md`).
+ * Retries connection attempts with back-off. Source: `connect` in `distributed/comm/core.py`, plus our own
+ * rule for connections that close between the TLS handshake and the first message (`docs/architecture.md`).
  *
  * @module
  */
@@ -13,48 +13,51 @@ import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { ClosedBeforeHandshake, HandshakeError, SpeaksTlsError } from "./handshake.ts";
 
-/** Base of the back-off, doubled with each try, as in Dask. */
+/** Initial back-off in milliseconds; it doubles with each attempt, as in Dask. */
 const BACKOFF_MS = 10;
 /**
- * Longest pause, so that a peer that comes late is found soon. Dask has no limit. Pauses are random: a
- * thousand workers that wait for a scheduler arrive over this time, not at once.
+ * Maximum back-off in milliseconds, so that a peer that starts late is found soon. Dask has no maximum.
+ * Delays are random, so a thousand workers that wait for a scheduler arrive spread over this time.
  */
 const BACKOFF_MAX_MS = 2000;
-/** Number of tries for a peer that ends the link after TLS. It may be restarting, or it refused us: … */
+/**
+ * Number of attempts if the peer disconnects right after TLS: it may be restarting, or may have refused us.
+ */
 const UNPROVEN_TRIES = 3;
-/** … at most so far apart: about two seconds together. */
+/** Maximum milliseconds between those attempts, which take about two seconds in total. */
 const UNPROVEN_PAUSE_MS = 1000;
 
 /** Limits of {@linkcode withRetries}. */
 export interface RetryOptions {
   /** Total time, in milliseconds. */
   readonly timeoutMs: number;
-  /** Tries at most. Default: as many as fit. */
+  /** Maximum number of attempts. Default: as many as fit into the timeout. */
   readonly tries?: number | undefined;
-  /** Gives up at once. */
+  /** Cancels the retries and the current attempt. */
   readonly signal?: AbortSignal | undefined;
-  /** Default: the real one. */
+  /** Default: the system clock. */
   readonly clock?: Clock | undefined;
-  /** From 0 to less than 1. Default: `Math.random`. */
+  /** Returns a random number in [0, 1) for jitter. Default: `Math.random`. */
   readonly random?: (() => number) | undefined;
-  /** Called with the error of each try that fails. */
+  /** Called with the error of each failed attempt. */
   readonly onFailure?: ((error: unknown) => void) | undefined;
 }
 
 /**
- * One try; the link is dropped when its signal is aborted. It calls `onLink` when somebody has taken the
- * link, and only the first message is missing.
+ * One connection attempt. It drops the connection when `signal` is aborted, and calls `onConnected` once the
+ * peer has accepted the connection and only its handshake is outstanding.
  */
 export type Attempt<T> = (signal: AbortSignal, onLink: () => void) => Promise<T>;
 
 /**
- * Tries until it works, the budget is spent, or a failure is final. The first try gets a fifth of the budget,
- * which spreads many peers that start at once; later ones what is left, after a random pause. A single try
- * gets another second if this program was busy when its time ended.
+ * Retries `attempt` until it succeeds, the timeout expires, or a failure is permanent. The first attempt gets
+ * a fifth of the timeout, which spreads out peers that start together; later attempts get the remaining time,
+ * after a random delay. If only one attempt is allowed and our event loop was blocked at its deadline, it
+ * gets one more second.
  *
  * @throws {CommAuthError} If one end refused the other.
- * @throws {CommTimeoutError} If the budget is spent; `cause` is the last failure that tells something.
- * @throws {CommClosed} If the other end speaks another protocol.
+ * @throws {CommTimeoutError} If the timeout expires; `cause` is the last informative failure.
+ * @throws {CommClosed} If the peer speaks another protocol.
  */
 export async function withRetries<T>(
   address: Address,
@@ -94,10 +97,12 @@ export async function withRetries<T>(
 
 /** Milliseconds within which a running peer usually answers. */
 const FAIR_TRY_MS = 1000;
-/** A timer that is late by this much shows that this program was busy, and could not hear an answer. */
+/**
+ * A timer that fires this many ms late shows that our event loop was blocked, and could not read a response.
+ */
 const LATE_MS = 250;
 
-/** The peer did not answer within the time of one try. */
+/** The peer did not respond within the timeout of one attempt. */
 class NoAnswer extends Error {
   override readonly name = "NoAnswer";
 
@@ -108,15 +113,15 @@ class NoAnswer extends Error {
 }
 
 /**
- * Returns the failure that tells more about the peer: the later one, unless that try had too little time to
- * be answered.
+ * Returns the more informative of two failures: the later one, unless that attempt timed out too soon for the
+ * peer to respond.
  */
 export function moreTelling(earlier: unknown, later: unknown): unknown {
   if (earlier === undefined || !(later instanceof NoAnswer) || later.waitedMs >= FAIR_TRY_MS) return later;
   return earlier instanceof NoAnswer && earlier.waitedMs < later.waitedMs ? later : earlier;
 }
 
-/** Whether a dial failed without any sign of the other end. */
+/** Whether a dial failed without any response from the peer. */
 export function wasSilence(error: unknown): boolean {
   return error === undefined || (error instanceof NoAnswer && !error.isLinked);
 }
@@ -150,7 +155,7 @@ async function capped<T>(
   }
 }
 
-/** Whether the peer ended the link after the TLS handshake and before its first message. */
+/** Whether the peer closed the connection between the TLS handshake and its first message. */
 function isUnproven(error: unknown): boolean {
   return error instanceof TlsRefusedError || (error instanceof ClosedBeforeHandshake && error.afterTls);
 }
@@ -162,7 +167,7 @@ export function looksRefused(error: Error): boolean {
 
 function checkFinal(address: Address, error: unknown): void {
   if (error instanceof TypeError || error instanceof RangeError || runtime.faultOf(error) === "unpermitted") {
-    throw error; // a mistake of this program, or a permission that it lacks
+    throw error; // a programming error or a missing permission
   }
   const message = `Cannot connect to "${address}": ${messageOf(error)}`;
   if ((error instanceof TlsRefusedError && error.final) || error instanceof SpeaksTlsError) {
@@ -192,7 +197,7 @@ function timedOut(address: Address, timeoutMs: number, cause: unknown): CommTime
   );
 }
 
-/** Milliseconds as seconds, for messages. */
+/** Formats milliseconds as seconds, for messages. */
 export function seconds(milliseconds: number): string {
   return `${Number((milliseconds / 1000).toPrecision(3))} s`;
 }

@@ -12,18 +12,18 @@ import { AddressError } from "./errors.ts";
 
 /** Why a scheduler file has no address yet; it may still be written. */
 export interface Unwritten {
-  /** What there was, to be followed by "within 3 s". */
+  /** Start of an error message, to which a duration such as "within 3 s" is appended. */
   readonly what: string;
-  /** What the parser or the system says. */
+  /** The underlying error of the JSON parser or the file system. */
   readonly cause?: unknown;
 }
 
 /**
  * Reads a scheduler file.
  *
- * @returns The address, or why there is none yet.
- * @throws {Deno.errors.NotCapable} If the program may not read it; it does not prompt for permission.
- * @throws {AddressError} If it can't be read for a reason that stays, or has content of another kind.
+ * @returns The address, or the reason why the file has none yet.
+ * @throws {Deno.errors.NotCapable} If the read permission is missing; there is no prompt for it.
+ * @throws {AddressError} If reading fails permanently, or the file is not a scheduler file.
  */
 export async function readSchedulerFile(
   path: string,

@@ -1,6 +1,7 @@
 /**
- * Keeps the links of a role with the scheduler that its stream has reached. The scheduler's name may have no
- * address for a while, or that of another scheduler, while the stream is well.
+ * Sends a role's further connections to the IP address that its scheduler stream is connected to. While that
+ * stream is healthy, the scheduler's DNS name may temporarily fail to resolve, or resolve to another
+ * scheduler.
  *
  * @module
  */
@@ -14,48 +15,51 @@ import { isLinkLocal } from "../transport/tls/link_local.ts";
 import { addressHostPort, formatHostPort } from "./address.ts";
 import type { Comm } from "./comm.ts";
 
-/** Milliseconds without a connection after which the name is tried as well: time for one lost packet. */
+/** Milliseconds to wait for the known IP before also dialling the host name; allows for one lost packet. */
 const HEAD_START_MS = 1500;
-/** The same for a probe. Its answer would else seem late, and a dead scheduler be waited for longer. */
+/**
+ * Head start for probes, in ms. It is shorter because a slow probe delays the detection of a dead scheduler.
+ */
 const PROBE_HEAD_START_MS = 300;
 
-/** What a route needs of a stream. */
+/** The fields of the scheduler stream that a route reads. */
 type Stream = Pick<Comm, "peerAddress" | "peerIp" | "closed">;
 
-/** Knows where the stream of one role leads. */
+/** Remembers the IP address that a role's scheduler stream is connected to. */
 export class SchedulerRoute {
   #stream: Stream | undefined;
 
-  /** Has further links go where `stream` does, until it ends. */
+  /** Directs further connections to the IP address of `stream`, until it closes. */
   follow(stream: Stream): void {
     this.#stream = stream;
   }
 
-  /** Returns the IP address to try first for `address`; undefined if its host is all there is. */
+  /** Returns the IP address to try first for `address`; undefined if only its host should be dialled. */
   ipOf(address: Address): string | undefined {
     const stream = this.#stream;
     if (stream?.peerAddress !== address || stream.closed) return undefined;
     const { peerIp: ip = "" } = stream;
-    if (isIP(ip) === 0 || isLinkLocal(ip)) return undefined; // a link-local one comes without its interface
+    // a link-local IP is useless without its interface
+    if (isIP(ip) === 0 || isLinkLocal(ip)) return undefined;
     const { host, port } = addressHostPort(address);
-    // The permission may be for the name alone, and Deno must not ask for another.
+    // The network permission may cover only the host name, and Deno must not prompt for the IP address.
     return host !== ip && runtime.may({ name: "net", host: formatHostPort(ip, port) }) ? ip : undefined;
   }
 }
 
 /** Options of {@linkcode dialKnownFirst}. */
 export interface KnownFirstOptions {
-  /** Gives up; the promise rejects with its reason. */
+  /** Cancels the dial; the promise rejects with the signal's reason. */
   readonly signal: AbortSignal;
-  /** Whether the link is to show that the peer answers. */
+  /** Whether the connection is a liveness probe. */
   readonly isProbe?: boolean | undefined;
-  /** Time, for tests. */
+  /** Replaces the system clock in tests. */
   readonly clock?: Clock | undefined;
 }
 
 /**
- * Dials `ip`, if there is one, and `host` if that fails or is silent: a load balancer that gives up one of
- * its addresses keeps the links that it has there, but takes no new ones.
+ * Dials `ip` first, if given, and `host` if that fails or is slow. The fallback is needed because a load
+ * balancer that retires an IP address keeps its existing connections but accepts no new ones.
  */
 export function dialKnownFirst<T extends { abort(): void }>(
   ip: string | undefined,

@@ -20,11 +20,11 @@ import { readSchedulerFile } from "./scheduler_file.ts";
 
 /** Milliseconds between two reads of a scheduler file. */
 const LOOK_MS = 200;
-/** Maximum milliseconds of one series of tries. The pauses between tries grow; a new series begins again. */
+/** Timeout in ms of one `connect` call. Its back-off grows, and is reset by the next call. */
 const SERIES_MS = 30_000;
-/** Milliseconds after which a search is logged. Each pause until the next line is ten times as long. */
+/** Milliseconds until the first "Still trying" warning. Later ones follow at 10, 100, ... times this time. */
 const TELL_MS = 3000;
-/** Maximum milliseconds between two such lines. */
+/** Maximum milliseconds between two "Still trying" warnings. */
 const TELL_MAX_MS = 3_600_000;
 
 /** Location of a scheduler: an address, or the file that the scheduler writes. */
@@ -32,9 +32,9 @@ export type SchedulerPlace = Place | { readonly file: string };
 
 /** Options for the location of a scheduler. */
 export interface SchedulerWish {
-  /** Its address. */
+  /** Address of the scheduler. */
   readonly address?: string | undefined;
-  /** The file that it writes. */
+  /** Path of the scheduler file. */
   readonly schedulerFile?: string | undefined;
 }
 
@@ -42,9 +42,9 @@ export interface SchedulerWish {
  * Returns the location of a scheduler from options, or from the setting `scheduler-address`; `undefined` if
  * neither is set.
  *
- * @param scheme Scheme of an address that has none.
- * @throws {TypeError} If two places were said.
- * @throws {DistributedError} With code `PLAIN_TEXT`, as {@linkcode dialPlace}.
+ * @param scheme Used if the address has no scheme.
+ * @throws {TypeError} If both an address and a scheduler file are given.
+ * @throws {DistributedError} With code `PLAIN_TEXT`; see {@linkcode dialPlace}.
  */
 export function schedulerPlace(
   { address, schedulerFile }: SchedulerWish,
@@ -65,18 +65,18 @@ export interface SearchOptions extends DeadlineOptions {
   readonly links: LinkOptions;
   /** Clock, randomness and network. */
   readonly platform: Platform;
-  /** Reports a search that takes long. */
+  /** Receives warnings when the search takes long. */
   readonly logger: Logger;
 }
 
 /**
- * Connects to a scheduler, and tries again until it answers. A scheduler file is read again between tries,
- * because a restarted scheduler has another address.
+ * Connects to a scheduler, retrying until it responds. A scheduler file is read again between attempts,
+ * because a restarted scheduler may have another address.
  *
- * The time-out ends when the search is disposed of, so it includes the registration.
+ * The timeout runs until the search is disposed of, so it also covers the registration.
  */
 export class SchedulerSearch implements Disposable {
-  /** Aborted when the time is over, or by the caller's signal. */
+  /** Aborted when the timeout expires, or by the caller's signal. */
   readonly signal: AbortSignal | undefined;
   readonly #place: SchedulerPlace;
   readonly #options: SearchOptions;
@@ -85,12 +85,12 @@ export class SchedulerSearch implements Disposable {
   readonly #end: number;
   #cancelReport: () => void = () => {};
   #address: Address | undefined;
-  /** What there is instead of a scheduler, to be followed by "within 3 s", … */
+  /** Start of the timeout message, to which a duration such as "within 3 s" is appended. */
   #what = "There was no scheduler";
-  /** … and why. */
+  /** The most informative failure so far. */
   #cause: unknown;
 
-  /** Starts the clock. */
+  /** Starts the timeout. */
   constructor(place: SchedulerPlace, options: SearchOptions) {
     const { clock } = options.platform;
     this.#place = place;
@@ -103,12 +103,12 @@ export class SchedulerSearch implements Disposable {
   }
 
   /**
-   * Returns a link to the scheduler. The route of the links, if they have one, follows it.
+   * Connects to the scheduler, and points `links.route`, if given, at the new connection.
    *
-   * @throws {TimeoutError} If the time is over; the message has the last cause. If there was an address, it
-   * is a {@linkcode CommTimeoutError}.
+   * @throws {TimeoutError} If the timeout expires; the message includes the last failure. It is a
+   * {@linkcode CommTimeoutError} if the scheduler's address was known.
    * @throws {CommAuthError} If one side refuses the other's certificate.
-   * @throws {AddressError} If the address, or what is in the file, can't be used.
+   * @throws {AddressError} If the address or the scheduler file is invalid.
    */
   async reach(): Promise<Comm> {
     const { clock } = this.#options.platform;
@@ -152,9 +152,9 @@ export class SchedulerSearch implements Disposable {
   }
 
   /**
-   * Returns the address of the scheduler. Waits until it is in the scheduler file, if there is one.
+   * Returns the scheduler's address. With a scheduler file, polls until the file contains an address.
    *
-   * @throws {TimeoutError | AddressError} As {@linkcode SchedulerSearch.reach}.
+   * @throws {TimeoutError | AddressError} See {@linkcode SchedulerSearch.reach}.
    */
   async locate(): Promise<Address> {
     if ("address" in this.#place) return this.#place.address;
@@ -166,21 +166,21 @@ export class SchedulerSearch implements Disposable {
     }
   }
 
-  /** Connects to the address in the file, as long as the file has it. */
+  /** Connects to the address in the scheduler file. Throws `Moved` if that address changes meanwhile. */
   async #dialFile(file: string): Promise<Comm> {
     const address = await this.locate();
     const moved = new AbortController();
     const done = new AbortController();
     const watching = this.#untilMoved(file, address, done.signal).then(
       () => moved.abort(new Moved()),
-      () => {}, // it is done, or the file can't be read any more, which the next look tells
+      () => {}, // the dial finished, or the file became unreadable, which the next poll reports
     );
     try {
       const signals = this.signal === undefined ? [moved.signal] : [moved.signal, this.signal];
       return await this.#dial(address, AbortSignal.any(signals));
     } catch (error) {
       if (!(error instanceof ContradictionError)) throw error;
-      // Trying again may help: the next scheduler writes its own address.
+      // Make the error retryable: the next scheduler writes its own address to the file.
       throw new SecurityError(error.message, { cause: error });
     } finally {
       done.abort();
@@ -216,19 +216,19 @@ export class SchedulerSearch implements Disposable {
 
   #reportAfter(milliseconds: number): void {
     const { platform: { clock }, logger } = this.#options;
-    if (this.#began + milliseconds >= this.#end) return; // the error says it
+    if (this.#began + milliseconds >= this.#end) return; // the timeout error comes first
     this.#cancelReport = clock.timer(Math.max(0, this.#began + milliseconds - clock.now()), () => {
       logger.warning(`${this.#text(milliseconds)}. Still trying`);
       this.#reportAfter(milliseconds + Math.min(9 * milliseconds, TELL_MAX_MS));
     });
   }
 
-  /** Stops the clock. */
+  /** Cancels the timeout and the warnings. */
   [Symbol.dispose](): void {
     this.#cancelReport();
     this.#deadline[Symbol.dispose]();
   }
 }
 
-/** The scheduler file has another address now. */
+/** The address in the scheduler file has changed. */
 class Moved extends Error {}

@@ -1,5 +1,5 @@
 /**
- * Makes the options of links from a {@linkcode Security} record and the configuration.
+ * Builds connection options from a {@linkcode Security} record and the configuration.
  *
  * @module
  */
@@ -19,10 +19,10 @@ import { compressionFrom } from "./settings.ts";
 
 const logger = getLogger("distributed.security");
 
-/** Minimum of `timeouts.tcp`, so that peers are not given up for a short delay. */
+/** Minimum of `timeouts.tcp` in ms, so that a short delay does not make a peer count as dead. */
 const SILENCE_MIN_MS = 100;
 
-/** Certificates with their keys. */
+/** Pairs of `Security` fields: a certificate and its private key. */
 const PAIRS = [
   ["tlsClientCert", "tlsClientKey"],
   ["tlsSchedulerCert", "tlsSchedulerKey"],
@@ -30,10 +30,11 @@ const PAIRS = [
 ] as const;
 
 /**
- * Loads the certificates of `role` and returns the options of its links. Default for each field: `config`.
+ * Loads the certificates of `role` and returns its connection options. Fields that `security` lacks come from
+ * `config`.
  *
- * @param config Default: the configuration of this program.
- * @throws {SecurityError | ConfigError} If the record, a setting, or a file that they name, can't be used.
+ * @param config Default: the configuration of this process.
+ * @throws {SecurityError | ConfigError} If `security`, a setting, or a file that they name is invalid.
  */
 export async function linkOptions(
   security: Security | undefined,
@@ -41,7 +42,7 @@ export async function linkOptions(
   config: Config = currentConfig(),
 ): Promise<LinkOptions> {
   const hasTls = asksForTls(withConfigured(security, config));
-  // `config` may be older than its files, and a context notices only changes that come after its start.
+  // Re-read the configuration files: the TLS context only notices changes that are made after its creation.
   const current = hasTls ? freshConfig(config) : config;
   const checked = withConfigured(security, current);
   if (security?.requireEncryption === undefined) warnOfPlainText(checked, current);
@@ -57,9 +58,9 @@ export async function linkOptions(
 }
 
 /**
- * Returns the options of links that have nothing to do with TLS.
+ * Returns the connection options that are unrelated to TLS.
  *
- * @throws {ConfigError} If a setting can't be used.
+ * @throws {ConfigError} If a setting is invalid.
  */
 export function linkSettings(role: TlsRole, config: Config): LinkOptions {
   return {
@@ -73,7 +74,7 @@ export function linkSettings(role: TlsRole, config: Config): LinkOptions {
       delayMax: config.milliseconds("distributed.comm.retry.delay.max") ?? 20_000,
     },
     limits: linkLimits(config),
-    ...role === "worker" && { memory: sharedMemory }, // its threads read what arrives
+    ...role === "worker" && { memory: sharedMemory }, // the worker's task threads read the received data
   };
 }
 
@@ -103,7 +104,7 @@ function warnOfPlainText(security: Security, config: Config): void {
   tellOnce(text, (line) => logger.warning(line));
 }
 
-/** `distributed.comm.timeouts.tcp`. */
+/** Reads and validates `distributed.comm.timeouts.tcp`, in milliseconds. */
 function silenceTimeout(config: Config): number | undefined {
   const key = "distributed.comm.timeouts.tcp";
   const milliseconds = config.milliseconds(key);

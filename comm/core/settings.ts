@@ -9,12 +9,12 @@ import { ConfigError } from "../../runtime/config/errors.ts";
 import { type Compression, compressionSetting } from "../../protocol/framing/compression.ts";
 import { setErrorLength } from "../../protocol/values/error_length.ts";
 
-/** Sets how long messages of errors can be that this process sends and reads. */
+/** Applies `max-error-length`, the limit on error messages that this process sends and receives. */
 export function applyErrorLength(config: Config): void {
   setErrorLength(config.wholeNumber("distributed.admin.max-error-length"));
 }
 
-/** Operations that a role refuses, from its `blocked-handlers`. Throws {@linkcode ConfigError}. */
+/** Returns the operations listed in a `blocked-handlers` setting. Throws {@linkcode ConfigError}. */
 export function blockedHandlers(config: Config, key: string): readonly string[] {
   const value = config.get(key) ?? [];
   if (Array.isArray(value) && value.every((name) => typeof name === "string")) return value;

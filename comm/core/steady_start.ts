@@ -1,5 +1,5 @@
 /**
- * Starts of roles that survive the death of a scheduler.
+ * Retries the start-up of a role if the scheduler dies during it.
  *
  * @module
  */
@@ -11,27 +11,32 @@ import { messageOf } from "../../internal/errors.ts";
 import { CommAuthError, CommClosed } from "./errors.ts";
 import { HandshakeError } from "./handshake.ts";
 
-/** Milliseconds before a role starts again the first time. Each pause is twice as long as the one before. */
+/** Milliseconds before the first retry. The delay doubles with each retry. */
 const PAUSE_MS = 200;
-/** Maximum milliseconds of a pause. It is short because a scheduler may have to end all links at times. */
+/**
+ * Maximum delay in ms. It is short because a healthy scheduler may also have to close all its connections.
+ */
 const PAUSE_MAX_MS = 30_000;
 
-/** Limits of {@linkcode startSteadily}, and where it says what happened. */
+/** Options of {@linkcode startSteadily}. */
 export interface SteadyStartOptions extends DeadlineOptions {
-  /** Measures the pauses. */
+  /** Clock for the delays. */
   readonly clock: Clock;
-  /** Reports a scheduler that died. */
+  /** Receives a warning for each retry. */
   readonly logger: Logger;
-  /** Whether the last start reached a scheduler; if not, it looked for long enough. Default: true. */
+  /**
+   * Whether the last attempt reached a scheduler. If not, it has timed out, and is not retried. Default:
+   * true.
+   */
   readonly hasReached?: () => boolean;
 }
 
 /**
- * Starts something that connects to a scheduler and registers. A scheduler that is replaced can die between
- * the two. Then `start` is called again, and finds the next one as if there had been none before.
+ * Runs `start`, which connects to a scheduler and registers. If the scheduler dies between these two steps,
+ * for example because it is being replaced, runs `start` again to find its successor.
  *
- * @param start Gets the milliseconds that are left; `Infinity` for no limit.
- * @throws What `start` throws, if the scheduler did not die, or there is no time left.
+ * @param start Receives the remaining milliseconds; `Infinity` for no limit.
+ * @throws The error of `start`, if the scheduler did not die or no time is left.
  */
 export async function startSteadily<T>(
   start: (leftMs: number) => Promise<T>,
@@ -50,7 +55,7 @@ export async function startSteadily<T>(
   }
 }
 
-/** Whether a link ended that had been open: not because one end refused the other, or speaks otherwise. */
+/** Whether an established connection was lost, as opposed to a refusal or a protocol mismatch. */
 function isDeath(error: unknown): boolean {
   return error instanceof CommClosed && !(error instanceof CommAuthError) &&
     !(error.cause instanceof HandshakeError);

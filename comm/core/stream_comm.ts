@@ -1,9 +1,9 @@
 /**
  * Comms over byte streams, for `tcp://` and `tls://`. Source: `distributed/comm/tcp.py`.
  *
- * After a failed read or write the link is dropped, because it is unknown how much was sent. A message that
- * was framed well and can't be decoded costs nothing: `read` rejects with the reason, and the next one may be
- * fine.
+ * A failed read or write drops the connection, because it is unknown how much was transferred. A message that
+ * is correctly framed but cannot be decoded does not: `read` rejects with the reason, and the next message
+ * can still be read.
  *
  * @module
  */
@@ -42,24 +42,24 @@ import { decodeFairly } from "./large_messages.ts";
 import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "./limits/limits.ts";
 import { type LinkMessageLimits, messageLimitsFor, NO_MESSAGE_LIMITS } from "./message_limits.ts";
 
-/** Maximum number of entries of one map in a request. Answers and graphs can have more. */
+/** Maximum number of entries of one map in a request. Responses and graphs can have more. */
 const MAP_ENTRIES = 250_000;
 
-/** A link that takes longer for the next bytes of a message leaves time for others. */
+/** A read that waits longer than this (ms) for the next chunk has already let other work run. */
 const SLOW_MS = 10;
 
-/** All roles of this process share it. */
+/** Fair scheduling of requests among peers, shared by all roles in this process. */
 const turns = new FairTurns();
 
 /** Options of a comm over a byte stream. */
 export interface StreamCommOptions {
   /** Limits on the peer's messages. */
   readonly limits?: Partial<FullLinkLimits> | undefined;
-  /** Whether the peer opened the link. */
+  /** Whether the peer opened the connection. */
   readonly isAccepted: boolean;
-  /** This end. */
+  /** Address of the local end. */
   readonly localAddress: Address;
-  /** The other end. */
+  /** Address of the peer. */
   readonly peerAddress: Address;
   /** See {@linkcode Comm.peerIp}. */
   readonly peerIp?: string | undefined;
@@ -73,15 +73,15 @@ export interface StreamCommOptions {
   readonly shardBytes?: number | undefined;
   /** See {@linkcode LinkOptions}. */
   readonly memory?: FrameMemory | undefined;
-  /** Replaces fields of this side's first message. */
+  /** Overrides fields of this side's handshake message. */
   readonly handshake?: Partial<HandshakeInfo> | undefined;
-  /** Whether this side's first message, that of {@linkcode greetingOf}, was sent already. Default: no. */
+  /** Whether this side's handshake, from {@linkcode greetingOf}, was already sent. Default: false. */
   readonly hasGreeted?: boolean | undefined;
-  /** Aborted when it takes too long; the link is dropped then. */
+  /** Aborted when the handshake times out, which drops the connection. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Returns this side's first message, and the limits that it tells of. */
+/** Returns this side's handshake message, and the limits that it announces. */
 function ownTerms(options: StreamCommOptions, grant?: Grant) {
   const { localAddress, peerAddress, compression, silenceTimeout: silence } = options;
   const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
@@ -99,7 +99,7 @@ function bytesOf(local: HandshakeInfo): readonly Uint8Array[] {
   return encodeFrames(encodeMessage(local, { compression: null }));
 }
 
-/** Returns the first message of a side that dials, for those who must have it before there is a link. */
+/** Returns the encoded handshake of the dialling side, for callers that need it before they connect. */
 export function greetingOf(
   options: StreamCommOptions & { readonly compression: null },
 ): readonly Uint8Array[] {
@@ -107,10 +107,10 @@ export function greetingOf(
 }
 
 /**
- * Exchanges handshakes. Before that, the peer may send only a few KiB.
+ * Exchanges handshakes on `stream` and returns the comm. The peer's handshake is limited to a few KiB.
  *
- * @throws {ClosedBeforeHandshake} If the peer went away before.
- * @throws {HandshakeError} If the peer says something else.
+ * @throws {ClosedBeforeHandshake} If the peer disconnected first.
+ * @throws {HandshakeError} If the peer's first message is not a compatible handshake.
  */
 export async function openStreamComm(stream: ByteStream, options: StreamCommOptions): Promise<Comm> {
   const { signal } = options;
@@ -126,18 +126,18 @@ export async function openStreamComm(stream: ByteStream, options: StreamCommOpti
       options.hasGreeted === true ? undefined : stream.write(bytesOf(local)),
     ]);
     signal?.throwIfAborted();
-    // The peer's message explains more than the failed write.
+    // Report a read error first, because it explains more than the write error.
     if (first.status === "rejected") throw first.reason;
     if (written.status === "rejected") throw closedEarly(stream, messageOf(written.reason), written.reason);
     const remote = parseHandshake(first.value);
-    // The accepting side sends the reason as a message that older versions can read.
+    // The server checks the version later, so that it can send an error that older releases can read.
     const fault = options.isAccepted ? undefined : wireFault(remote);
     if (fault !== undefined) throw new HandshakeError(fault);
     const { compression: negotiated } = negotiate(local, remote);
     const decoding = decodeLimits({
       depth: limits.messageDepth,
       mapEntries: options.isAccepted ? MAP_ENTRIES : Infinity,
-      repeatedBytes: 0, // only streams have them
+      repeatedBytes: 0, // only stream messages may refer back to repeated bytes
       forms: formsFor(remote),
     });
     return new StreamComm(stream, reader, {
@@ -196,18 +196,21 @@ function closedEarly(
   return new ClosedBeforeHandshake(message, stream.tls !== undefined, { cause }, hasBegun);
 }
 
-/** A TLS record (alert or handshake) of version 3.x. As the length of a Dask message it would be absurd. */
+/**
+ * Whether `chunk` starts with a TLS 3.x alert or handshake record, which is implausible as a Dask length
+ * prefix.
+ */
 function looksLikeTls(chunk: Uint8Array): boolean {
   return (chunk[0] === 0x15 || chunk[0] === 0x16) && chunk[1] === 3 && (chunk[2] ?? 0) <= 4 &&
     chunk.length >= 3;
 }
 
-/** An answer of HTTP. */
+/** Whether `chunk` starts with an HTTP response. */
 function looksLikeHttp(chunk: Uint8Array): boolean {
   return new TextDecoder().decode(chunk.subarray(0, 7)) === "HTTP/1.";
 }
 
-/** What the handshakes have settled. It holds for the channels of the link, too. */
+/** The parameters negotiated in the handshake. They also apply to the connection's channels. */
 interface Terms {
   readonly options: Omit<StreamCommOptions, "signal">;
   readonly peerInfo: HandshakeInfo;
@@ -234,7 +237,7 @@ class StreamComm implements Comm {
   /** Number of bytes that were written to the stream so far. */
   #givenBytes: number;
   #receivedBytes = 0;
-  /** Reads and writes the stream, once that carries channels. */
+  /** The multiplexer, which takes over reading and writing after `becomeCarrier`. */
   #channels: Carrier | undefined = undefined;
   #ended: CommClosed | undefined = undefined;
   #closing: Promise<void> | undefined = undefined;
@@ -348,7 +351,7 @@ class StreamComm implements Comm {
       frames ??= await this.#restOfMessage();
       const pause = pauseIfBusy("begin");
       if (pause !== undefined) await pause;
-      if (this.#ended !== undefined) throw this.#ended; // meanwhile
+      if (this.#ended !== undefined) throw this.#ended; // closed during the pause
       const message = decodeFairly(frames, this.#decoding, this.#isClosed);
       if (!(message instanceof Promise)) return message;
       const decoded: unknown = await message;
@@ -361,11 +364,11 @@ class StreamComm implements Comm {
 
   readonly #isClosed = (): boolean => this.closed;
 
-  /** Reads a message that has begun. */
+  /** Reads the remaining chunks of a partially received message. */
   async #restOfMessage(): Promise<Uint8Array[]> {
     let [began, last] = [-Infinity, -Infinity];
     for (;;) {
-      // A fast peer always has the next chunk ready, and would keep all others waiting.
+      // Yield periodically: a fast peer always has the next chunk ready, and would starve all others.
       const now = performance.now();
       if (now - last > SLOW_MS) began = now;
       const pause = pauseIfBusy("go on", began);
@@ -387,9 +390,9 @@ class StreamComm implements Comm {
   }
 
   /**
-   * Returns the next message, if it is complete.
+   * Feeds a chunk to the frame reader, and returns the frames of the next message if it is complete.
    *
-   * @param chunk What was read; null at the end of the link; undefined to look at earlier chunks.
+   * @param chunk The bytes read; null at the end of the stream; undefined to use only buffered chunks.
    */
   #framesOf(chunk: Uint8Array | null | undefined): Uint8Array[] | undefined {
     if (chunk === null) {
@@ -413,9 +416,9 @@ class StreamComm implements Comm {
     try {
       chunks = this.#encode(message);
     } catch (error) {
-      return Promise.reject(error); // nothing was sent: the link stays
+      return Promise.reject(error); // nothing was sent, so the comm stays open
     }
-    return this.#send(chunks); // without the message, which is not kept in memory while its bytes wait
+    return this.#send(chunks); // a separate method, so that `message` can be freed while its bytes are queued
   }
 
   prepare(message: unknown): () => Promise<void> {
@@ -464,7 +467,7 @@ class StreamComm implements Comm {
     return new CommClosed(this.peerAddress, `Link to "${this.peerAddress}" was ${what} by this side`);
   }
 
-  /** Ends the link with a reason, unless this side has ended it before. */
+  /** Aborts the connection with an error, unless it is already closed. Returns the error that closed it. */
   #fail(message: string, cause?: unknown): CommClosed {
     if (this.#ended === undefined) {
       this.#ended = new CommClosed(this.peerAddress, message, cause === undefined ? undefined : { cause });

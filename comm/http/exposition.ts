@@ -1,42 +1,42 @@
 /**
- * Prometheus' text format. Its clients for JavaScript read the environment and keep global registries; the
- * format itself is a few lines.
+ * Writes metrics in the Prometheus text format. The JavaScript client libraries are avoided because they read
+ * the environment and keep global registries, while the format itself takes only a few lines.
  *
  * @module
  */
 
-/** One number of a metric that has several. */
+/** One labelled value of a metric. */
 export interface Sample {
-  /** What tells it from the others, by the name of the label. */
+  /** Label values by label name. */
   readonly labels: Readonly<Record<string, string>>;
-  /** The number. */
+  /** The sample's value. */
   readonly value: number;
 }
 
-/** A metric, as it is now. */
+/** A metric with its current value. */
 export interface Metric {
   /** Name, such as `dask_scheduler_workers`. Counters end with `_total`. */
   readonly name: string;
-  /** Kind. */
+  /** Prometheus metric type. */
   readonly type: "gauge" | "counter";
-  /** What it is. */
+  /** Description, for the `# HELP` line. */
   readonly help: string;
-  /** A number, or several with labels. */
+  /** A single value, or several labelled samples. */
   readonly value: number | readonly Sample[];
 }
 
 /** Media type of the format. */
 export const EXPOSITION = "text/plain; version=0.0.4; charset=utf-8";
 
-/** Makes metrics whose names begin alike. */
+/** Creates metrics whose names share a prefix. */
 export interface MetricMaker {
-  /** A number that goes up and down. */
+  /** Creates a gauge: a value that can go up and down. */
   gauge(name: string, help: string, value: Metric["value"]): Metric;
-  /** A number that grows until the role ends. `name` is without `_total`. */
+  /** Creates a counter: a value that only grows. `_total` is appended to `name`. */
   counter(name: string, help: string, value: Metric["value"]): Metric;
 }
 
-/** Returns a maker of metrics that begin with `prefix`, such as `"dask_worker"`. */
+/** Returns a factory for metrics whose names start with `prefix`, such as `"dask_worker"`. */
 export function metricsWith(prefix: string): MetricMaker {
   return {
     gauge: (name, help, value) => ({ name: `${prefix}_${name}`, type: "gauge", help, value }),
@@ -44,12 +44,12 @@ export function metricsWith(prefix: string): MetricMaker {
   };
 }
 
-/** Returns numbers that one label tells apart. */
+/** Returns one sample per entry of `values`, with the entry's key as the value of `label`. */
 export function samplesBy(label: string, values: Readonly<Record<string, number>>): Sample[] {
   return Object.entries(values).map(([name, value]) => ({ labels: { [label]: name }, value }));
 }
 
-/** Writes metrics. `namespace`: with what their names begin in place of `dask`. */
+/** Formats metrics for Prometheus. `namespace` replaces the `dask` prefix of their names. */
 export function exposition(metrics: readonly Metric[], namespace = "dask"): string {
   const prefix = namespace === "" ? "" : `${namespace}_`;
   return metrics.map(({ name: ownName, type, help, value }) => {

@@ -1,5 +1,5 @@
 /**
- * Pages that are written by a role itself: plain tables, without scripts.
+ * Helpers for the server-rendered info pages: plain HTML tables without scripts.
  *
  * @module
  */
@@ -7,12 +7,12 @@
 import { type Content, Markup, markup } from "../../internal/markup.ts";
 import type { Routes } from "./http_side.ts";
 
-/** Returns a link; `parts` of the path are encoded. */
+/** Returns a link to `folder + name + end`, with `name` URL-encoded. */
 export function link(text: Content, folder: string, name: string, end = ".html"): Markup {
   return markup`<a href="${folder}${encodeURIComponent(name)}${end}">${text}</a>`;
 }
 
-/** Returns a table; without rows, a word that says so. */
+/** Returns an HTML table, or a placeholder sentence if there are no rows. */
 export function table(head: readonly string[], rows: readonly (readonly Content[])[]): Markup {
   if (rows.length === 0) return markup`<p>There are none.</p>`;
   const line = (cells: readonly Content[], tag: string) =>
@@ -22,9 +22,9 @@ export function table(head: readonly string[], rows: readonly (readonly Content[
 }
 
 /**
- * Returns a page.
+ * Returns a response with a complete HTML page.
  *
- * @param root Path from the page to the first one, such as `"../../"`.
+ * @param root Relative path from this page to the site root, such as `"../../"`.
  */
 export function htmlPage(title: string, root: string, content: Content, status = 200): Response {
   const page = markup`<!doctype html>
@@ -41,7 +41,7 @@ ${content}
   return new Response(page.text, { status, headers: { "content-type": "text/html; charset=utf-8" } });
 }
 
-/** The looks of the pages. */
+/** Serves the stylesheet of the info pages. */
 export const STYLE_ROUTE: Routes = {
   "/info.css": {
     access: "observe",

@@ -1,6 +1,7 @@
 /**
- * HTTP/1.1 on links of this package, so that those who look at a role are judged by the same code as those
- * who work with it. Only what browsers and scrapers need: requests with small bodies, one after the other.
+ * A minimal HTTP/1.1 server over this package's byte streams, so that HTTP clients pass the same certificate
+ * checks as all other peers. It supports only what browsers and scrapers need: sequential requests with small
+ * bodies.
  *
  * @module
  */
@@ -11,32 +12,32 @@ import type { ByteStream } from "../transport/byte_stream.ts";
 const HEAD_BYTES = 16_384;
 /** Maximum number of headers: `Headers` compares each new one with all others. */
 const HEADERS_MAX = 100;
-/** Maximum bytes of a body: some names of workers. */
+/** Maximum bytes of a request body; the largest bodies are lists of worker names. */
 const BODY_BYTES = 65_536;
-/** Milliseconds for a request, once it has begun. */
+/** Timeout in milliseconds for receiving a request, from its first byte. */
 const REQUEST_MS = 10_000;
 
-/** Milliseconds after which a link ends. */
+/** Timeouts after which a connection is dropped. */
 export interface HttpLimits {
-  /** Without a request. */
+  /** Milliseconds without a request. */
   readonly idleMs: number;
-  /** While its peer takes nothing. */
+  /** Milliseconds for which a write may block because the peer is not reading. */
   readonly stallMs: number;
 }
 
-/** A request that can be answered. */
+/** A parsed HTTP request. */
 export interface HttpRequest {
   /** `"GET"`, `"HEAD"` or `"POST"`. */
   readonly method: string;
   /** Path and query, without the host. */
   readonly target: string;
-  /** Headers. */
+  /** Request headers. */
   readonly headers: Headers;
   /** Body; empty if there is none. */
   readonly body: Uint8Array;
 }
 
-/** A request that is refused by its form; the link ends after the answer. */
+/** A malformed request. The connection is closed after the error response. */
 class BadRequest extends Error {
   readonly status: number;
 
@@ -48,20 +49,20 @@ class BadRequest extends Error {
 
 const NO_HTTP = "This is no request of HTTP/1 for a path";
 
-/** End of the headers. */
+/** Carriage return and line feed. */
 const [CR, LF] = [13, 10];
 
-/** Whether a byte is in no head. */
+/** Whether a byte is a control character that may not appear in a request head. */
 function isControl(byte: number): boolean {
   return byte < 32 && byte !== CR && byte !== LF && byte !== 9;
 }
 
-/** Reads bytes up to a mark, or a number of them. */
+/** Reads request heads and bodies from a byte stream. */
 class Reader {
   readonly #stream: ByteStream;
-  /** What came and is not read yet. */
+  /** Bytes received but not yet consumed. */
   #rest: Uint8Array = new Uint8Array();
-  /** What comes next, if somebody listens for the end already. */
+  /** The pending read that `watch` started, if any. */
   #ahead: Promise<Uint8Array | null> | undefined;
 
   constructor(stream: ByteStream) {
@@ -69,13 +70,13 @@ class Reader {
   }
 
   /**
-   * Calls `onEnd` if the peer leaves before the next request is read. What it sends until then is kept, as it
-   * may be that request; who sends more than fits into a head is not waited for either.
+   * Calls `onEnd` if the peer disconnects before the next request is read. Bytes that arrive meanwhile are
+   * buffered, because they may be that request. More than `HEAD_BYTES` of them count as a disconnect.
    */
   watch(onEnd: () => void): void {
     const next = this.#ahead ??= this.#stream.read();
     next.then((chunk) => {
-      if (this.#ahead !== next) return; // somebody reads
+      if (this.#ahead !== next) return; // `#read` has taken over this read
       if (chunk === null || this.#rest.length + chunk.length > HEAD_BYTES) return onEnd();
       this.#keep(chunk);
       this.#ahead = undefined;
@@ -83,7 +84,7 @@ class Reader {
     }, onEnd);
   }
 
-  /** Adds a copy: the chunk belongs to the stream. */
+  /** Appends a copy of `chunk` to the buffer, because the stream reuses the chunk's memory. */
   #keep(chunk: Uint8Array): void {
     const joined = new Uint8Array(this.#rest.length + chunk.length);
     joined.set(this.#rest);
@@ -97,17 +98,20 @@ class Reader {
     return next;
   }
 
-  /** Returns the head of the next request as text; undefined if the peer has ended. */
+  /**
+   * Returns the request line and headers of the next request; undefined if the peer closed the connection.
+   */
   async head(onBegin: () => void): Promise<string | undefined> {
     if (this.#rest.length > 0) onBegin();
     for (let looked = 0;;) {
       const end = endOfHead(this.#rest, looked);
       if (end >= 0) {
         const head = latin1(this.#rest.subarray(0, end));
-        this.#rest = this.#rest.subarray(end + 4); // many requests can come at once: nothing is copied
+        this.#rest = this.#rest.subarray(end + 4); // no copy, because many requests may be pipelined
         return head;
       }
-      // A peer that speaks another protocol waits for an answer, and never sends the end of a head.
+      // Fail early on binary data: a peer with another protocol would never send the blank line that ends a
+      // head.
       if (this.#rest.subarray(looked).some(isControl)) throw new BadRequest(400, NO_HTTP);
       looked = Math.max(this.#rest.length - 3, 0);
       if (this.#rest.length > HEAD_BYTES) throw new BadRequest(431, "The headers are too large");
@@ -136,8 +140,8 @@ class Reader {
 }
 
 /**
- * Answers requests on a link until it ends, and closes it. `answer` may throw only after its signal was
- * aborted, which happens as soon as the peer ends the link, or its own side of it.
+ * Serves HTTP requests on a stream until it ends, then closes it. `answer` may throw only after its signal is
+ * aborted, which happens as soon as the peer closes or half-closes the connection.
  */
 export async function serveHttp(
   stream: ByteStream,
@@ -183,7 +187,7 @@ export async function serveHttp(
     limit(stallMs);
     await stream.close();
   } catch {
-    // The link broke, which concerns nobody else.
+    // The connection broke; there is nobody to report that to.
   } finally {
     clearTimeout(timer);
     stream.abort();
@@ -212,10 +216,11 @@ function readHeaders(lines: readonly string[]): Headers {
   if (lines.length > HEADERS_MAX) throw new BadRequest(431, "There are too many headers");
   const headers = new Headers();
   for (const line of lines) {
-    // No blank before the colon, and no continued lines: proxies have been fooled by them.
+    // Reject whitespace before the colon and folded lines, which enable request smuggling through proxies.
     const [, name = "", value = ""] = /^([\w!#$%&'*+.^`|~-]+):([^\0\r\n]*)$/.exec(line) ?? [];
     if (name === "") throw new BadRequest(400, "A header can't be read");
-    // Patterns that look for blanks at the end try each of them, and so does `append` if it has to trim.
+    // Trim in linear time: a regular expression for trailing whitespace is quadratic, and so is `append`'s
+    // trim.
     headers.append(name, /[^ \t](?:.*[^ \t])?/.exec(value)?.[0] ?? "");
   }
   return headers;
@@ -233,7 +238,7 @@ async function writeResponse(
   const content = isStream || body === null ? undefined : new Uint8Array(await response.arrayBuffer());
   const lines = [`HTTP/1.1 ${status} ${REASONS[status] ?? "Answer"}`];
   for (const [name, value] of headers) lines.push(`${name}: ${value}`);
-  const isChunked = isStream && isOpen; // else the end of the link is that of the stream
+  const isChunked = isStream && isOpen; // otherwise closing the connection ends the body
   if (isChunked) lines.push("transfer-encoding: chunked");
   if (!isStream) lines.push(`content-length: ${content?.length ?? 0}`);
   lines.push(`connection: ${isOpen ? "keep-alive" : "close"}`, "", "");
@@ -276,7 +281,7 @@ const REASONS: Readonly<Record<number, string>> = {
   503: "Service Unavailable",
 };
 
-/** Index of the blank line in the first bytes; -1 if it is not there. `from`: where to begin. */
+/** Returns the index of the blank line that ends the head, searching from `from`; -1 if there is none. */
 function endOfHead(bytes: Uint8Array, from: number): number {
   const last = Math.min(bytes.length - 4, HEAD_BYTES);
   for (let at = from; at <= last; at++) {

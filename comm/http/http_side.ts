@@ -1,6 +1,6 @@
 /**
- * A port on which a role speaks HTTP. Peers are judged as those of all other links: with TLS they need a
- * certificate of the cluster's CA. Only ports for probes let strangers in.
+ * An HTTP listener of a role, with routing and access checks. As on all other connections, TLS clients need a
+ * certificate from the cluster's CA. Only the port for health probes accepts unauthenticated clients.
  *
  * @module
  */
@@ -25,64 +25,66 @@ import { RequestPacer } from "./pace.ts";
 
 const logger = getLogger("distributed.http");
 
-/** Maximum number of connections, in all and of one host. */
+/** Maximum number of connections, in total and per host. */
 const [CONNECTIONS, CONNECTIONS_PER_HOST] = [512, 128];
-/** Milliseconds without a request after which a link ends: of admitted peers, and of strangers. */
+/**
+ * Idle timeout of a connection in milliseconds: on ordinary ports, and on ports for unauthenticated clients.
+ */
 const [IDLE_MS, STRANGERS_IDLE_MS] = [60_000, 5000];
 
-/** A request with what its path says. */
+/** A request that matched a route. */
 export interface RoutedRequest extends HttpRequest {
-  /** What stands in the path for the `*` of the route, decoded; empty if it has none. */
+  /** The decoded part of the path that the route's `*` matched; empty if the route has no `*`. */
   readonly part: string;
-  /** What stands behind the `?` of the target. */
+  /** The parsed query string. */
   readonly query: URLSearchParams;
-  /** What the visitor may do; everything if there are no rules. */
+  /** The client's access level; `"administer"` if there are no authorization rules. */
   readonly access: ClientAccess;
 }
 
 /**
- * Maximum number of visitors of one host in their TLS handshake. Each costs some milliseconds; a hundred at a
- * time would keep the role from its work for as long. A browser opens six.
+ * Maximum number of concurrent TLS handshakes per host. Each costs a few milliseconds of CPU time, so a
+ * hundred at once would noticeably block the role. A browser opens six connections.
  */
 const HANDSHAKES_PER_HOST = 12;
 
-/** What a path answers. */
+/** The handler for a path, with its access rules. */
 export interface Route {
-  /** What the peer's certificate must allow, if there are rules. */
+  /** Access level that the client's certificate must grant, if there are authorization rules. */
   readonly access: ClientAccess;
   /** Method. HEAD is answered as GET. Default: GET. */
   readonly method?: "GET" | "POST" | "any";
-  /** Number of usual answers that take as long as this one. Default: 1. */
+  /** Cost for rate limiting, as a multiple of an ordinary request. Default: 1. */
   readonly cost?: number;
-  /** Answers. What it throws is told as the reason, with status 400. */
+  /** Handles the request. A thrown error becomes a response with status 400 and the error's message. */
   readonly answer: (request: RoutedRequest, signal: AbortSignal) => Response | Promise<Response>;
 }
 
 /**
- * Answers by path, without the prefix. One `*` in a path stands for anything; of several such paths the
- * longest counts.
+ * Routes by path, without the prefix. A path may contain one `*`, which matches anything; if several such
+ * paths match, the longest wins.
  */
 export type Routes = Readonly<Record<string, Route>>;
 
-/** Where to listen, and for which visitors. */
+/** Options of an HTTP listener: where it listens, and who may connect. */
 export interface HttpPlace {
-  /** Host and port, such as `":8787"` or `"0.0.0.0:8787"`. Plain text is asked for by `http://` in front. */
+  /** Host and port, such as `":8787"` or `"0.0.0.0:8787"`. The prefix `http://` requests unencrypted HTTP. */
   readonly address: string;
   /** Port if `address` has none. */
   readonly port: number;
-  /** What is shown, for messages. */
+  /** What the port serves, for error messages. */
   readonly what: "the dashboard" | "health";
-  /** Path before all others, such as `"dask"`. */
+  /** Prefix of all paths, such as `"dask"`. */
   readonly prefix?: string | undefined;
   /** Certificates and limits of the role. */
   readonly links: LinkOptions;
-  /** Names of this machine under which browsers may ask for plain text; `"*"`: any. */
+  /** Host names that are allowed in the `Host` header of unencrypted requests; `"*"` allows any. */
   readonly names?: readonly string[];
   /** Whether peers need no certificate. */
   readonly isForStrangers?: boolean;
 }
 
-/** A listening port. */
+/** An HTTP or HTTPS listener on one port. */
 export class HttpSide implements AsyncDisposable {
   readonly #routes: Routes;
   readonly #prefix: string;
@@ -104,10 +106,10 @@ export class HttpSide implements AsyncDisposable {
   }
 
   /**
-   * Begins to listen.
+   * Starts listening.
    *
-   * @throws {DistributedError} With code `PLAIN_TEXT`, if other machines could look in plain text that was
-   * not asked for.
+   * @throws {DistributedError} With code `PLAIN_TEXT`, if other machines could connect unencrypted without
+   * the user having requested that.
    */
   static async start(routes: Routes, place: HttpPlace): Promise<HttpSide> {
     const { address, links, isForStrangers = false } = place;
@@ -123,12 +125,12 @@ export class HttpSide implements AsyncDisposable {
     return side;
   }
 
-  /** Port. */
+  /** The bound port. */
   get port(): number {
     return parseAddress(this.#listener?.contactAddress ?? "tcp://").port ?? 0;
   }
 
-  /** URL of a page. `roleHost`: where the role is reached, for one that listens on all interfaces. */
+  /** Returns the URL of a page. `roleHost` is used as its host if the listener is bound to all interfaces. */
   urlOf(page: string, roleHost: string): string {
     const { contactAddress = "tcp://", listenAddress = "tcp://" } = this.#listener ?? {};
     const { scheme, host, port } = parseAddress(contactAddress);
@@ -148,7 +150,7 @@ export class HttpSide implements AsyncDisposable {
         stream.abort();
         return false;
       }
-      // A probe must get through, however many others hold links: the oldest one goes.
+      // Evict the oldest connection, so that a health probe gets through however many others are open.
       const [oldest] = ofHost.length >= CONNECTIONS_PER_HOST ? ofHost : this.#open.keys();
       oldest?.abort();
     }
@@ -157,15 +159,15 @@ export class HttpSide implements AsyncDisposable {
     const idleMs = this.#isForStrangers ? STRANGERS_IDLE_MS : IDLE_MS;
     const served = serveHttp(stream, answer, { stallMs, idleMs }).finally(() => this.#open.delete(stream));
     this.#open.set(stream, served);
-    return stream.tls !== undefined; // others have not proved anything
+    return stream.tls !== undefined; // only a host with a verified certificate counts as known
   }
 
   async #answer(request: HttpRequest, tls: TlsInfo | undefined, signal: AbortSignal): Promise<Response> {
     await this.#pace.turn(signal);
-    // What it waits for may come after this side has closed, or never.
+    // Stop waiting on abort, because the handler may finish after this listener has closed, or never.
     const response = await orAborted(this.#find(request, tls, signal), signal);
     const { headers } = response;
-    // Nothing of other hosts is loaded, no page is shown inside another one, and nothing is kept.
+    // Security headers: load nothing from other hosts, forbid framing, and disable caching.
     headers.set(
       "content-security-policy",
       "default-src 'none'; script-src 'self'; style-src 'self'; " +
@@ -181,8 +183,8 @@ export class HttpSide implements AsyncDisposable {
   async #find(request: HttpRequest, tls: TlsInfo | undefined, signal: AbortSignal): Promise<Response> {
     const { method, target, headers } = request;
     const host = headers.get("host") ?? "";
-    // A page of another site could get here by a name of its own that leads to this machine. With TLS, the
-    // browser compares the name with the certificate. Browsers always name a host; load balancers may not.
+    // Guard against DNS rebinding, where another site's name resolves to this machine. With TLS, the
+    // browser's certificate check does that. Browsers always send `Host`; load balancers may not.
     if (this.#isPlain && headers.has("host") && !this.#isOwnName(host)) return text(421, wrongName(host));
     if (isForeign(headers.get("origin"), host)) return text(403, "Pages of other sites may ask nothing");
     const [path = "", query = ""] = target.split("?", 2);
@@ -193,7 +195,8 @@ export class HttpSide implements AsyncDisposable {
     const { method: needed = "GET", cost = 1 } = route;
     const asked = method === "HEAD" ? "GET" : method;
     if (needed !== "any" && asked !== needed) return text(405, `Use ${needed}`);
-    // A page of another site can have a browser send anything else without asking first.
+    // Guard against CSRF: browsers send cross-site JSON only after a preflight request, but forms without
+    // one.
     if (needed === "POST" && mediaType(headers) !== "application/json") {
       return text(403, "Send application/json");
     }
@@ -225,13 +228,13 @@ export class HttpSide implements AsyncDisposable {
 
   #isOwnName(host: string): boolean {
     const name = host.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1").toLowerCase();
-    // No other site can have an address, or a name without a dot.
+    // An IP address or a name without a dot cannot belong to another site.
     if (isIP(name) !== 0 || /^[\w-]+$/.test(name)) return true;
     return this.#names.includes("*") || this.#names.includes(name) ||
       this.#names.includes(host.toLowerCase());
   }
 
-  /** Ends all connections. Idempotent. */
+  /** Stops listening, and closes all connections. Idempotent. */
   async close(): Promise<void> {
     await this.#listener?.close();
     this.#ended.abort();
@@ -245,18 +248,20 @@ export class HttpSide implements AsyncDisposable {
   }
 }
 
-/** Returns an answer of plain text. */
+/** Returns a plain-text response. */
 export function text(status: number, message: string): Response {
   return new Response(`${message}\n`, { status, headers: { "content-type": "text/plain; charset=utf-8" } });
 }
 
-/** Returns an answer of JSON. Large integers, which peers can send, are texts: readers would round them. */
+/**
+ * Returns a JSON response. BigInts, which peers can send, become strings, because parsers would round them.
+ */
 export function json(value: unknown): Response {
   const body = JSON.stringify(value, (_, part) => typeof part === "bigint" ? String(part) : part);
   return new Response(body, { headers: { "content-type": "application/json" } });
 }
 
-/** Returns the address of a comm for one of HTTP. */
+/** Converts an HTTP address to the `tcp://` or `tls://` address to listen on. */
 function commAddress({ address, port: defaultPort, what, links: { context } }: HttpPlace): string {
   const { scheme, host, port } = readHttpAddress(address);
   const isPlain = scheme === "http" || (scheme === undefined && context === undefined);
@@ -278,7 +283,7 @@ function wrongName(host: string): string {
     "setting distributed.scheduler.dashboard.bokeh-application.allow_websocket_origin";
 }
 
-/** Whether a page of another site asks. */
+/** Whether the `Origin` header shows a cross-origin request. */
 function isForeign(origin: string | null, host: string): boolean {
   return origin !== null && !(URL.canParse(origin) && new URL(origin).host === host);
 }

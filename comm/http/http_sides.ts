@@ -1,6 +1,6 @@
 /**
- * What a role shows by HTTP: a dashboard for those who have a certificate, and health for probes, which have
- * none. Each has a port of its own, and is off unless asked for.
+ * The HTTP services of a role: a dashboard for clients with a certificate, and a health endpoint for probes
+ * without one. Each has its own port, and is off by default.
  *
  * @module
  */
@@ -13,27 +13,27 @@ import { HttpSide, type Route, type Routes, text } from "./http_side.ts";
 import type { HttpOptions } from "./options.ts";
 import { TokenFile } from "./token_file.ts";
 
-/** Dask's list of hosts under which browsers may reach the dashboard. */
+/** Dask's setting for the host names under which browsers may reach the dashboard. */
 const HOSTS = "distributed.scheduler.dashboard.bokeh-application.allow_websocket_origin";
 
 /** Default port for probes. */
 const PROBE_PORT = 8080;
 
-/** What a role is, for its HTTP sides. */
+/** What the HTTP services need from their role. */
 export interface ShownRole {
   /** Certificates and limits of the role. */
   readonly links: LinkOptions;
   /** Configuration. */
   readonly config: Config;
-  /** Where the dashboard listens if the options don't say it; the host is empty for all interfaces. */
+  /** Default host and port of the dashboard; an empty host means all interfaces. */
   readonly place: readonly [host: string, port: number];
-  /** Answers by path. Probes get those of `/health`, `/health/ready` and `/metrics`. */
+  /** Routes by path. The probe port serves only `/health`, `/health/ready` and `/metrics`. */
   readonly routes: Routes;
-  /** Returns what people are told in place of the dashboard's URL. Default: the URL itself. */
+  /** Rewrites the dashboard's URL for display to users. Default: the URL is shown unchanged. */
   readonly linkOf?: ((url: string) => string) | undefined;
 }
 
-/** The HTTP sides of a role. */
+/** The dashboard listener and the probe listener of a role. */
 export class HttpSides implements AsyncDisposable {
   readonly #dashboard: HttpSide | undefined;
   readonly #probes: HttpSide | undefined;
@@ -51,10 +51,10 @@ export class HttpSides implements AsyncDisposable {
   }
 
   /**
-   * Begins to listen where the options say; nowhere by default.
+   * Starts the listeners that the options enable; none by default.
    *
-   * @throws {DistributedError} With code `PLAIN_TEXT`, if other machines could look in plain text that was
-   * not asked for; with code `PROBE_TOKEN`, if the token can't be used.
+   * @throws {DistributedError} With code `PLAIN_TEXT`, if other machines could connect unencrypted without
+   * the user having requested that; with code `PROBE_TOKEN`, if the token file is invalid.
    */
   static async start(
     { dashboardAddress, dashboard = dashboardAddress !== undefined, dashboardPrefix: prefix, ...options }:
@@ -89,25 +89,25 @@ export class HttpSides implements AsyncDisposable {
     return new HttpSides(page, probes, linkOf);
   }
 
-  /** Ports by the names that Dask has for services. */
+  /** Ports by Dask's service names. */
   get services(): Readonly<Record<string, number>> {
     return this.#dashboard === undefined ? {} : { dashboard: this.#dashboard.port };
   }
 
-  /** URL of the dashboard; undefined if there is none. `host`: where the role is reached. */
+  /** Returns the dashboard's URL; undefined if there is no dashboard. `host` is the role's contact host. */
   dashboardLink(host: string): string | undefined {
     const url = this.#dashboard?.urlOf("status", host);
     return url === undefined ? undefined : this.#linkOf?.(url) ?? url;
   }
 
-  /** Logs where they are, as Dask does. `host`: where the role is reached. */
+  /** Logs the URLs of the services, as Dask does. `host` is the role's contact host. */
   announce(logger: Logger, host: string): void {
     const [dashboard, health] = [this.dashboardLink(host), this.#probes?.urlOf("health", host)];
     if (dashboard !== undefined) logger.info(`  dashboard at:  ${dashboard.padStart(25)}`);
     if (health !== undefined) logger.info(`     health at:  ${health.padStart(25)}`);
   }
 
-  /** Ends all connections. Idempotent. */
+  /** Closes both listeners and their connections. Idempotent. */
   async close(): Promise<void> {
     await Promise.all([this.#dashboard?.close(), this.#probes?.close()]);
   }
@@ -118,14 +118,14 @@ export class HttpSides implements AsyncDisposable {
   }
 }
 
-/** Hosts under which browsers may ask; none unless they were set. */
+/** Returns the configured host names under which browsers may reach the dashboard; none by default. */
 function hostsFrom(config: Config): readonly string[] {
   const hosts = config.isGiven(HOSTS) ? config.get(HOSTS) ?? [] : [];
   if (Array.isArray(hosts) && hosts.every((name) => typeof name === "string")) return hosts;
   throw new ConfigError(`"${HOSTS}" must be a list of hosts (${config.origin(HOSTS)})`);
 }
 
-/** Health for everybody, metrics for who has the token, and a closed door for the rest. */
+/** Returns the routes of the probe port: health is public, metrics need the token, and all else gets 401. */
 function probeRoutes(routes: Routes, token: TokenFile | undefined): Routes {
   const open = Object.entries(routes).filter(([path]) => path === "/health" || path === "/health/ready");
   const closed = () => {
@@ -148,7 +148,7 @@ function probeRoutes(routes: Routes, token: TokenFile | undefined): Routes {
   };
 }
 
-/** The answers for probes. `whyNotReady`: undefined if the role is ready. */
+/** Returns the liveness and readiness routes. `whyNotReady` returns undefined if the role is ready. */
 export function healthRoutes(whyNotReady: () => string | undefined): Routes {
   return {
     "/health": { access: "observe", answer: () => text(200, "ok") },

@@ -1,5 +1,5 @@
 /**
- * Options for what a role shows by HTTP.
+ * Options for a role's HTTP services: the dashboard and the health probes.
  *
  * @module
  */
@@ -9,33 +9,34 @@ import { messageOf, wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN, PATH, text } from "../../internal/options/kinds.ts";
 import type { Kinds } from "../../internal/options/options.ts";
 
-/** What a scheduler or a worker shows by HTTP; nothing by default. */
+/** HTTP services of a scheduler or worker. All are off by default. */
 export interface HttpOptions {
-  /** Whether there is a dashboard, with health and metrics for monitors. Default: false. */
+  /** Whether to serve a dashboard, including health and metrics endpoints. Default: false. */
   dashboard?: boolean;
   /**
-   * Host and port of the dashboard, such as `":8787"`. With TLS, its visitors need a certificate of the
-   * cluster's CA; without, it is for this machine, unless this begins with `http://`. Default: port 8787 of
-   * the scheduler's host; for workers any port.
+   * Host and port of the dashboard, such as `":8787"`. With TLS, visitors need a certificate from the
+   * cluster's CA. Without TLS, only this machine can connect, unless the address starts with `http://`.
+   * Default: port 8787 on the scheduler's host; a free port for workers.
    */
   dashboardAddress?: string;
-  /** Path before those of the dashboard, such as `"dask"`. Default: none. */
+  /** Prefix of the dashboard's paths, such as `"dask"`. Default: none. */
   dashboardPrefix?: string;
   /**
-   * Host and port for probes of health, such as `":8080"`, which need no certificate: anybody who reaches the
-   * port learns at `/health` that the role lives, and at `/health/ready` whether it is ready, but nothing
-   * else. With certificates it is HTTPS. Without, or with `http://127.0.0.1:8080`, it is for this machine.
-   * Default: none.
+   * Host and port for health probes, such as `":8080"`. Probes need no certificate: anybody who can reach the
+   * port can query `/health` (liveness) and `/health/ready` (readiness), but nothing else. If the role has
+   * certificates, the port uses HTTPS. Without them, or with `http://127.0.0.1:8080`, only this machine can
+   * connect. Default: none.
    */
   probeAddress?: string;
   /**
-   * File with a text that lets a monitor read `/metrics` at `probeAddress`, sent as `Authorization: Bearer`.
-   * It is read again when it changes. Default: `/metrics` is not served at that address.
+   * File with a token that lets a monitoring system read `/metrics` at `probeAddress`, by sending it as
+   * `Authorization: Bearer`. Changes to the file take effect without a restart. Default: `/metrics` is not
+   * served at that address.
    */
   probeTokenFile?: string;
 }
 
-/** What {@linkcode HttpOptions} must be. */
+/** Validators for {@linkcode HttpOptions}. */
 export const HTTP_OPTIONS: Kinds<HttpOptions> = {
   dashboard: BOOLEAN,
   dashboardAddress: text(1, 1000),
@@ -44,12 +45,12 @@ export const HTTP_OPTIONS: Kinds<HttpOptions> = {
   probeTokenFile: PATH,
 };
 
-/** Whether anything is shown. */
+/** Whether the options enable any HTTP service. */
 export function asksForHttp({ dashboardAddress, dashboard, probeAddress }: HttpOptions): boolean {
   return (dashboard ?? dashboardAddress !== undefined) || probeAddress !== undefined;
 }
 
-/** Where something is shown. */
+/** A parsed HTTP listen address. */
 export interface HttpAddress {
   /** Scheme, if the address has one. */
   readonly scheme: "http" | "https" | undefined;
@@ -60,9 +61,9 @@ export interface HttpAddress {
 }
 
 /**
- * Reads an address such as `":8787"`, `"8787"` or `"http://0.0.0.0:8787"`.
+ * Parses an address such as `":8787"`, `"8787"` or `"http://0.0.0.0:8787"`.
  *
- * @throws {TypeError} If it can't be read.
+ * @throws {TypeError} If the address is invalid.
  */
 export function readHttpAddress(address: string): HttpAddress {
   const [, scheme, rest = ""] = /^(?:(https?):\/\/)?(.*?)\/*$/.exec(address) ?? [];
@@ -80,9 +81,9 @@ export function readHttpAddress(address: string): HttpAddress {
 }
 
 /**
- * Checks that addresses can be read, and no option is of no use.
+ * Validates the HTTP options.
  *
- * @throws {TypeError} If one can't be read, or needs another one.
+ * @throws {TypeError} If an address is invalid, or an option is given without another one that it depends on.
  */
 export function checkHttpOptions(options: HttpOptions): void {
   const { dashboard, dashboardAddress, dashboardPrefix, probeAddress, probeTokenFile } = options;

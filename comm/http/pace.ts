@@ -1,21 +1,20 @@
 /**
- * How fast requests are answered. The role has other work, and who asks without a pause waits, not the
- * cluster.
+ * Rate-limits HTTP requests, so that a client that floods a role slows only itself, and not the cluster.
  *
  * @module
  */
 
 import type { Clock } from "../../internal/async/clock.ts";
 
-/** Answers per second in the long run; each takes about a tenth of a millisecond, or more. */
+/** Sustained requests per second; each takes at least about 0.1 ms of CPU time. */
 const PER_SECOND = 200;
-/** Answers that can be given at once: a browser asks for some things together. */
+/** Number of requests allowed in a burst, because a browser loads several resources at once. */
 const BURST = 50;
 
-/** Has requests wait for their turn. */
+/** Delays requests that exceed the rate limit. */
 export class RequestPacer {
   readonly #clock: Clock;
-  /** When the next answer is due, if all have their time. */
+  /** Time (ms) at which the most recent request may be served under the rate limit. */
   #dueAt = -Infinity;
 
   constructor(clock: Clock) {
@@ -23,9 +22,9 @@ export class RequestPacer {
   }
 
   /**
-   * Resolves when a request may be answered; rejects if `signal` is aborted before.
+   * Resolves when a request may be served; rejects if `signal` is aborted first.
    *
-   * @param cost Number of usual answers that take as long as this one.
+   * @param cost Cost of the request, as a multiple of an ordinary one.
    */
   async turn(signal: AbortSignal, cost = 1): Promise<void> {
     const now = this.#clock.now();

@@ -1,6 +1,6 @@
 /**
- * Metrics that all roles have: their process, how late its main thread is, and their certificates. Those of
- * the process are named as Prometheus' own clients name them.
+ * Prometheus metrics that all roles have: process statistics, event-loop lag, and certificates. The process
+ * metrics have the same names as in Prometheus' own client libraries.
  *
  * @module
  */
@@ -14,7 +14,7 @@ import { samplesBy } from "./exposition.ts";
 /** Milliseconds between two ticks. */
 const TICK_MS = 100;
 
-/** Looks how late the main thread is, as `tick_duration` of Dask. */
+/** Measures event-loop lag with a periodic timer, like Dask's `tick_duration`. */
 export class Ticks implements Disposable {
   readonly #clock: Clock;
   readonly #stop: () => void;
@@ -22,7 +22,7 @@ export class Ticks implements Disposable {
   #count = 0;
   #longest = 0;
 
-  /** Begins to look. */
+  /** Starts the timer. */
   constructor(clock: Clock) {
     this.#clock = clock;
     this.#last = clock.now();
@@ -34,7 +34,7 @@ export class Ticks implements Disposable {
     });
   }
 
-  /** Returns the metrics, and begins the longest tick anew. */
+  /** Returns the metrics, and resets the maximum tick duration. */
   metrics({ gauge, counter }: MetricMaker): Metric[] {
     const longest = Math.max(this.#longest, this.#clock.now() - this.#last) / 1000;
     this.#longest = 0;
@@ -49,7 +49,7 @@ export class Ticks implements Disposable {
     ];
   }
 
-  /** Looks no more. */
+  /** Stops the timer. */
   [Symbol.dispose](): void {
     this.#stop();
   }

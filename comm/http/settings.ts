@@ -1,5 +1,5 @@
 /**
- * Settings of what is served by HTTP.
+ * Reads the setting for the prefix of Prometheus metric names.
  *
  * @module
  */
@@ -10,9 +10,9 @@ import { ConfigError } from "../../runtime/config/errors.ts";
 const NAMESPACE = "distributed.dashboard.prometheus.namespace";
 
 /**
- * Returns with what the names of metrics begin in place of `dask`; empty for nothing.
+ * Returns the prefix that replaces `dask` in metric names; empty for no prefix.
  *
- * @throws {ConfigError} If Prometheus would not take it.
+ * @throws {ConfigError} If the prefix is not valid in a Prometheus metric name.
  */
 export function metricsNamespace(config: Config): string {
   const namespace = config.get(NAMESPACE) ?? "";

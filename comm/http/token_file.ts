@@ -1,6 +1,6 @@
 /**
- * The text that lets a monitor without a certificate read metrics. It is in a file, because what is on a
- * command line can be read by others on the machine.
+ * The bearer token that lets a monitoring system read metrics without a certificate. It is kept in a file,
+ * because other users of the machine can see command lines.
  *
  * @module
  */
@@ -12,12 +12,12 @@ import { runtime } from "../../internal/runtime.ts";
 
 const logger = getLogger("distributed.http");
 
-/** Characters of a token, at least: what is shorter can be guessed. */
+/** Minimum length of a token in characters; a shorter one could be guessed. */
 const LENGTH_MIN = 16;
-/** Milliseconds for which what was read counts. */
+/** Milliseconds for which the token is cached before the file is read again. */
 const FRESH_MS = 5000;
 
-/** A token that is read again from time to time. */
+/** A bearer token that is periodically reloaded from its file. */
 export class TokenFile {
   readonly #path: string;
   #token: Uint8Array | undefined;
@@ -29,9 +29,9 @@ export class TokenFile {
   }
 
   /**
-   * Reads the file.
+   * Reads the token file.
    *
-   * @throws {DistributedError} With code `PROBE_TOKEN`, if it can't be read, or its text is too short.
+   * @throws {DistributedError} With code `PROBE_TOKEN`, if the file can't be read, or the token is too short.
    */
   static async open(path: string): Promise<TokenFile> {
     const file = new TokenFile(path);
@@ -40,13 +40,13 @@ export class TokenFile {
     return file;
   }
 
-  /** Whether `authorization`, a header, has the token. */
+  /** Whether an `Authorization` header contains the token. */
   async accepts(authorization: string | null): Promise<boolean> {
     const [, given] = /^Bearer +([!-~]+)$/i.exec(authorization ?? "") ?? [];
     if (given === undefined) return false;
     if (performance.now() - this.#readAt > FRESH_MS) await (this.#reading ??= this.#read());
     if (this.#token === undefined) return false;
-    // Equally long digests, so that the time tells nothing about the token.
+    // Compare digests, which have equal length, so that timing reveals nothing about the token.
     const [left, right] = await Promise.all([digest(new TextEncoder().encode(given)), digest(this.#token)]);
     return timingSafeEqual(left, right);
   }
@@ -56,7 +56,7 @@ export class TokenFile {
       this.#token = await tokenIn(this.#path);
     } catch (error) {
       if (this.#token !== undefined) logger.warning(`Monitors can't read metrics now: ${messageOf(error)}`);
-      this.#token = undefined; // removing the file takes the right to read away
+      this.#token = undefined; // deleting the file revokes access
     }
     this.#readAt = performance.now();
     this.#reading = undefined;

@@ -1,12 +1,12 @@
 /**
- * A stream of messages, with many messages per write. Source: `distributed/batched.py`. Dask waits some
- * milliseconds between writes. Here a batch is sent at the end of the turn of the event loop, and messages
- * that arrive while it is written form the next batch.
+ * Sends a stream's messages in batches. Source: `distributed/batched.py`. Dask waits a few milliseconds
+ * between writes. Here a batch is sent at the end of the event-loop turn, and messages that are queued during
+ * the write form the next batch.
  *
- * Each batch wakes the peer, which costs it as much as a dozen messages. So those that nobody waits for, such
- * as the release of a key, wait a little for others to go with.
+ * Each batch wakes the peer, which costs it as much as handling a dozen messages. Messages that are not
+ * urgent, such as the release of a key, therefore linger briefly so that they can share a batch.
  *
- * While a peer is slow, messages wait in encoded form, so that their bytes can be counted.
+ * While a peer is slow, messages are queued in encoded form, so that their bytes can be counted.
  *
  * @module
  */
@@ -24,55 +24,54 @@ import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 
 const logger = getLogger("distributed.comm");
 
-/** Maximum number of waiting messages, and of waiting bytes. A peer with more does not read. */
+/** Default limits on queued messages and queued bytes. A peer that exceeds them has stopped reading. */
 const QUEUED_MAX = 1 << 24;
 const QUEUED_BYTES_MAX = 2 ** 30;
 /**
- * Number of messages that wait unencoded while a batch is written; this many are encoded as the next batch.
+ * Number of queued messages at which they are encoded as a batch, even while another batch is being written.
  */
 const BATCH_MESSAGES = 256;
-/** Maximum milliseconds that patient messages wait for others. Most free what nobody wants any more. */
+/** Maximum milliseconds that non-urgent messages linger before they are sent. Most of them release keys. */
 export const PATIENCE_MS = 25;
-/** The same for messages that others follow soon. In Dask all messages wait: 2 to 10 ms, by the role. */
+/** Maximum linger in ms for messages sent with `mayWait`. In Dask all messages wait 2 to 10 ms. */
 const SOON_MS = 5;
-/** Maximum number of messages in one batch, so that a receiver can do something else in between. */
+/** Maximum number of messages in one batch, so that the receiver can do other work between batches. */
 const MOST_TOGETHER = 2000;
 
-/** Tells which messages can wait for others. */
+/** Decides which messages may linger in order to share a batch with later ones. */
 export interface Patience<Message> {
-  /** Ends the wait. */
+  /** Provides the linger timer. */
   readonly clock: Pick<Clock, "timer">;
-  /** Whether a message can wait. After one that can't, it is not asked for the rest of the batch. */
+  /** Whether a message may linger. After an urgent message, this is not called for the rest of the batch. */
   readonly isPatient: (message: Message) => boolean;
 }
 
 /** Options of a {@linkcode BatchedSend}. */
 export interface BatchedSendOptions<Message = unknown> {
   /**
-   * Maximum number of messages that wait unencoded; with one more the comm is aborted. Only links within a
-   * process keep many messages unencoded. Default: 2^24.
+   * Maximum number of queued unencoded messages; one more aborts the comm. Only in-process comms keep many
+   * messages unencoded. Default: 2^24.
    */
   readonly maxQueued?: number | undefined;
-  /**
-   * Maximum bytes that wait behind the batch that is being sent; with more the comm is aborted. Default:
-   * 2^30.
-   */
+  /** Maximum bytes queued behind the batch that is being sent; more abort the comm. Default: 2^30. */
   readonly maxQueuedBytes?: number | undefined;
   /**
-   * Counts the waiting bytes of several streams, and drops this stream if they are too many. Replaces
+   * Tracks the queued bytes of several streams, and drops this stream if a limit is exceeded. Replaces
    * `maxQueuedBytes`.
    */
   readonly backlogs?: Backlogs | undefined;
   /**
-   * Returns what is sent in place of a message that the peer does not take: smaller ones, or nothing. The
-   * other messages are sent. Default: the comm is aborted.
+   * Returns replacements for a message that is too large or cannot be encoded: smaller messages, or none. The
+   * rest of the batch is still sent. Default: the comm is aborted.
    */
   readonly replace?: ((message: Message, error: Error) => readonly Message[]) | undefined;
-  /** Returns the parts of a message, if each is to be written by itself. Default: none has parts. */
+  /**
+   * Splits a message into parts that are written separately; undefined keeps it whole. Default: no splitting.
+   */
   readonly partsOf?: ((message: Message) => readonly Message[] | undefined) | undefined;
-  /** Which messages can wait for others. Default: none. */
+  /** Which messages may linger. Default: none. */
   readonly patience?: Patience<Message> | undefined;
-  /** The comm was aborted because a batch could not be sent. Called once. Must not throw. */
+  /** Called once if a batch could not be sent and the comm was aborted. Must not throw. */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
 
@@ -90,17 +89,17 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
   readonly #onError: ((error: unknown) => void) | undefined;
   #queue: Message[] = [];
   #scheduled = false;
-  /** Milliseconds that the queue can wait for others, as its least patient message can. */
+  /** Milliseconds that the queue may linger: the minimum over its messages. */
   #wait = PATIENCE_MS;
-  /** Stops the timer that ends the wait. It runs on when they are sent earlier, as more may follow. */
+  /** Cancels the linger timer. An early flush leaves the timer running, because more messages may follow. */
   #cancelTimer: (() => void) | undefined = undefined;
-  /** Milliseconds for which it was set. */
+  /** Duration of the running linger timer, in milliseconds. */
   #timed = 0;
   /** Bytes of each batch that is being written, in order. */
   #writing: number[] = [];
-  /** Sum of them without the first. */
+  /** Total bytes of the batches in `#writing`, except the first. */
   #behind = 0;
-  /** Resolved when no message waits or is written. */
+  /** Resolves when no message is queued or being written. */
   #idle: PromiseWithResolvers<void> | undefined = undefined;
   #failure: unknown = undefined;
   #failed = false;
@@ -119,12 +118,12 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
     this.#onError = options.onError;
   }
 
-  /** Whether the stream has ended, so that nothing can be sent. */
+  /** Whether the stream is closed or has failed. */
   get closed(): boolean {
     return this.#failed || this.#closing !== undefined || this.comm.closed;
   }
 
-  /** Number of messages that wait unencoded. */
+  /** Number of queued messages that are not encoded yet. */
   get queuedMessages(): number {
     return this.#queue.length;
   }
@@ -140,12 +139,12 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Sends `message` with this turn's batch. The caller must not change it afterwards.
+   * Queues `message` for the batch of this event-loop turn. The caller must not modify it afterwards.
    *
-   * @param mayWait Whether it can wait for others that follow soon, though it is of no patient kind.
-   *
-   * @throws {CommClosed} If the stream has ended, or the backlog is too large. Messages that were sent
-   * shortly before can be lost, too.
+   * @param mayWait Whether the message may linger up to 5 ms because more will follow, even if its operation
+   * is normally urgent.
+   * @throws {CommClosed} If the stream is closed, or the backlog is too large. Messages that were sent
+   * shortly before may be lost too.
    */
   send(message: Message, mayWait = false): void { // hot: per message
     if (this.closed) throw this.#closedError();
@@ -161,7 +160,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
     queueMicrotask(this.#flush);
   }
 
-  /** Sends at once what waits for other messages. */
+  /** Sends lingering messages without further delay. */
   hurry(): void {
     if (this.#writing.length === 0) this.#flush();
     else this.#wait = 0;
@@ -211,7 +210,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
     }
   }
 
-  /** Writes the parts of messages one by one, and the messages between them together. */
+  /** Writes the parts of each split message separately, and the messages in between as batches. */
   #writeApart(messages: readonly Message[]): Promise<unknown> { // hot: per batch
     const writes: Promise<unknown>[] = [];
     let from = 0;
@@ -227,7 +226,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
     return Promise.all(writes);
   }
 
-  /** Writes messages together, or in parts if the peer does not take them at once. */
+  /** Writes messages as one batch, or as several if they exceed the peer's limits. */
   #write(messages: readonly Message[]): Promise<unknown> { // hot: per batch
     if (messages.length > MOST_TOGETHER) return this.#writeParts(messages, MOST_TOGETHER);
     try {
@@ -291,7 +290,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
     });
   }
 
-  /** Ends the stream at once because its peer does not read, and logs that. */
+  /** Aborts the stream because its peer is not reading, and logs a warning. */
   drop(reason: string): CommClosed {
     const { peerAddress } = this.comm;
     const error = new CommClosed(peerAddress, `Stream to "${peerAddress}" dropped: ${reason}`);
@@ -301,11 +300,11 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Writes waiting messages, then closes the comm. Idempotent. Does not reject: a failed write is reported to
+   * Flushes queued messages, then closes the comm. Idempotent. Never rejects: a failed write is reported to
    * `onError`.
    *
-   * @param signal Aborts the comm instead of waiting longer; a peer that does not read could delay the end
-   * for ever.
+   * @param signal Aborts the comm instead of waiting longer, because a peer that does not read could block
+   * the flush forever.
    */
   close(signal?: AbortSignal): Promise<void> {
     this.#closing ??= this.#close();
@@ -333,7 +332,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
     await this.comm.close();
   }
 
-  /** Ends the stream at once; waiting messages are lost. Idempotent. */
+  /** Aborts the stream; queued messages are lost. Idempotent. */
   abort(): void {
     if (!this.#failed) {
       const { peerAddress } = this.comm;

@@ -1,5 +1,5 @@
 /**
- * Why a stream ended: the link broke, or a peer did something wrong.
+ * Classifies why a stream ended: a lost connection, or an invalid message from the peer.
  *
  * @module
  */
@@ -9,15 +9,15 @@ import { FrameError } from "../../protocol/framing/frames.ts";
 import { MsgpackError } from "../../protocol/framing/message.ts";
 import { TlsRefusedError } from "../../security/verdict.ts";
 
-/** Returns what was wrong with the message that ended a stream; undefined if none did. */
+/** Returns the framing or decoding error that ended a stream; undefined if it ended for another reason. */
 export function faultOf(error: unknown): Error | undefined {
   const cause = error instanceof CommClosed ? error.cause : error;
   return cause instanceof FrameError || cause instanceof MsgpackError ? cause : undefined;
 }
 
 /**
- * Whether the link broke: neither end wanted that, no message was wrong, and both certificates are still
- * trusted. Then another link may do.
+ * Whether the connection was merely lost, so that reconnecting may help: no message was invalid, and neither
+ * side refused the other's certificate.
  */
 export function isBreak(error: unknown): boolean {
   if (!(error instanceof CommClosed) || error instanceof CommAuthError) return false;

@@ -1,6 +1,6 @@
 /**
- * Requests and replies over one comm: a map with an `op`, then any value back. Source: `send_recv` in
- * `distributed/core.py`.
+ * The calling side of RPC over one comm: sends a map with an `op`, and reads the reply, which can be any
+ * value. Source: `send_recv` in `distributed/core.py`.
  *
  * @module
  */
@@ -17,20 +17,20 @@ import { decodeError, type RemoteErrorInfo } from "../../protocol/values/remote_
 import type { Comm } from "../core/comm.ts";
 import { RpcError } from "./errors.ts";
 
-/** Takes a part of an answer. The next one is read when it has settled. */
+/** Receives one part of a multi-part reply. The next part is read only after the returned promise settles. */
 export type OnPart<Reply> = (part: Reply) => void | Promise<void>;
 
 /**
  * Sends a request, and waits for the reply. A comm carries one request at a time. If the request turns the
  * comm into a stream, the reply is the stream's first message.
  *
- * @param operation The operation's row in the table of the called role.
+ * @param operation The operation's entry in the operation table of the called role.
  * @param signal Cancels the request. The comm is aborted, because its next message would be the reply to the
  * cancelled request.
  * @returns The reply. `status: "error"` is an ordinary reply that the caller has to check.
- * @throws {RpcError} If the handler at the other end failed.
- * @throws {MessageError} If the answer is not a valid reply to this operation.
- * @throws {CommClosed} If the link ended.
+ * @throws {RpcError} If the peer's handler failed.
+ * @throws {MessageError} If the reply is not valid for this operation.
+ * @throws {CommClosed} If the connection closed.
  */
 export async function call<Request, Reply>(
   comm: Comm,
@@ -41,7 +41,9 @@ export async function call<Request, Reply>(
   return await callWith(comm, operation, request, signal, () => comm.read());
 }
 
-/** Same as {@linkcode call}, with a read that has already begun; for `pool.ts`. */
+/**
+ * Like {@linkcode call}, but gets the reply from `read`, because a pooled comm already has a pending read.
+ */
 export function callWith<Request, Reply>(
   comm: Comm,
   operation: Operation<Request, Reply>,
@@ -113,7 +115,7 @@ function remoteError(comm: Comm, op: string, reply: RawMessage): RpcError {
   return new RpcError(comm.peerAddress, op, remoteErrorOf(reply));
 }
 
-/** Returns the error of an error reply; uses its text if the error itself can't be decoded. */
+/** Decodes the error in an error reply; falls back to `exception_text` if that fails. */
 function remoteErrorOf(reply: RawMessage): RemoteErrorInfo {
   const text = reply["exception_text"];
   try {

@@ -1,5 +1,5 @@
 /**
- * The links that a pool is opening, by peer.
+ * Tracks a connection pool's dials in progress, by peer.
  *
  * @module
  */
@@ -7,42 +7,45 @@
 import type { Clock } from "../../internal/async/clock.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
 
-/** Milliseconds without a new link after which the dials to a peer only wait: they hold nothing else up. */
+/**
+ * Milliseconds without a success after which the dials to a peer count as hung, and stop limiting other
+ * dials.
+ */
 export const HANGS_MS = 1000;
 
-/** A dial that is under way. */
+/** A dial in progress. */
 export interface Dial {
   /** Aborted by {@linkcode Dials.abort}. */
   readonly signal: AbortSignal;
-  /** Notes that it has brought a link. */
+  /** Records that the dial produced a connection. */
   succeeded(): void;
-  /** Notes that it is over, with or without a link. */
+  /** Records that the dial has finished, successfully or not. */
   end(): void;
 }
 
-/** The dials to one peer, and when the first began or the last succeeded, in milliseconds. */
+/** The dials to one peer, and the time (ms) at which the first one started or the last one succeeded. */
 interface ToPeer {
   readonly controllers: Set<AbortController>;
   movedAt: number;
 }
 
-/** The dials of one pool. */
+/** The dials in progress of one pool. */
 export class Dials {
   readonly #clock: Pick<Clock, "now">;
   readonly #peers = new Map<Address, ToPeer>();
-  /** For each dial, a promise of its end. */
+  /** One promise per dial, which resolves when the dial finishes. */
   readonly #ends = new Set<Promise<void>>();
 
   constructor(clock: Pick<Clock, "now">) {
     this.#clock = clock;
   }
 
-  /** Number of dials that are under way. */
+  /** Number of dials in progress. */
   get size(): number {
     return this.#ends.size;
   }
 
-  /** Notes a new dial. */
+  /** Registers a new dial. */
   begin(address: Address): Dial {
     const controller = new AbortController();
     const peer = this.#peers.get(address) ?? { controllers: new Set(), movedAt: this.#clock.now() };
@@ -62,7 +65,7 @@ export class Dials {
     };
   }
 
-  /** Resolves when the dials that are under way have ended. */
+  /** Resolves when all current dials have finished. */
   async ended(): Promise<void> {
     await Promise.all(this.#ends);
   }
@@ -72,7 +75,10 @@ export class Dials {
     for (const controller of this.#peers.get(address)?.controllers ?? []) controller.abort(reason);
   }
 
-  /** Counts the dials to a peer, and those to others that do not hang. It stops when there are `enough`. */
+  /**
+   * Counts the dials to `address`, plus the dials to other peers that are not hung. Stops counting at
+   * `enough`.
+   */
   beside(address: Address, enough: number): number {
     if (this.#peers.size === 0) return 0;
     const since = this.#clock.now() - HANGS_MS;

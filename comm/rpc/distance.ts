@@ -1,18 +1,21 @@
 /**
- * How far a client is from its cluster. From far away, round trips cost more than anything else
- * (`docs/decisions/0118-distant-clients.md`).
+ * Estimates the network latency between a client and its cluster. At high latency, round trips dominate all
+ * other costs, so the client uses more connections.
  *
  * @module
  */
 
-/** Milliseconds of a round trip from which on a peer is far. A first request nearby takes half of that. */
+/**
+ * Round-trip time in ms at which a peer counts as distant. A first request on a local network takes about 5
+ * ms.
+ */
 const FAR_MS = 10;
 
-/** The shortest round trip to a peer so far: longer ones also had work or waiting in them. */
+/** Tracks the minimum round-trip time to a peer; longer samples include processing or queueing time. */
 export class Distance {
   #roundTripMs: number;
 
-  /** @param roundTripMs What the first request took. */
+  /** @param roundTripMs Duration of the first request, in milliseconds. */
   constructor(roundTripMs: number) {
     this.#roundTripMs = roundTripMs;
   }
@@ -22,12 +25,12 @@ export class Distance {
     return this.#roundTripMs;
   }
 
-  /** Whether the peer is far. Once this is false, it stays so. */
+  /** Whether the peer has high latency. Once false, this stays false. */
   get isFar(): boolean {
     return this.#roundTripMs >= FAR_MS;
   }
 
-  /** Notes the milliseconds that a request took. */
+  /** Records the duration of a request, in milliseconds. */
   note(milliseconds: number): void {
     this.#roundTripMs = Math.min(this.#roundTripMs, milliseconds);
   }

@@ -1,5 +1,5 @@
 /**
- * Errors of requests.
+ * The error for a request whose remote handler failed.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { Address } from "../../protocol/messages/types/common.ts";
 import type { RemoteErrorInfo } from "../../protocol/values/remote_error.ts";
 
 /**
- * A request failed at the other end, which sent the reason.
+ * A request failed on the peer, which replied with the error.
  *
  * ```ts
  * import { Client, RpcError } from "jsr:@dask/distributed";
@@ -24,14 +24,14 @@ import type { RemoteErrorInfo } from "../../protocol/values/remote_error.ts";
  * ```
  */
 export class RpcError extends DistributedError {
-  /** Address of the role that was asked. */
+  /** Address of the peer that received the request. */
   readonly address: Address;
   /** Name of the operation. */
   readonly op: string;
-  /** The error at the other end. */
+  /** The error that the peer reported. */
   readonly remote: RemoteErrorInfo;
 
-  /** Made by `comm/rpc/call.ts`. */
+  /** Creates the error. For internal use. */
   constructor(address: Address, op: string, remote: RemoteErrorInfo, options?: ErrorOptions) {
     super("RPC_ERROR", `"${op}" failed at "${address}": ${remote.name}: ${remote.message}`, options);
     this.address = address;

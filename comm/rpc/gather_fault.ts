@@ -1,5 +1,6 @@
 /**
- * Why results can't be fetched from a worker, in words that name both ends: they are told to those who wait.
+ * Describes why results could not be fetched from a worker. The message names both ends, because it is
+ * forwarded to the clients that wait for the results.
  *
  * @module
  */
@@ -14,8 +15,8 @@ import { TlsRefusedError } from "../../security/verdict.ts";
 /**
  * Describes the error of a request for results.
  *
- * @param reader The peer that asked, such as `worker tls://10.0.0.7:9000`.
- * @param worker The worker that was asked.
+ * @param reader The peer that sent the request, such as `worker tls://10.0.0.7:9000`.
+ * @param worker The worker that holds the results.
  */
 export function gatherFault(reader: string, worker: Address, error: unknown): GatherFault {
   const message = messageOf(error);

@@ -14,7 +14,7 @@ import { inParts, isTooLarge } from "./in_parts.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { fromInline } from "../../protocol/values/payload_kinds.ts";
 
-/** Milliseconds until a busy worker is asked again: the first and the longest wait. */
+/** Initial and maximum delay in milliseconds before a busy worker is asked again. */
 const BUSY_MS = 150;
 const BUSY_MAX_MS = 2000;
 
@@ -29,7 +29,7 @@ export interface GatherSource {
    */
   holders(keys: readonly Key[]): ReadonlyMap<Key, readonly Address[]>;
   /**
-   * Asks a worker for results; resolves to undefined if it can't be reached. If it throws, gathering ends.
+   * Requests results from a worker; resolves to undefined if it is unreachable. An error aborts the gather.
    */
   ask(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<Results | undefined>;
   /** Called when a worker lacks keys that it should hold. */
@@ -40,13 +40,13 @@ export interface GatherSource {
 export interface Gathered {
   /** Results by key. */
   readonly data: ReadonlyMap<Key, Serialized>;
-  /** Keys that no holder gave. */
+  /** Keys that no worker returned. */
   readonly missing: readonly Key[];
 }
 
 /**
  * Collects `keys` from their holders, with one request per worker for all of its keys. If a worker does not
- * give a key, the key's next holder is asked. A worker that failed is not asked again.
+ * return a key, the key's next holder is asked. A worker that failed is not asked again.
  */
 export async function gatherFromWorkers(
   keys: readonly Key[],
@@ -73,12 +73,12 @@ export async function gatherFromWorkers(
 }
 
 /**
- * Returns a worker's results, by several requests if they are too many for one message. A busy worker is
- * asked again after growing waits, until `signal` is aborted.
+ * Fetches results from one worker, in several requests if they are too large for one message. While the
+ * worker replies "busy", retries with back-off until `signal` is aborted.
  *
- * @param failure Returns the error of the last request to this worker, if it failed. A worker that is busy
- * with requests which it never answers would be waited for again and again, by one request after the other:
- * so all that wait when one of them times out end with it.
+ * @param failure Returns the error of the last request to this worker, if it failed. When any request to a
+ * busy worker times out, all waiting requests fail with that error; otherwise they would time out one after
+ * another.
  */
 export async function untilFree(
   keys: readonly Key[],
@@ -102,8 +102,9 @@ export async function untilFree(
 }
 
 /**
- * Asks a worker for results, by several requests if they are too many for one message. It is busy if it is
- * busy at one of them. A result that is too large by itself is left out; only if all are, that is thrown.
+ * Requests results from a worker, in several requests if they are too large for one message. Returns "busy"
+ * if any of them gets that reply. A single result that is too large is omitted; if all are, the error is
+ * thrown.
  */
 export async function getDataInParts(
   keys: readonly Key[],
@@ -127,7 +128,7 @@ export async function getDataInParts(
   return results;
 }
 
-/** Adds the results that were asked for and came. Anything else in the reply is ignored. */
+/** Copies the requested results from a reply to `results`. Anything else in the reply is ignored. */
 function addResults(
   results: Map<Key, Serialized>,
   asked: readonly Key[],

@@ -1,5 +1,6 @@
 /**
- * Last messages of roles that end. A peer that does not answer must not delay a role's end.
+ * Sends a role's last message when it closes, with a timeout so that an unresponsive peer cannot delay
+ * shutdown.
  *
  * @module
  */
@@ -11,12 +12,12 @@ import { messageOf, TimeoutError } from "../../internal/errors.ts";
 
 const logger = getLogger("distributed.core");
 
-/** Maximum milliseconds for a goodbye. */
+/** Timeout for the closing message, in milliseconds. */
 const GOODBYE_MS = 2000;
 
 /**
- * Runs `say`; its signal is aborted after a time-out. Never rejects: a failed goodbye is only logged, because
- * the peer notices the end of the link anyway.
+ * Runs `send` with a signal that is aborted after 2 seconds. Never rejects: a failure is only logged, because
+ * the peer notices the closed connection anyway.
  *
  * @param peer Name of the peer, for the log.
  */
@@ -28,7 +29,7 @@ export async function sayGoodbye(
   const noAnswer = () => new TimeoutError("No answer to a goodbye");
   using deadline = new Deadline({ timeout: GOODBYE_MS }, noAnswer, clock);
   const { signal } = deadline;
-  if (signal === undefined) return; // created together with the time-out
+  if (signal === undefined) return; // unreachable: a deadline with a timeout always has a signal
   try {
     await say(signal);
   } catch (error) {

@@ -14,8 +14,8 @@ import { PeerLog } from "../core/peer_log.ts";
 const peers = PeerLog.warnings(getLogger("distributed.comm"));
 
 /**
- * Returns why the peer of `comm` may not use `op`, which needs `access`; undefined if it may. Refusals are
- * logged, and those by certificate are counted.
+ * Returns why the peer of `comm` may not use `op`, which needs `access`; undefined if it may. All refusals
+ * are logged; those due to the certificate's rights are also counted.
  */
 export type AccessGuard = (op: string, access: Access, comm: Comm) => string | undefined;
 
@@ -28,8 +28,8 @@ export interface AccessGuardOptions {
 }
 
 /**
- * Returns a guard that checks the peer's version and certificate. Without `authorization` all peers may do
- * everything, as in Dask. A link within the process (`inproc://`) needs no certificate.
+ * Returns a guard that checks the peer's wire version and certificate. Without `authorization` all peers may
+ * do everything, as in Dask. An in-process comm (`inproc://`) needs no certificate.
  */
 export function accessGuard({ role, context }: AccessGuardOptions): AccessGuard {
   return (op, access, comm) => {

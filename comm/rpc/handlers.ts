@@ -1,6 +1,6 @@
 /**
- * Handlers of requests, typed by a table of operations: a missing handler or a wrong answer is a compile
- * error.
+ * Types for request handlers, derived from an operation table so that a missing handler or a wrong reply type
+ * is a compile error.
  *
  * @module
  */
@@ -17,12 +17,14 @@ import {
 } from "../../protocol/messages/types/operations.ts";
 import type { Entries } from "../../protocol/framing/slices.ts";
 
-/** Returned by a handler that has written the answer itself. */
+/** Returned by a handler that has written the reply itself. */
 export const DONT_REPLY: unique symbol = Symbol("dont_reply");
 
-/** Returned by a handler that wrote the answer itself, waited for a confirmation, and read something else. */
+/**
+ * Returned by a handler that wrote the reply itself, and then read a new request instead of a confirmation.
+ */
 export class ReadAhead {
-  /** What it read: the next request. */
+  /** The next request, which the handler has already read. */
   readonly message: unknown;
 
   constructor(message: unknown) {
@@ -30,7 +32,7 @@ export class ReadAhead {
   }
 }
 
-/** Type that the handler of a row returns. */
+/** Return type of the handler for the table entry `Row`. */
 type AnswerOf<Row> = Row extends { readonly answer: "stream" } ? Promise<void>
   : Row extends { readonly answer: "parts" } ? AsyncIterable<ReplyOf<Row>>
   : Row extends { readonly answer: "question" } ? MaybeLater<ReplyOf<Row> | Entries>
@@ -40,35 +42,35 @@ type AnswerOf<Row> = Row extends { readonly answer: "stream" } ? Promise<void>
 type MaybeLater<T> = T | Promise<T>;
 
 /**
- * Answers one operation. It gets the parsed request. An error that it throws becomes an error reply.
+ * Handles one operation, given the parsed request. A thrown error becomes an error reply.
  *
  * The handler of a stream serves the comm until the stream ends; then the server closes the comm. An error
- * that it throws becomes a refusal, if the comm is still open.
+ * that such a handler throws is sent as a refused registration, if the comm is still open.
  */
 export type Handler<Row> = (request: RequestOf<Row>, comm: Comm, signal: AbortSignal) => AnswerOf<Row>;
 
 /** A handler for each operation of a table that the role serves. */
 export type Handlers<Table> = { readonly [Op in ServedBy<Table>]: Handler<Table[Op]> };
 
-/** A row with its handler. */
+/** An operation with its handler. */
 export interface ServedOperation {
-  /** The row. */
+  /** The entry in the operation table. */
   readonly operation: Operation;
   /** Handles a request. */
   handle(request: unknown, comm: Comm, signal: AbortSignal): unknown;
 }
 
-/** A row without a handler. */
+/** An operation of Dask that this package does not implement. */
 export interface UnservedOperation {
-  /** The row. */
+  /** The entry in the operation table. */
   readonly operation: LackingOperation;
   /** No handler. */
   readonly handle?: undefined;
 }
 
 /**
- * Joins the rows of a table with their handlers, for a server. A server takes several such lists, so that
- * parts of a role can have their own.
+ * Pairs the operations of a table with their handlers. A server can combine several such lists, so that each
+ * extension of a role can have its own table.
  */
 export function serve<Table extends OperationTable>(
   table: Table,

@@ -1,5 +1,5 @@
 /**
- * Requests about many things whose request or answer is too large for one message.
+ * Splits a bulk request when the request or its reply is too large for one message.
  *
  * @module
  */
@@ -8,8 +8,8 @@ import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import { RpcError } from "./errors.ts";
 
 /**
- * Asks about all `items`, with one request if possible. If an end of the link does not take it, or the
- * answer, each half is asked for. Returns the answers in order.
+ * Sends one request for all `items`. If the request or its reply is too large, splits the items in half and
+ * retries each half, recursively. Returns the replies in order.
  */
 export async function inParts<Item, Reply>(
   items: readonly Item[],
@@ -24,7 +24,7 @@ export async function inParts<Item, Reply>(
   return [...await inParts(items.slice(0, half), ask), ...await inParts(items.slice(half), ask)];
 }
 
-/** Whether a request failed because it, or its answer, is too large. */
+/** Whether a request failed because the request or its reply is too large. */
 export function isTooLarge(error: unknown): boolean {
   return error instanceof MessageTooLarge ||
     (error instanceof RpcError && error.remote.name === MessageTooLarge.name);

@@ -1,6 +1,6 @@
 /**
- * Tells callers that their requests are still being handled, so that a link on which nothing arrives for long
- * is known to be dead (`liveness.ts`). Only peers of this package are told.
+ * Sends keep-alive messages while a request is being handled, so that the caller can treat a silent
+ * connection as dead (`liveness.ts`). Python peers get none.
  *
  * @module
  */
@@ -10,13 +10,13 @@ import { isPython } from "../core/handshake.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { KEEP_ALIVE } from "../../protocol/messages/types/operations.ts";
 
-/** Sends such messages on comms whose requests take long. It has a timer only while there are requests. */
+/** Sends keep-alives on comms with a slow request. Its timer runs only while there are requests. */
 export class KeepAlive {
   readonly #intervalMs: number;
   readonly #clock: Clock;
-  /** Comms with a request, and the number of bytes that had been sent on them before it. */
+  /** Comms with a request in progress, and the number of bytes written to each before that request. */
   readonly #comms = new Map<Comm, number>();
-  /** Comms that had a request at the last look. */
+  /** Comms that already had a request in progress at the previous tick. */
   #seen: ReadonlySet<Comm> = new Set();
   #stop: (() => void) | undefined;
 
@@ -26,7 +26,7 @@ export class KeepAlive {
     this.#clock = clock;
   }
 
-  /** A request came, whose answer will be the next message. */
+  /** Starts keep-alives for a request; they stop when anything else is written to the comm. */
   add(comm: Comm): void { // hot: per request
     if (this.#intervalMs === Infinity || comm.queuedBytes === undefined) return;
     if (isPython(comm.peerInfo)) return;
@@ -34,7 +34,7 @@ export class KeepAlive {
     this.#stop ??= this.#clock.every(this.#intervalMs, () => this.#look());
   }
 
-  /** The request was answered. */
+  /** Stops keep-alives, because the request was answered. */
   delete(comm: Comm): void { // hot: per request
     this.#comms.delete(comm);
   }
@@ -42,18 +42,18 @@ export class KeepAlive {
   #look(): void {
     for (const [comm, given] of this.#comms) {
       if (comm.closed || givenBytes(comm) !== given) {
-        this.#comms.delete(comm); // it is answered, and nothing may come between the answer and what follows
+        this.#comms.delete(comm); // the reply was written, and no keep-alive may follow it
         continue;
       }
       if (!this.#seen.has(comm)) continue;
-      comm.write(KEEP_ALIVE).catch(() => {}); // the reading half reports the end of the link
+      comm.write(KEEP_ALIVE).catch(() => {}); // a closed connection is reported by the next read
       this.#comms.set(comm, givenBytes(comm));
     }
     this.#seen = new Set(this.#comms.keys());
     if (this.#comms.size === 0) this.close();
   }
 
-  /** Ends the timer. */
+  /** Stops the timer. */
   close(): void {
     this.#stop?.();
     this.#stop = undefined;

@@ -1,5 +1,5 @@
 /**
- * Facts about a role's open links, for people: the peers, and how each link is secured.
+ * Describes a role's open connections for diagnostics: the peer of each, and how it is secured.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import type { LinkFacts } from "../../protocol/messages/types/facts.ts";
 import type { Comm } from "../core/comm.ts";
 
-/** Returns facts about accepted and dialled comms. Channels are left out: their link is among them. */
+/** Describes accepted and dialled comms. Channels are omitted, because their connection is listed. */
 export function linksOf(accepted: Iterable<Comm>, dialled: Iterable<Comm>): LinkFacts[] {
   const facts = (comm: Comm, isDialled: boolean): LinkFacts => ({
     peer: comm.peerAddress,

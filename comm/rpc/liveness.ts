@@ -1,10 +1,9 @@
 /**
- * Finds peers that vanished without ending their links: the machine lost power, or the network fails. Dask
- * leaves that to TCP keep-alive and `TCP_USER_TIMEOUT`, which Deno can't set
- * (`docs/decisions/0035-peers-that-vanish.md`).
+ * Detects peers that vanished without closing their connections, after a power loss or a network failure.
+ * Dask relies on TCP keep-alive and `TCP_USER_TIMEOUT` for this, which Deno cannot configure.
  *
- * A peer without a sign of life is asked for one: with a connection that its operating system accepts
- * although the process is busy, then with a link that the process itself has to answer.
+ * A silent peer is probed in two stages: first with a TCP connection, which its operating system accepts even
+ * if the process is busy, then with a handshake, which the process itself must answer.
  *
  * @module
  */
@@ -20,77 +19,84 @@ import { Scope } from "../../internal/async/scope.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
 
 /**
- * Time is counted in steps, as a tenth of the limit each. Between two steps the event loop handles what has
- * arrived, so the time for which this process itself was busy or stopped counts as one step at most.
+ * Number of timer steps per silence timeout. Silence is counted in steps rather than clock time, so a period
+ * in which this process itself was blocked or suspended counts as one step at most.
  */
 const STEPS = 10;
-/** Steps without a sign of life after which a peer is asked for one. */
+/** Number of silent steps after which a peer is probed. */
 const ASK_AFTER = 4;
-/** Steps after which is judged; the last step before the limit, because the first one may be short. */
+/**
+ * Number of silent steps after which the probe is evaluated: one less than `STEPS`, to stay within the
+ * timeout.
+ */
 const JUDGE_AFTER = 9;
-/** Number of signs of life that the peers of streams give within the limit: some may be late. */
+/** Number of heartbeats that a stream sends per silence timeout, so that some may be late. */
 const BEATS = 6;
-/** Steps in which a peer that answers again gives a sign of life on its stream, too. */
+/** Number of steps within which a peer that is reachable again must send a heartbeat on its stream. */
 const BEAT_STEPS = Math.ceil(STEPS / BEATS);
 /**
- * Steps between two probes of TCP on an idle link. The system's own are 75 s apart, and some firewalls and
- * load balancers forget a link before that, without telling its ends.
+ * Number of steps between TCP keep-alive probes on an idle connection. The system's own probes are 75 s
+ * apart, and some firewalls and load balancers silently drop a connection sooner.
  */
 const IDLE_STEPS = 5;
 
 /**
- * Multiple of the limit for which a scheduler within a program may be silent if its machine can be reached:
- * the program may be busy, or a proxy may have lost it.
+ * Multiple of the silence timeout for which a scheduler may be silent while its machine is reachable, if it
+ * shares its event loop with user code: that code may be busy, or a proxy may have lost the connection.
  */
 export const SCHEDULER_PATIENCE = 3;
 
-/** How far a new connection to a silent peer came. */
+/** How far the probe of a silent peer got. */
 const Reached = { nobody: 0, machine: 1, process: 2 } as const;
 
-/** A link whose peer is watched. */
+/** A connection whose peer is monitored. */
 export interface WatchedLink {
-  /** The link. */
+  /** The connection. */
   readonly comm: Comm;
-  /** Where the peer listens. Absent: nowhere, so that only its machine can be asked. */
+  /** Address at which the peer listens. If absent, only the peer's machine can be probed. */
   readonly address?: Address | undefined;
   /**
-   * Whether the peer gives signs of life regularly, so that the link is dead if it answers on a new one.
-   * Default: whether it does so for requests that take long.
+   * Whether the peer sends regular heartbeats. If so, a silent connection is dead even though the peer
+   * answers a probe. Default: whether the peer sends keep-alives during slow requests often enough.
    */
   isRegular?(): boolean;
   /**
-   * Multiple of the limit for which a peer may be silent if it seems to be busy: its machine can be reached,
-   * or never answered. It does not count for a peer in our own event loop, or one that is alone in its own.
+   * Multiple of the silence timeout for which a peer may be silent if it seems busy: its machine is
+   * reachable, or has never answered probes. Ignored for a peer that shares our event loop, or has its event
+   * loop to itself.
    */
   patience(): number;
-  /** Whether the peer owes a sign of life. Default: always. Asked in each step: requests cost nothing. */
+  /**
+   * Whether we expect data from the peer. Default: always. Polled at each step, so requests need not report.
+   */
   isAwaited?(): boolean;
-  /** Returns another number after each sign of life. Default: the bytes that came over the link. */
+  /** Returns a counter that changes whenever the peer is active. Default: the bytes received on the comm. */
   signs?(): number;
   /**
-   * The link, or with `isPeerGone` the peer, is given up. Default: the link is aborted with the reason.
+   * Called when the connection is declared dead; with `isPeerGone`, the peer is too. Default: aborts the comm
+   * with `reason`.
    */
   onGone?(reason: CommClosed, isPeerGone: boolean): void;
 }
 
-/** Parts of a {@linkcode LivenessMonitor}. */
+/** Options of a {@linkcode LivenessMonitor}. */
 export interface LivenessOptions {
-  /** Milliseconds without a sign of life after which a peer is given up. Default: never. */
+  /** Milliseconds of silence after which a peer is declared dead. Default: no timeout. */
   readonly silenceTimeout?: number | undefined;
   /** Clock and network. */
   readonly platform: Platform;
-  /** Where the scheduler was reached. */
+  /** Provides the scheduler's IP address for probes. */
   readonly route?: SchedulerRoute | undefined;
-  /** Opens a link to a peer that is asked for a sign of life. */
+  /** Opens a connection to probe a silent peer. */
   connect(address: Address, signal: AbortSignal): Promise<Comm>;
 }
 
-/** Milliseconds between the signs of life of a role that is given up after `silenceTimeout`. */
+/** Returns the heartbeat interval in milliseconds that suits a peer with the given `silenceTimeout`. */
 export function beatMs(silenceTimeout: number | undefined): number {
   return (silenceTimeout ?? Infinity) / BEATS;
 }
 
-/** Watches the links of one role. It has a timer only while there are any. */
+/** Monitors the connections of one role. Its timer runs only while there are any. */
 export class LivenessMonitor {
   readonly #options: LivenessOptions;
   readonly #clock: Clock;
@@ -99,29 +105,28 @@ export class LivenessMonitor {
   readonly #inquiries = new Scope();
   #stopTimer: (() => void) | undefined;
 
-  /** Watches nothing yet. */
   constructor(options: LivenessOptions) {
     this.#options = options;
     this.#clock = options.platform.clock;
     this.#stepMs = (options.silenceTimeout ?? Infinity) / STEPS;
   }
 
-  /** Milliseconds without a sign of life after which a peer is given up. */
+  /** Milliseconds of silence after which a peer is declared dead. */
   get silenceTimeout(): number {
     return this.#options.silenceTimeout ?? Infinity;
   }
 
   /**
-   * Maximum milliseconds between two signs of life on a stream, so that neither end gives the other up;
-   * `Infinity` if none does.
+   * Returns the heartbeat interval in milliseconds that satisfies the silence timeouts of both ends of a
+   * stream; `Infinity` if neither has one.
    */
   beatMs({ peerInfo }: Comm): number {
     return Math.min(beatMs(this.#options.silenceTimeout), beatMs(peerInfo.javascript?.silence));
   }
 
-  /** Watches the peer of a link until the link ends, or the returned function is called. */
+  /** Monitors the peer of a connection until the connection closes, or the returned function is called. */
   watch(link: WatchedLink): () => void {
-    // A link within this process can't break.
+    // An in-process comm cannot break.
     if (this.#stepMs === Infinity || link.comm.receivedBytes === undefined) return () => {};
     const watched = new Watched(link);
     this.#watched.add(watched);
@@ -175,15 +180,17 @@ export class LivenessMonitor {
         watched.reached = Reached.process;
         watched.answeredAt = watched.steps;
         comm.abort();
-      } catch (error) { // `reached` says how far it came
-        if (error instanceof NotAskedError) watched.reached = Reached.machine; // in case of doubt
+      } catch (error) { // `reached` records how far the probe got
+        // could not probe: assume that it is up
+        if (error instanceof NotAskedError) watched.reached = Reached.machine;
       }
     });
   }
 
   /**
-   * Asks the machine of a peer that listens nowhere: it refuses connections as long as it is there. Only one
-   * that did so when the link was new can be missed later, because firewalls may keep it from answering.
+   * Probes the machine of a peer that has no listening port: a running machine refuses the connection.
+   * Firewalls may drop such probes, so a missing response counts only if the machine responded when the
+   * connection was new.
    */
   #findMachine(watched: Watched, onAnswer: () => void): void {
     const { comm: { peerAddress, peerInfo } } = watched.link;
@@ -194,7 +201,8 @@ export class LivenessMonitor {
         await this.#options.platform.network.findMachine(peerAddress, AbortSignal.any([signal, ended]));
         onAnswer();
       } catch (error) {
-        if (error instanceof NotAskedError) watched.reached = Reached.machine; // in case of doubt
+        // could not probe: assume that it is up
+        if (error instanceof NotAskedError) watched.reached = Reached.machine;
       }
     });
   }
@@ -203,25 +211,25 @@ export class LivenessMonitor {
     const { address } = watched.link;
     const { reached } = watched;
     if (reached === Reached.process && this.#isRegular(watched.link)) {
-      // After an outage TCP is silent for as long again as it lasted, at the most.
+      // After an outage, TCP's retransmission back-off can keep a connection silent for as long again.
       const wasOutage = watched.answeredAt > ASK_AFTER;
       if (wasOutage && watched.steps < 2 * watched.answeredAt + BEAT_STEPS) return;
       return this.#giveUp(watched, ", though it answers on new links", false);
     }
     watched.endRound();
     if (reached === Reached.process) {
-      watched.heard(); // the answer to a request takes its time
+      watched.heard(); // the process is alive, and is just slow to reply
     } else if (reached === Reached.nobody && (address !== undefined || watched.hasAnsweringMachine)) {
       const how = address === undefined ? "its machine does not answer" : "new connections to it fail";
       this.#giveUpPeer(watched, `, and ${how}`, () => true);
     } else if (isPatienceOver(watched, watched.rounds)) {
       const how = address === undefined ? "" : ", though its machine accepts connections";
-      // Links that are judged a moment later.
+      // Also drop the peer's other connections that would time out at the end of their current round.
       this.#giveUpPeer(watched, how, (other) => isPatienceOver(other, other.rounds + 1));
     }
   }
 
-  /** Gives up the peer of a link, and the silent links to it that `isGone` selects. */
+  /** Declares a peer dead: drops this connection, and its other silent connections that `isGone` selects. */
   #giveUpPeer(watched: Watched, how: string, isGone: (other: Watched) => boolean): void {
     const { address } = watched.link;
     this.#giveUp(watched, how, true);
@@ -249,7 +257,7 @@ export class LivenessMonitor {
     else onGone(reason, isPeerGone);
   }
 
-  /** Watches no more. Idempotent. */
+  /** Stops all monitoring. Idempotent. */
   async close(): Promise<void> {
     for (const watched of this.#watched) this.#forget(watched);
     await this.#inquiries.close();
@@ -261,21 +269,21 @@ function isPatienceOver({ link: { comm, patience } }: Watched, rounds: number): 
   return !mayBeBusy(comm.peerInfo) || rounds >= patience();
 }
 
-/** A watched link. */
+/** Monitoring state of one connection. A round is one silence timeout's worth of steps. */
 class Watched {
   readonly link: WatchedLink;
-  /** Steps without a sign of life in this round. */
+  /** Number of silent steps in the current round. */
   steps = 0;
-  /** Rounds without a sign of life. */
+  /** Number of consecutive silent rounds. */
   rounds = 0;
-  /** Steps in which nothing came, and nothing was awaited. */
+  /** Number of consecutive steps in which no data arrived and none was expected. */
   idleSteps = 0;
   reached: number = Reached.nobody;
-  /** Whether the machine of a peer that listens nowhere has answered once. */
+  /** Whether the peer's machine has ever responded to a probe; only for peers without a listening port. */
   hasAnsweringMachine = false;
-  /** Step at which the process answered. */
+  /** Step at which the peer's process answered the probe. */
   answeredAt = 0;
-  /** Steps in which it was not silent. */
+  /** Number of steps in which the peer was not silent. */
   #heardSteps = 0;
   #signs: number;
   #isSending = false;
@@ -295,12 +303,13 @@ class Watched {
     return this.link.signs?.() ?? this.link.comm.receivedBytes ?? 0;
   }
 
-  /** Whether there was a sign of life since the last call. */
+  /** Whether the peer has sent or acknowledged data since the last call. */
   hasSigns(): boolean {
     const signs = this.#count();
     const { sentBytes = 0, queuedBytes = 0 } = this.link.comm;
-    // While data waits, more is taken only after the peer's machine has confirmed some. But what waits at one
-    // look, and not at the next, may just have been written, and be in a buffer here.
+    // While data is queued, the socket accepts more only after the peer's machine has acknowledged some. This
+    // must hold at two consecutive checks, because data that was queued only once may just sit in a local
+    // buffer.
     const isSending = queuedBytes > 0;
     const isTaken = this.#isSending && isSending && sentBytes !== this.#sentBytes;
     this.#isSending = isSending;
@@ -311,7 +320,7 @@ class Watched {
   }
 
   heard(): void {
-    // The first question may never be answered.
+    // The initial probe of the peer's machine may never be answered, so cancel it after one round.
     if (this.steps > 0 || ++this.#heardSteps === JUDGE_AFTER) this.endRound();
     this.rounds = 0;
   }
@@ -320,7 +329,7 @@ class Watched {
     return this.#inquiry = new AbortController();
   }
 
-  /** Starts counting again, and gives up an unanswered question. */
+  /** Starts a new round, and cancels a pending probe. */
   endRound(): void {
     this.rounds++;
     this.steps = 0;

@@ -1,7 +1,7 @@
 /**
- * Limits how slowly a peer may answer with results. `liveness.ts` finds peers that are gone. This is for
- * those that are there, and never answer, or send a byte now and then: others have the result, or can compute
- * it.
+ * Enforces a minimum transfer rate on requests for results. `liveness.ts` detects dead peers; this module
+ * detects live peers that never reply, or only trickle bytes. Waiting for them is pointless, because other
+ * workers may have the result, or can recompute it.
  *
  * @module
  */
@@ -10,24 +10,24 @@ import type { Comm } from "../core/comm.ts";
 import { CommTimeoutError } from "../core/errors.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 
-/** Bytes per millisecond that the slowest peer takes and gives. */
+/** Minimum transfer rate in bytes per millisecond (50 kB/s), for both directions together. */
 export const SLOWEST_RATE = 50;
-/** Looks at the link within the limit. */
+/** Number of progress checks per timeout. */
 const LOOKS = 10;
-/** Looks after which the peer is given up: before `liveness.ts` would take the link for dead. */
+/** Number of checks that a peer may fall behind. It is low enough to fire before `liveness.ts` would. */
 const ALLOWED = 7;
 
-/** A peer took a request, and did not answer in time. */
+/** A peer accepted a request, but did not reply in time. */
 export class UnansweredError extends CommTimeoutError {
-  /** Programs and peers see this name. */
+  /** User code and peers see the name of the public base class. */
   static override readonly name = "CommTimeoutError";
   /**
-   * Whether nothing at all came over the link since the request. Then the link may be dead, and its peer
-   * well: a peer that is alive says so while it works.
+   * Whether nothing at all was received since the request. A live peer sends keep-alives while it works, so
+   * the connection may be dead although the peer is healthy.
    */
   readonly isLinkSilent: boolean;
 
-  /** Made by {@linkcode Pace}. */
+  /** Created by {@linkcode Pace}. */
   constructor(comm: Comm, milliseconds: number, isLinkSilent: boolean) {
     const seconds = Math.round(milliseconds) / 1000;
     super(
@@ -39,18 +39,18 @@ export class UnansweredError extends CommTimeoutError {
   }
 }
 
-/** Watches one request. */
+/** Monitors the transfer rate of one request. */
 export class Pace implements Disposable {
   readonly #tooSlow = new AbortController();
   readonly #stop: () => void;
   readonly #open: Set<Pace>;
 
   /**
-   * Begins to count.
+   * Starts monitoring.
    *
-   * @param limit Milliseconds without an answer after which a peer is given up. The time for the bytes of the
-   * request and the answer does not count.
-   * @param open The requests of this role that are watched. This one is among them until it is disposed of.
+   * @param limit Timeout for the reply, in milliseconds. The time needed to transfer the request and the
+   * reply at the minimum rate does not count.
+   * @param open All monitored requests of this role. This request is in the set until it is disposed of.
    */
   constructor(comm: Comm, limit: number, clock: Clock, open: Set<Pace>) {
     this.#open = open.add(this);
@@ -58,16 +58,16 @@ export class Pace implements Disposable {
     const received = comm.receivedBytes ?? 0;
     let before = transferred(comm);
     let looks = 0;
-    /** Looks by which the peer is behind the slowest one. */
+    /** Number of check intervals by which the peer lags behind the minimum rate. */
     let behind = 0;
-    // Counts looks and not time: while this process is stopped, nothing can arrive.
+    // Count checks rather than clock time, because nothing can arrive while this process is suspended.
     this.#stop = clock.every(step, () => {
       looks++;
       const earned = (transferred(comm) - before) / SLOWEST_RATE / step;
       before = transferred(comm);
       behind += 1 - earned;
-      // All requests share our own way to the network. A peer that fills its share catches up, but gets no
-      // time in advance.
+      // All open requests share our bandwidth, so scale the progress by their number. This lets a lagging
+      // peer catch up, but never earns it credit in advance.
       if (behind > 0) behind = Math.max(behind - earned * (open.size - 1), 0);
       if (behind < ALLOWED) return;
       this.#tooSlow.abort(new UnansweredError(comm, looks * step, (comm.receivedBytes ?? 0) === received));
@@ -79,7 +79,7 @@ export class Pace implements Disposable {
     return this.#tooSlow.signal;
   }
 
-  /** Ends the timer. */
+  /** Stops monitoring. */
   [Symbol.dispose](): void {
     this.#stop();
     this.#open.delete(this);

@@ -1,5 +1,5 @@
 /**
- * Streams on which some messages wait a little for others, so that they do not wake the peer alone.
+ * Lets non-urgent stream messages linger briefly, so that they share a batch instead of each waking the peer.
  *
  * @module
  */
@@ -8,7 +8,9 @@ import type { Clock } from "../../internal/async/clock.ts";
 import type { StreamTable } from "../../protocol/messages/types/operations.ts";
 import type { Patience } from "./batched.ts";
 
-/** Returns the option `patience` of a `BatchedSend`: the rows in `table` say which messages can wait. */
+/**
+ * Returns the `patience` option of a `BatchedSend`: messages may linger if `table` marks them `isPatient`.
+ */
 export function patienceWith<Message extends { readonly op: string }>(
   table: StreamTable,
   clock: Clock,

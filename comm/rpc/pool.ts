@@ -1,9 +1,9 @@
 /**
- * Pool of open links to peers, for requests. Source: `ConnectionPool` in `distributed/core.py`.
+ * A pool of connections for RPC requests. Source: `ConnectionPool` in `distributed/core.py`.
  *
- * A comm carries one request at a time; concurrent requests to one peer use several comms (`throttle.ts` says
- * how many). An idle comm has a pending read, so that the end of its peer is noticed at once, before the next
- * request.
+ * A comm carries one request at a time; concurrent requests to one peer use several comms (`throttle.ts`
+ * decides how many). An idle comm keeps a read pending, so that a disconnect is noticed immediately rather
+ * than at the next request.
  *
  * @module
  */
@@ -26,22 +26,22 @@ import { Dials } from "./dials.ts";
 import type { Distance } from "./distance.ts";
 import { withRequestRetries } from "./retries.ts";
 
-/** Dask's limit for clients and workers. */
+/** Default maximum number of connections; Dask's limit for clients and workers. */
 const LINKS_MAX = 512;
 /**
- * Multiple of the limit for which a peer may be busy while a request waits for it. The caller can ask again,
- * or ask another peer.
+ * Multiple of the silence timeout for which a request waits for a busy peer. After that, the caller can retry
+ * or use another peer.
  */
 const PATIENCE = 3;
-/** Ends the wait for a link when a request's time is over. Callers never get it. */
+/** Internal abort reason for a request whose timeout expires while it waits for a connection. */
 const DUE = new TimeoutError("Gave up waiting for a link");
 
 /** Options of a {@linkcode ConnectionPool}. */
 export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
   /**
-   * Maximum number of links. When it is reached, idle links are closed, and requests wait. Each operation
-   * that may wait for others, such as `queue_get`, can have as many more to each peer: else it could keep out
-   * what it waits for. Default: 512.
+   * Maximum number of connections. At the limit, idle connections are closed, and requests wait. Each
+   * blocking operation, such as `queue_get`, may use as many extra connections per peer, because it could
+   * otherwise starve the request that would unblock it. Default: 512.
    */
   readonly limit?: number | undefined;
   /**
@@ -49,9 +49,11 @@ export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
    * `expect`.
    */
   readonly scheduler?: Address | undefined;
-  /** How far the scheduler is. The pool adds what it sees. Default: all peers are near. */
+  /**
+   * Latency to the scheduler, which the pool updates with its own samples. Default: low latency is assumed.
+   */
   readonly distance?: Distance | undefined;
-  /** Whether new comms cost nothing, so that requests wait for one only at the limit. Default: false. */
+  /** Whether new comms are cheap, so that requests wait for one only at `limit`. Default: false. */
   readonly opensFreely?: boolean | undefined;
   /** Network and clock. Default: the real ones. */
   readonly platform?: Platform | undefined;
@@ -60,13 +62,13 @@ export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
 /** Limits of one dial. */
 export type DialLimits = Pick<ConnectOptions, "timeout" | "tries">;
 
-/** A request that waits for a link. */
+/** A request that waits for a connection. */
 interface Waiter {
-  /** Has it look again; undefined while it is awake. */
+  /** Wakes the request so that it checks again; undefined while it is awake. */
   wake: (() => void) | undefined;
 }
 
-/** Links by peer. */
+/** Sends requests over pooled connections, which it opens on demand. */
 export class ConnectionPool implements AsyncDisposable {
   readonly #options: ConnectionPoolOptions;
   readonly #platform: Platform;
@@ -74,15 +76,17 @@ export class ConnectionPool implements AsyncDisposable {
   readonly #links = new Set<Link>();
   readonly #idle = new Map<Address, Link[]>();
   readonly #throttles: Throttles;
-  /** Number of requests under way for which the peer may wait. */
+  /** Number of blocking requests (`mayWait`) in progress. */
   #waits = 0;
   readonly #paces = new Set<Pace>();
   readonly #dials: Dials;
-  /** Requests at the limit, in their order. One that is woken in vain keeps its place. */
+  /**
+   * Requests that wait because the pool is full, in FIFO order. A spurious wake-up keeps a request's place.
+   */
   readonly #waiting = new Set<Waiter>();
-  /** Watches the peers of requests; the role has it watch the peers of its streams, too. */
+  /** Monitors the peers of pooled connections. The role also uses it for the peers of its streams. */
   readonly liveness: LivenessMonitor;
-  /** Whether links are closed when their request has ended. */
+  /** Whether connections are closed after their request instead of being kept idle. */
   #isRetired = false;
   readonly #ended = new AbortController();
   #closing: Promise<void> | undefined = undefined;
@@ -108,38 +112,38 @@ export class ConnectionPool implements AsyncDisposable {
     });
   }
 
-  /** Number of links that are open or being dialled. */
+  /** Number of connections that are open or being dialled. */
   get open(): number {
     return this.#links.size + this.#dials.size;
   }
 
-  /** Number of links that carry a request, or are being dialled for one. */
+  /** Number of connections that carry a request, or are being dialled for one. */
   get active(): number {
     let idle = 0;
     for (const links of this.#idle.values()) idle += links.length;
     return this.open - idle;
   }
 
-  /** Open comms, idle ones too. */
+  /** All open comms, including idle ones. */
   get openComms(): Comm[] {
     return Array.from(this.#links, (link) => link.comm);
   }
 
-  /** Whether a request would have to wait for others of its operation. */
+  /** Whether a new request would queue behind other requests with the same operation and peer. */
   wouldWait(address: Address, op: string): boolean {
     return !this.#idle.has(address) && this.#throttles.isFull(address, op);
   }
 
   /**
-   * Sends a request to `address`, over an idle link if there is one, else over a new link.
+   * Sends a request to `address`, over an idle connection if there is one, otherwise over a new one.
    *
-   * @param operation The operation's row in the table of the called role.
-   * @param dial Limits of a dial. Default: the limits of the pool.
-   * @param onPart Called with each part of the answer but the last one, which is returned.
-   * @throws {RpcError} If the handler there failed.
-   * @throws {MessageError} If the answer is not a valid reply to this operation.
-   * @throws {CommClosed} If the link broke, or the pool is closed. The request may have been handled.
-   * @throws {CommAuthError | CommTimeoutError} If no link can be opened, or results are not given.
+   * @param operation The operation's entry in the operation table of the called role.
+   * @param dial Timeout and attempts for dialling. Default: those of the pool.
+   * @param onPart Called with each part of a multi-part reply except the last, which is returned.
+   * @throws {RpcError} If the peer's handler failed.
+   * @throws {MessageError} If the reply is not valid for this operation.
+   * @throws {CommClosed} If the connection broke, or the pool is closed. The request may have been handled.
+   * @throws {CommAuthError | CommTimeoutError} If no connection can be opened, or results arrive too slowly.
    */
   call<Request, Reply>(
     address: Address,
@@ -162,8 +166,9 @@ export class ConnectionPool implements AsyncDisposable {
   }
 
   /**
-   * Sends a request with what is left of its `seconds`. If none are left before it has a link, it passes the
-   * other requests: the peer answers it at once, and may have what it asks for.
+   * Sends a request that has a `timeout` field, minus the time spent in the queue. If the timeout expires in
+   * the queue, the request bypasses it with a timeout of 0: the peer replies immediately, and may still
+   * succeed.
    */
   async #callWithin<Request, Reply>(
     seconds: number,
@@ -205,7 +210,7 @@ export class ConnectionPool implements AsyncDisposable {
     return this.#send(throttle, wait, address, operation, request, signal, dial, onPart);
   }
 
-  /** Awaits its turn, sends the request, then frees its place in `throttle`. */
+  /** Waits for a slot in `throttle`, sends the request, then releases the slot. */
   async #send<Request, Reply>(
     throttle: Throttle,
     wait: Promise<void> | undefined,
@@ -226,7 +231,8 @@ export class ConnectionPool implements AsyncDisposable {
         await this.#acquire(address, signal, dial);
       return await this.#ask(link, operation, request, signal, onPart);
     } catch (error) {
-      // Else they would dial a few at a time, and the last would wait for the sum of all time-outs.
+      // The peer is unreachable, so fail the queued requests too. Otherwise they would dial a few at a time,
+      // and the last one would wait for the sum of all timeouts.
       if (link === undefined && signal?.aborted !== true && !this.#hasLinkTo(address)) {
         throttle.turnAway(error);
       }
@@ -241,11 +247,14 @@ export class ConnectionPool implements AsyncDisposable {
     return this.#links.values().some(({ comm }) => comm.peerAddress === address);
   }
 
-  /** A silent link may be dead though its peer is well. Returns a new one, or throws `unanswered`. */
+  /**
+   * Replaces a silent connection, which may be dead although its peer is healthy. Throws `unanswered` on
+   * failure.
+   */
   async #renew(address: Address, signal: AbortSignal | undefined, unanswered: Error): Promise<Link> {
     this.dropIdle(address);
     const limits = { timeout: this.#options.silenceTimeout, tries: 1 };
-    // Covers the wait for a free link, too.
+    // The deadline also covers the wait for room in the pool.
     using deadline = new Deadline({ signal, ...limits }, () => unanswered, this.#platform.clock);
     try {
       return await this.#acquire(address, deadline.signal, limits);
@@ -273,7 +282,7 @@ export class ConnectionPool implements AsyncDisposable {
       this.#release(link);
       return reply;
     } catch (error) {
-      // After an error reply the link can be used again; after any other error its state is unknown.
+      // After an error reply the connection is reusable; after any other error its state is unknown.
       if (isErrorReply(error)) this.#release(link);
       else this.#drop(link);
       if (!mayRenew || !(error instanceof UnansweredError && error.isLinkSilent)) throw error;
@@ -281,18 +290,18 @@ export class ConnectionPool implements AsyncDisposable {
       const other = await this.#renew(link.comm.peerAddress, signal, error);
       return await this.#ask(other, operation, request, signal, onPart, false);
     } finally {
-      pace?.[Symbol.dispose](); // `using` takes longer, also where there is nothing to dispose of
+      pace?.[Symbol.dispose](); // faster than `using`, which has a cost even for undefined
     }
   }
 
-  /** Others can be asked for results, so a peer that does not give them is not waited for. */
+  /** Enforces a minimum rate on requests for results, because other workers can provide them instead. */
   #paceOf(comm: Comm, { isPaced }: Operation): Pace | undefined { // hot: per request
     const { silenceTimeout = Infinity } = this.#options;
     if (isPaced !== true || silenceTimeout === Infinity || comm.receivedBytes === undefined) return undefined;
     return new Pace(comm, silenceTimeout, this.#platform.clock, this.#paces);
   }
 
-  /** Drops all links to `address`, and cancels dials; their requests reject with `reason`. */
+  /** Drops all connections to `address`, and cancels its dials; their requests reject with `reason`. */
   remove(
     address: Address,
     reason: CommClosed = new CommClosed(address, `Links to "${address}" were dropped: it is gone`),
@@ -302,12 +311,15 @@ export class ConnectionPool implements AsyncDisposable {
     for (const link of this.#links) if (link.comm.peerAddress === address) this.#drop(link, reason);
   }
 
-  /** Drops the links to `address` that carry no request: a link beside them broke, and they may be dead. */
+  /**
+   * Drops the idle connections to `address`. Use this after another connection to it broke: they may be dead
+   * too.
+   */
   dropIdle(address: Address): void {
     for (const link of [...this.#idle.get(address) ?? []]) this.#drop(link);
   }
 
-  /** Keeps no idle link from now on, so that nothing but requests keeps the program running. */
+  /** Closes idle connections, now and in future, so that only active requests keep the process alive. */
   retire(): void {
     this.#isRetired = true;
     while (this.#closeOneIdle());
@@ -323,7 +335,8 @@ export class ConnectionPool implements AsyncDisposable {
     try {
       for (;;) {
         if (this.#ended.signal.aborted) throw closedError(address);
-        if (signal?.aborted === true) this.#changed(); // it may have been woken for a link
+        // pass on a wake-up that this request may have consumed
+        if (signal?.aborted === true) this.#changed();
         signal?.throwIfAborted();
         const idle = this.#takeIdle(address);
         if (idle !== undefined) return idle;
@@ -422,13 +435,13 @@ export class ConnectionPool implements AsyncDisposable {
     this.#changed();
   }
 
-  /** One link may be free. To wake all who wait, each time, would take quadratic time. */
+  /** Wakes one waiting request, because one connection may be free. Waking all would take quadratic time. */
   #changed(): void { // hot: per request
     if (this.#waiting.size === 0) return;
     this.#waiting.values().find(({ wake }) => wake !== undefined)?.wake?.();
   }
 
-  /** Drops all links; requests reject. Idempotent. */
+  /** Drops all connections; pending requests reject. Idempotent. */
   close(): Promise<void> {
     return this.#closing ??= this.#close();
   }
@@ -452,7 +465,7 @@ class Link {
   /** The pending read: the reply to the next request. */
   next: Promise<unknown>;
   isIdle = false;
-  /** Ends the watch over its peer. */
+  /** Stops the liveness monitoring of this connection. */
   unwatch: () => void = () => {};
   /** Returns the reply to a request. */
   readonly answer = (): Promise<unknown> => this.next;
@@ -464,14 +477,14 @@ class Link {
     this.next = this.#read();
   }
 
-  /** Begins to wait for the next message, after a reply. */
+  /** Starts the next pending read, after a reply. */
   readOn(): void {
     this.next = this.#read();
   }
 
   #read(): Promise<unknown> {
     const next = this.comm.read();
-    // Any event on an idle link ends it, even a message, because no request was sent.
+    // Anything that arrives on an idle connection drops it, even a message, because no request was sent.
     const settled = () => {
       if (this.isIdle && this.next === next) this.#onGone(this);
     };

@@ -1,5 +1,5 @@
 /**
- * Requests that are sent again after a broken link, if the configuration says so (`retry` in
+ * Retries requests after a connection failure, as configured in `distributed.comm.retry` (`retry` in
  * `distributed/utils_comm.py`).
  *
  * @module
@@ -9,14 +9,14 @@ import { CommAuthError, isLinkFailure } from "../core/errors.ts";
 import type { Platform } from "../core/platform.ts";
 import type { RequestRetries } from "../core/link_options.ts";
 
-/** A pause gets longer by up to this part, so that many peers do not ask at once. */
+/** Maximum random fraction added to a delay, so that many peers do not retry at the same time. */
 const JITTER = 0.1;
 
 /**
- * Returns what `ask` returns. After a link that broke, or that could not be opened, it asks again: first at
- * once, then after longer and longer pauses.
+ * Returns the result of `ask`. After a connection failure, retries up to `count` times: first immediately,
+ * then with exponential back-off.
  *
- * @throws {Error} What the last try threw, or any other error at once.
+ * @throws {Error} The error of the last attempt; any error other than a connection failure immediately.
  */
 export async function withRequestRetries<T>(
   ask: () => Promise<T>,

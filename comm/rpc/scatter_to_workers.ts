@@ -16,24 +16,25 @@ import type { ConnectionPool, DialLimits } from "./pool.ts";
 /** Values by key. */
 export type Values = Readonly<Record<string, Serialized>>;
 
-/** Limits for dialling a worker, if another can take its place. */
+/** Dial timeout for a worker, if another worker could store the values instead. */
 export const SCATTER_DIAL: DialLimits = { timeout: 2000 };
 
-/** Milliseconds that such a worker may take to store values, plus more for each MB. */
+/** Timeout in ms for a replaceable worker to store values: a base, plus an amount per MB. */
 const TAKE_MS = 10_000;
 const TAKE_MS_PER_MB = 1000;
-/** Last milliseconds of that time. If bytes leave for the worker in them, it gets more. */
+/** Final part of the timeout, in ms. If bytes are still being sent during it, the timeout is extended. */
 const LAST_MS = 8000;
-/** How much more, each time. The last bytes wait unseen in the buffers of the system. */
+/** Length of each extension in ms. It is long because the last bytes sit unobserved in kernel buffers. */
 const MORE_MS = 20_000;
-/** How much more in all. The bytes may be those of other requests, while it never answers this one. */
+/** Cap on all extensions, in ms per MB, because the bytes being sent may belong to other requests. */
 const MORE_MS_PER_MB = 100_000;
 
 /**
- * Begins the time that such a worker has to take `values`. It goes on while the worker takes bytes from
- * `pool`: many values may share a slow network, and would be no quicker on their way to another worker.
+ * Starts the deadline for a replaceable worker to store `values`. The deadline is extended while `pool` is
+ * still sending bytes to the worker: on a slow shared network, another worker would be no faster.
  *
- * `Pace` would not do: it lets a peer save up time, so one that took 100 MB and hangs would get half an hour.
+ * `Pace` is unsuitable because it lets a peer accumulate credit: one that hangs after 100 MB would get half
+ * an hour.
  */
 export function timeToTake(
   worker: Address,
@@ -74,20 +75,20 @@ export function copiesOf(broadcast: boolean | number, workers: number): number {
   return Math.min(Math.max(Math.floor(Number(broadcast)) || 1, 1), workers);
 }
 
-/** Whether workers fetch most copies of so many bytes from each other (decision 0128). */
+/** Whether a broadcast is large enough that workers should fetch most copies from each other. */
 export function isPassedOn(copies: number, nbytes: number): boolean {
   return copies > 8 && nbytes > 2 ** 20;
 }
 
-/** Number of copies that are sent at first then. */
+/** Number of copies that are sent directly when workers fetch the others from each other. */
 export const COPIES_SENT = 4;
 
 /**
- * Stores each value on `copies` of `workers`. The first key begins with the worker at `turn`, the next key
- * with the next worker. If a worker does not take a value, the next one is tried.
+ * Stores each value on `copies` of `workers`, round-robin: the first key starts at index `turn`, the next key
+ * at the next worker. If a worker fails to store a value, the next worker is tried.
  *
- * @param give Sends values to a worker; resolves to whether it took them. If it throws, scattering ends.
- * @returns The workers that took each value.
+ * @param give Sends values to a worker; resolves to whether it stored them. An error aborts the scatter.
+ * @returns The workers that stored each value.
  */
 export async function scatterToWorkers(
   values: Values,

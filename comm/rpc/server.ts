@@ -1,9 +1,9 @@
 /**
- * Answers requests: reads maps with an `op` from comms, and calls handlers. Source: `Server` in
+ * The RPC server: reads maps with an `op` from comms, and calls handlers. Source: `Server` in
  * `distributed/core.py`. It reacts to invalid input as Dask does (`tests/vectors/rpc-behaviour.json`).
  *
- * The rows that it gets define the operations and their rules. The handler of a stream keeps the comm until
- * the end, usually with a {@linkcode BatchedSend} and {@linkcode handleStream}.
+ * Operation tables define the operations and their rules. The handler of a stream keeps the comm until the
+ * stream ends, usually with a {@linkcode BatchedSend} and {@linkcode handleStream}.
  *
  * @module
  */
@@ -39,27 +39,29 @@ import { type Platform, systemPlatform } from "../core/platform.ts";
 import { PeerLog } from "../core/peer_log.ts";
 import { StallWatch } from "./fairness/stalled.ts";
 
-/** Smaller answers are not counted: the number of links and channels limits their total size. */
+/**
+ * Bytes from which a reply counts against `answersPerPeer`. Smaller ones are bounded by the number of comms.
+ */
 const LARGE_BYTES = 2 ** 20;
 
 /**
- * A request: what its operation reads, and nothing else that the peer wrote beside that. It may wait long,
- * and a stream keeps it until the link ends.
+ * A parsed request. It omits the fields that its operation does not read, to save memory: a request may wait
+ * for long, and a stream keeps its request until the connection closes.
  */
 interface Asked {
   readonly op: unknown;
-  /** Row of the operation, with its handler; undefined for an unknown operation. */
+  /** The operation's table entry with its handler; undefined for an unknown operation. */
   readonly row: ServedOperation | UnservedOperation | undefined;
   /** The operation, if it has a handler. */
   readonly operation: Operation | undefined;
   readonly wantsReply: boolean;
   /** Whether the peer waits for the first message of a stream, and not for a reply. */
   readonly isRegistration: boolean;
-  /** Whether the link ends with the answer. */
+  /** Whether the peer asked to close the connection after the reply. */
   readonly isLast: boolean;
   /** The parsed request. */
   readonly parsed?: unknown;
-  /** Why it could not be parsed. */
+  /** The parse error, if the request is invalid. */
   readonly failure?: unknown;
 }
 
@@ -71,24 +73,29 @@ export interface ServerOptions {
   readonly operations: readonly (ServedOperation | UnservedOperation)[];
   /** Operations that are refused although they have a handler (`distributed.scheduler.blocked-handlers`). */
   readonly blockedHandlers?: readonly string[] | undefined;
-  /** Whether peers may open channels on their links, each of which is served like a link. Default: no. */
+  /**
+   * Whether peers may multiplex channels, each served like a connection, over one connection. Default: false.
+   */
   readonly takesChannels?: boolean | undefined;
   /** Checks which peers may use an operation. Default: all peers may. */
   readonly access?: AccessGuard | undefined;
   /**
-   * Maximum number of links in total and per host, of channels, of large answers at once to one peer, and of
+   * Limits on connections (in total and per host), channels, concurrent large replies per peer, and the
    * milliseconds for which a peer may read nothing.
    */
   readonly limits?:
     | Partial<Pick<FullLinkLimits, "links" | "linksPerHost" | "channels" | "answersPerPeer" | "stallTimeout">>
     | undefined;
-  /** As in the options of links: callers are told of requests that take long. Default: they are not. */
+  /**
+   * Silence timeout in ms, which sets the interval of keep-alives during slow requests. Default: none are
+   * sent.
+   */
   readonly silenceTimeout?: number | undefined;
   /** Clock and network. Default: the real ones. */
   readonly platform?: Platform | undefined;
 }
 
-/** Serves comms. It owns the comms, and all work for them. */
+/** Serves requests on comms. It owns the comms and the running handlers. */
 export class Server implements AsyncDisposable {
   readonly #name: string;
   readonly #operations: ReadonlyMap<unknown, ServedOperation | UnservedOperation>;
@@ -104,7 +111,7 @@ export class Server implements AsyncDisposable {
   readonly #listeners: Listener[] = [];
   readonly #comms = new Set<Comm>();
   readonly #tasks: Scope;
-  /** Messages that were read ahead while a request waited: the next request, or the end of the link. */
+  /** Reads that were started while a request was handled; each yields the next request or the disconnect. */
   readonly #ahead = new WeakMap<Comm, Promise<unknown>>();
   #closing: Promise<void> | undefined = undefined;
 
@@ -183,7 +190,7 @@ export class Server implements AsyncDisposable {
     }
   }
 
-  /** Serves the channels of a link until it ends. */
+  /** Serves the multiplexed channels of a connection until it closes. */
   async #carry(comm: Comm): Promise<void> {
     if (comm.becomeCarrier === undefined || comm.carrier !== undefined) {
       throw new MessageError(
@@ -216,12 +223,12 @@ export class Server implements AsyncDisposable {
         else await this.#reply(comm, result);
       }
     } finally {
-      turn?.[Symbol.dispose](); // `using` takes longer, also where there is nothing to dispose of
+      turn?.[Symbol.dispose](); // faster than `using`, which has a cost even for undefined
     }
     return !(asked.isLast || operation?.endsLink === true || size === "stream");
   }
 
-  /** Reads a request. If there is none, returns whether the link stays open. */
+  /** Reads the next request. If the message is not a request, returns whether the connection stays open. */
   async #next(comm: Comm): Promise<Asked | boolean> {
     try {
       const request = await this.#read(comm);
@@ -275,7 +282,10 @@ export class Server implements AsyncDisposable {
     return ahead;
   }
 
-  /** A signal that is aborted when the link or the server ends. The link is read on, to notice that. */
+  /**
+   * Returns a signal that is aborted when the connection or the server closes. Reads ahead to notice a
+   * disconnect.
+   */
   #whileOpen(comm: Comm): AbortSignal {
     const gone = new AbortController();
     const next = comm.read();
@@ -286,7 +296,10 @@ export class Server implements AsyncDisposable {
     return AbortSignal.any([this.#tasks.signal, gone.signal]);
   }
 
-  /** Waits for the request's turn without keeping the answer, then calls the handler again. */
+  /**
+   * Waits for a slot for a large reply, then runs the handler again, so that no reply is held in memory
+   * meanwhile.
+   */
   async #answerLater(asked: Asked, comm: Comm): Promise<void> {
     using _lane = await this.#lanes.enter(payerOf(comm), this.#tasks.signal);
     const answer = await this.#dispatchInTurn(asked, comm);
@@ -294,7 +307,9 @@ export class Server implements AsyncDisposable {
     await (isLong(answer) ? this.#replyInSlices(comm, answer) : this.#reply(comm, answer));
   }
 
-  /** Small answers never wait. */
+  /**
+   * Sends the reply to a read-only query. Large replies need one of the peer's slots; small ones never wait.
+   */
   #answer(asked: Asked, comm: Comm, answer: unknown): Promise<void> { // hot: per request
     const peer = payerOf(comm);
     if (isLong(answer)) {
@@ -308,7 +323,7 @@ export class Server implements AsyncDisposable {
     return lane === undefined ? written : written.finally(() => lane[Symbol.dispose]());
   }
 
-  /** Handles a request when it is the turn of its peer. Returns the answer, or a promise of it. */
+  /** Handles a request once fair scheduling admits its peer. Returns the reply, or a promise of it. */
   #dispatchInTurn(asked: Asked, comm: Comm): unknown { // hot: per request
     const turn = turnOf(comm);
     return turn === undefined
@@ -317,11 +332,11 @@ export class Server implements AsyncDisposable {
   }
 
   #dispatchNow(asked: Asked, comm: Comm): unknown { // hot: per request
-    if (comm.closed) return DONT_REPLY; // while the request waited
-    return charged(comm, () => this.#dispatch(asked, comm)); // until it first waits for something
+    if (comm.closed) return DONT_REPLY; // closed while the request waited
+    return charged(comm, () => this.#dispatch(asked, comm)); // only the synchronous part is charged
   }
 
-  /** Most answers are there at once, and need no promise. */
+  /** Runs the handler, and turns errors into replies. Allocates no promise if the handler is synchronous. */
   #dispatch(asked: Asked, comm: Comm): unknown { // hot: per request
     try {
       const answer = this.#begin(asked, comm);
@@ -356,7 +371,7 @@ export class Server implements AsyncDisposable {
 
   async #failed(asked: Asked, comm: Comm, error: unknown): Promise<unknown> {
     if (error instanceof CommClosed && comm.closed) throw error;
-    // The caller set that limit itself, or has left.
+    // Do not log timeouts, which the caller requested, or cancellations, which mean that it disconnected.
     if (!(error instanceof Error) || (error.name !== "TimeoutError" && error.name !== "CancelledError")) {
       this.#peers.about(
         comm.peerAddress,
@@ -394,8 +409,8 @@ export class Server implements AsyncDisposable {
   }
 
   /**
-   * Writes the refusal in the form that the peer expects, then closes the link. Returns undefined if there is
-   * no such form; then the peer gets an error reply.
+   * Writes a refusal in the format that the operation defines, then closes the connection. Returns undefined
+   * if the operation has no such format; the peer then gets an error reply.
    */
   async #hangUp({ row }: Asked, comm: Comm, text: string): Promise<typeof DONT_REPLY | undefined> {
     if (row?.operation.refusal === undefined) return undefined;
@@ -405,8 +420,8 @@ export class Server implements AsyncDisposable {
   }
 
   /**
-   * Answers an operation of Dask that this role lacks. Python takes nil for success, so that a lock would not
-   * lock.
+   * Returns the error reply for an operation of Dask that this role does not implement. Python would take a
+   * nil reply for success, and believe for example that it holds a lock.
    */
   #lacking({ op, instead }: LackingOperation, comm: Comm): unknown {
     const text = `This ${this.#name} of @dask/distributed does not have Dask's operation "${op}"`;
@@ -415,7 +430,7 @@ export class Server implements AsyncDisposable {
     return errorReply(Object.assign(new Error(whole), { name: "NotImplementedError" }));
   }
 
-  /** Dask answers nil, which its peers understand; peers of this package get an error. */
+  /** Replies to an unknown operation: with nil to Python peers, as Dask does, and with an error to others. */
   #unknown(what: string, comm: Comm): unknown {
     this.#peers.about(
       comm.peerAddress,
@@ -432,12 +447,12 @@ export class Server implements AsyncDisposable {
     } catch (error) {
       return comm.write(errorReply(error));
     }
-    return send(); // not charged: for the system, this is also the time to wake the peer
+    return send(); // not charged, because the write includes the OS's time to wake the peer
   }
 
-  /** Writes a long answer, with pauses in which others have their turn. */
+  /** Encodes a long reply in slices, yielding to the event loop in between, then sends it. */
   async #replyInSlices(comm: Comm, answer: unknown): Promise<void> {
-    if (comm.queuedBytes === undefined) { // it becomes no bytes
+    if (comm.queuedBytes === undefined) { // an in-process comm needs no encoding
       return await this.#reply(comm, answer instanceof Entries ? answer.whole() : answer);
     }
     let written: unknown;
@@ -460,7 +475,7 @@ export class Server implements AsyncDisposable {
     try {
       for await (const part of parts) {
         await this.#reply(comm, part);
-        this.#keepAlive.add(comm); // the next one may take long
+        this.#keepAlive.add(comm); // the next part may take long
       }
     } catch (error) {
       if (error instanceof CommClosed) throw error;
@@ -490,7 +505,7 @@ export class Server implements AsyncDisposable {
   }
 }
 
-/** Whether an answer comes in parts; an error reply does not. */
+/** Whether a reply has multiple parts; an error reply does not. */
 function isIterable(answer: unknown): answer is AsyncIterable<unknown> {
   return typeof answer === "object" && answer !== null && Symbol.asyncIterator in answer;
 }
@@ -502,12 +517,12 @@ function isLarge(answer: unknown): boolean {
       bytes += byteLength;
     }
   } catch {
-    return false; // error replies are not confirmed
+    return false; // cannot be encoded, so a small error reply is sent instead
   }
   return bytes >= LARGE_BYTES;
 }
 
-/** Error in Dask's words. */
+/** Returns Dask's error message for a blocked handler. */
 function blockedText(op: string, name: string): string {
   return `The '${op}' handler has been explicitly disallowed in ${name}, possibly due to security concerns.`;
 }

@@ -1,6 +1,5 @@
 /**
- * A network on which all comms to one peer are channels of one link, if the peer has channels
- * (`docs/decisions/0121-channels.md`).
+ * Multiplexes all comms to a peer as channels over one shared connection, if the peer supports channels.
  *
  * @module
  */
@@ -17,44 +16,44 @@ import { call } from "./call.ts";
 import { RpcError } from "./errors.ts";
 
 /**
- * Milliseconds for which a link gets new channels. Then the next one is dialled, so that a new certificate is
- * used, and a link that is idle or dead is let go.
+ * Milliseconds for which a shared connection gets new channels. After that a new connection is dialled, so
+ * that renewed certificates take effect, and idle or dead connections are released.
  */
 const SHARED_MS = 10_000;
 
-/** Opens comms on links that are shared. All callers must have the same credentials and limits. */
+/** Opens comms as channels of shared connections. All callers must have the same credentials and limits. */
 export class SharedLinks {
   readonly #network: Pick<Network, "connect">;
   readonly #clock: Clock;
-  /** By role and address: the link that gets new channels. */
+  /** The connection that gets new channels, by the peer's role and address. */
   readonly #current = new Map<string, SharedLink>();
-  /** All that have not ended. */
+  /** All shared connections that are open or being dialled. */
   readonly #links = new Set<SharedLink>();
 
-  /** @param network Opens the links. */
+  /** @param network Opens the underlying connections. */
   constructor(network: Pick<Network, "connect">, clock: Clock) {
     this.#network = network;
     this.#clock = clock;
   }
 
-  /** As {@linkcode Network.connect}. */
+  /** Like {@linkcode Network.connect}, but returns a channel where possible. */
   async connect(address: Address, options: ConnectOptions = {}): Promise<Comm> {
     options.signal?.throwIfAborted();
     const channel = options.isProbe === true ? undefined : await this.open(address, options);
     return channel ?? await this.#network.connect(address, options);
   }
 
-  /** Returns a new channel; undefined if there is none to be had. */
+  /** Opens a channel; returns undefined if the peer has no channels, or the connection is closing. */
   open(address: Address, options: ConnectOptions): Promise<Comm | undefined> {
     return this.#linkTo(address, options).open(options.signal);
   }
 
-  /** Opens no more channels on the links that there are. Each is closed with its last one. */
+  /** Stops opening channels on the current connections. Each closes when its last channel does. */
   retire(): void {
     for (const link of this.#links) link.retire();
   }
 
-  /** Ends all links and dials at once. */
+  /** Aborts all connections and dials. */
   abort(): void {
     for (const link of this.#links) link.abort();
   }
@@ -74,7 +73,9 @@ export class SharedLinks {
   }
 }
 
-/** One link, from its dial on. That has no time limit: the thread may be busy with other tasks for long. */
+/**
+ * One shared connection, including its dial. The dial has no timeout, because tasks may block this thread.
+ */
 class SharedLink {
   readonly #clock: Clock;
   readonly #onOld: () => void;
@@ -89,8 +90,8 @@ class SharedLink {
   #cancelTimer: () => void;
 
   /**
-   * @param onOld Called, perhaps more than once, when it is to get no more callers.
-   * @param onEnd The same, when it has ended.
+   * @param onOld Called, possibly more than once, when the connection should get no new channels.
+   * @param onEnd Called, possibly more than once, when the connection has closed.
    */
   constructor(
     dial: (signal: AbortSignal) => Promise<Comm>,
@@ -104,10 +105,10 @@ class SharedLink {
     this.#cancelTimer = clock.timer(SHARED_MS, () => this.#age());
     this.#opening = this.#open(dial);
     const end = () => this.#end();
-    this.#opening.then((channels) => channels?.ended.then(end), end); // those who wait get the error
+    this.#opening.then((channels) => channels?.ended.then(end), end); // callers of `open` get the error
   }
 
-  /** Returns a new channel; undefined if there is none to be had. */
+  /** Opens a channel; returns undefined if the peer has no channels, or the connection is closing. */
   async open(signal: AbortSignal | undefined): Promise<Comm | undefined> {
     this.#waiting++;
     try {
@@ -117,7 +118,7 @@ class SharedLink {
     }
   }
 
-  /** Takes no more callers. If none waits, it gives up a dial, or closes the link with its last channel. */
+  /** Stops taking new callers. Unless one is waiting, cancels the dial, or closes after the last channel. */
   retire(): void {
     this.#onOld();
     if (this.#waiting > 0) return;
@@ -126,7 +127,7 @@ class SharedLink {
     this.#channels.retire();
   }
 
-  /** Ends the link, or its dial. */
+  /** Aborts the connection, or its dial. */
   abort(): void {
     this.#givenUp.abort();
     this.#channels?.abort();
@@ -147,16 +148,16 @@ class SharedLink {
       const { error } = await call(comm, CHANNEL_OPERATIONS.open_channels, {}, signal);
       return this.#channels = error === undefined ? comm.becomeCarrier() : undefined;
     } catch (error) {
-      if (error instanceof RpcError) return undefined; // `blocked-handlers` names it
+      if (error instanceof RpcError) return undefined; // the peer lists the operation in `blocked-handlers`
       throw error;
     } finally {
       if (this.#channels === undefined) comm.abort();
     }
   }
 
-  /** Called at intervals. Retires the link, or drops a retired one whose channels were all given up. */
+  /** Runs periodically. Retires the connection, or aborts a retired one that has no channels left. */
   #age(): void {
-    // A link can't be closed while its peer takes nothing.
+    // A graceful close never completes if the peer has stopped reading.
     if (this.#isRetired && this.#channels?.isInUse() === false) return this.abort();
     this.#cancelTimer = this.#clock.timer(SHARED_MS, () => this.#age());
     this.retire();

@@ -1,5 +1,5 @@
 /**
- * Streams whose messages are split for peers that take only small ones.
+ * Splits stream messages that exceed the peer's size limits.
  *
  * @module
  */
@@ -8,9 +8,9 @@ import type { StreamTable } from "../../protocol/messages/types/operations.ts";
 import { splitMessage } from "../../protocol/messages/streams/split.ts";
 
 /**
- * Returns the option `replace` of a `BatchedSend`: it splits a message by its row in `table`.
+ * Returns the `replace` option of a `BatchedSend`, which splits a message as its entry in `table` defines.
  *
- * @param onLost Called with a message that can't be split. It is not sent, and the stream goes on.
+ * @param onLost Called with a message that can't be split. The message is dropped, and the stream continues.
  */
 export function splitting<Message extends { readonly op: string }>(
   table: StreamTable,

@@ -13,25 +13,28 @@ import type { Comm } from "../core/comm.ts";
 export interface StreamEnd {
   /** Whether the peer sent `close-stream`. */
   readonly orderly: boolean;
-  /** Any other reason: the link ended (usually `CommClosed`), or a message could not be decoded. */
+  /**
+   * Otherwise the reason: a closed connection (usually `CommClosed`), or a message that could not be decoded.
+   */
   readonly error: unknown;
 }
 
-/** Cuts a large message into parts; returns undefined for others. */
+/** Splits a large message into parts; returns undefined for other messages. */
 export type PartsOf = (message: RawMessage) => Iterable<RawMessage | undefined> | undefined;
 
-/** Handles messages, in order. The next ones come when it is done. */
+/** Handles messages in order. It is not called again until the returned promise settles. */
 export type OnMessages = (messages: readonly RawMessage[]) => Promise<void> | void;
 
-/** Maximum number of messages that are handled in one go; see {@linkcode weightOf}. */
+/** Maximum number of messages handled without yielding to the event loop; see {@linkcode weightOf}. */
 const MESSAGES_AT_ONCE = 500;
 
 /**
  * Reads until the stream ends, then closes the comm.
  *
- * @param onMessages Gets a large batch bit by bit, so that others have their turn in between.
- * @param partsOf Cuts large messages, which are handled part by part. Default: none are cut.
- * @param first The first batch, if it is being read already.
+ * @param onMessages Handles the messages. A large batch is passed in slices, with event-loop yields in
+ * between.
+ * @param partsOf Splits large messages, which are then handled part by part. Default: no splitting.
+ * @param first A pending read of the first batch, if one was already started.
  * @throws The error that `onMessages` throws, after the comm was aborted: a message that can't be handled
  * ends the stream.
  * @throws {MessageError} If a message is not a map with an `op`; the comm is aborted, too.
@@ -50,7 +53,7 @@ export async function handleStream(
         batch = await (next ?? comm.read());
         next = undefined;
       } catch (error) {
-        // One that this side is closing still has to deliver its last words.
+        // Do not abort a comm that this side is closing gracefully: it must still flush its last messages.
         if (!comm.closed) comm.abort();
         return { orderly: false, error };
       }
@@ -73,7 +76,7 @@ export async function handleStream(
   }
 }
 
-/** Returns for how many messages one counts. Two keys of a list take about as long as a message. */
+/** Returns the cost of a message, in units of a simple message. Two keys in a list cost about one unit. */
 function weightOf({ keys }: RawMessage): number { // hot: per message
   return Array.isArray(keys) && keys.length > 2 ? keys.length >> 1 : 1;
 }
@@ -85,7 +88,7 @@ function isSmall(messages: readonly RawMessage[], partsOf: PartsOf): boolean {
     weight += weightOf(message);
     if (weight > MESSAGES_AT_ONCE || partsOf(message) !== undefined) return false;
   }
-  return messages[0]?.["more"] !== true; // else it is a part of something that its sender has cut
+  return messages[0]?.["more"] !== true; // `more` marks a part of a large message that the sender split
 }
 
 async function handleInTurns(
@@ -120,8 +123,8 @@ async function handleInTurns(
 }
 
 /**
- * Parses the messages of a batch. Those with an operation that this role lacks are passed over: they would
- * otherwise end the stream, and with it all that the peer holds.
+ * Parses the messages of a batch. Messages with an unknown operation are skipped, because ending the stream
+ * would lose all of the peer's state.
  *
  * @param parse Returns undefined for an unknown operation.
  * @param onInvalid Called with a message that can't be parsed; it may throw. Default: throws the error.

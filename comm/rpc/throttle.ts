@@ -1,9 +1,10 @@
 /**
- * Decides how many requests go to a peer at a time, and so how many links are opened to it. To open one takes
- * as long as ten short requests (`docs/decisions/0105-many-requests-few-links.md`).
+ * Adapts the number of concurrent requests to a peer, and thereby the number of connections to it. Opening a
+ * connection takes as long as ten short requests, so a request usually does better to wait for an existing
+ * one.
  *
- * Requests of one operation to one peer share a throttle. So the release of a lock never waits behind
- * requests for that lock.
+ * There is one throttle per operation and peer, so that releasing a lock never queues behind attempts to
+ * acquire it. A throttle's "width" is its concurrency limit.
  *
  * @module
  */
@@ -14,58 +15,61 @@ import type { Address } from "../../protocol/messages/types/common.ts";
 import type { Dials } from "./dials.ts";
 import type { Distance } from "./distance.ts";
 
-/** Requests that a new throttle carries at a time. */
+/** Number of concurrent requests that a new throttle allows. */
 const FEW = 8;
-/** While the pool opens so many links, throttles get wider by one at most: a few to each peer can be many. */
+/** Number of concurrent dials in the pool above which a throttle widens by at most one per check. */
 export const DIALS_MAX = 24;
-/** Milliseconds between two looks at a throttle while requests wait in it, besides a long round trip. */
+/**
+ * Milliseconds between checks of a throttle with queued requests; the round trip to a distant peer is added.
+ */
 export const LOOK_MS = 40;
 /**
- * How much wider it gets if no request has ended since the last look. To double it would be too much: a
- * peer that only collects garbage looks the same.
+ * Increase of the width if no request has finished since the last check. Doubling would overreact, because a
+ * garbage collection pause in the peer looks the same.
  */
 const STALLED_STEP = 16;
-/** Looks in a row that do nothing while links are opened. Not more, as a dial can hang. */
+/**
+ * Maximum number of consecutive checks that are skipped while dials are in progress, because a dial can hang.
+ */
 export const DIAL_LOOKS = 5;
-/** A look that comes twice as late as it should counts as so much of one: this process is busy. */
+/** Weight of a skipped check whose timer took twice its interval, which shows that this process is busy. */
 const LATE_LOOK = 1 / 4;
-/** After slow dials, looks do nothing for so many times as long, and for at most so many milliseconds. */
+/** After slow dials, checks are skipped for `CALM` times as long as the dials took, up to `CALM_MAX_MS`. */
 const [CALM, CALM_MAX_MS] = [3, 2000];
-/** Milliseconds of work that a new link costs, and the round trips until it has brought its first answer. */
+/** Cost of a new connection: milliseconds of CPU time, and round trips until its first reply arrives. */
 const LINK_MS = 2;
 const LINK_TRIPS = 4;
-/** The most links that are opened because a peer is far. A listener takes 256 handshakes per host. */
+/** Maximum width that high latency can justify. A listener allows 256 concurrent handshakes per host. */
 const FAR_MAX = 128;
 
 /** What {@linkcode Throttles} needs from its pool. */
 export interface ThrottleParts {
-  /** Time. */
+  /** Current time and timers. */
   readonly clock: Pick<Clock, "every" | "now">;
   /** Maximum width of a throttle. */
   readonly limit: number;
-  /** Whether a throttle has that width from the start. */
+  /** Whether throttles start at the maximum width. */
   readonly opensFreely: boolean;
-  /** How far peers are; undefined if they are near. */
+  /** Latency to the peers; undefined if it is low. */
   readonly distance: Distance | undefined;
-  /** The links that are being opened. */
+  /** The pool's dials in progress. */
   readonly dials: Pick<Dials, "beside">;
 }
 
 /** The throttles that are in use. */
 export class Throttles {
   readonly #parts: ThrottleParts;
-  /** By operation first: these are few, so their maps stay. */
+  /** Throttles by operation, then by peer. There are few operations, so the inner maps are never deleted. */
   readonly #throttles = new Map<string, Map<Address, Throttle>>();
 
-  /** Has no throttles yet. */
   constructor(parts: ThrottleParts) {
     this.#parts = parts;
   }
 
   /**
-   * Returns the throttle of a request, which must enter it at once.
+   * Returns the throttle for a request. The caller must enter it synchronously.
    *
-   * @param isWait Whether the operation waits for others, so that it is usual to get no answer.
+   * @param isWait Whether the operation blocks on the peer, so that a long wait for the reply is normal.
    */
   of(address: Address, op: string, isWait: boolean): Throttle { // hot: per request
     const byPeer = this.#throttles.get(op) ?? new Map<Address, Throttle>();
@@ -76,34 +80,36 @@ export class Throttles {
     return throttle;
   }
 
-  /** Whether there is a throttle for a request, without room for it. */
+  /** Whether the throttle for this peer and operation exists and is full. */
   isFull(address: Address, op: string): boolean {
     return this.#throttles.get(op)?.get(address)?.isFull === true;
   }
 
-  /** Returns the throttles to a peer. */
+  /** Returns all throttles for a peer. */
   to(address: Address): Throttle[] {
     return [...this.#throttles.values()].flatMap((byPeer) => byPeer.get(address) ?? []);
   }
 }
 
-/** Requests of one operation to one peer. It ends with the last of them. */
+/**
+ * Limits the concurrent requests of one operation to one peer. It is discarded when the last one finishes.
+ */
 export class Throttle {
   readonly #address: Address;
   readonly #parts: ThrottleParts;
   readonly #home: Map<Address, Throttle>;
   readonly #gate: Gate;
   readonly #isWait: boolean;
-  /** Whether a request has ended since the last look that counted. */
+  /** Whether a request has finished since the last check that was not skipped. */
   #hasMoved = false;
-  /** Looks in a row that did nothing. */
+  /** Number of consecutive skipped checks. */
   #passed = 0;
   #lookedAt = 0;
-  /** Milliseconds for which looks do nothing when the dials have ended. */
+  /** Milliseconds for which checks are still skipped after the dials have finished. */
   #calmMs = 0;
   #stopLooks: (() => void) | undefined = undefined;
 
-  /** @param home The map from which it removes itself when its last request ends. */
+  /** @param home The map from which the throttle removes itself when its last request finishes. */
   constructor(address: Address, parts: ThrottleParts, home: Map<Address, Throttle>, isWait: boolean) {
     this.#isWait = isWait;
     this.#address = address;
@@ -112,17 +118,19 @@ export class Throttle {
     this.#gate = new Gate(parts.opensFreely ? parts.limit : 1);
   }
 
-  /** Whether it has no room for another request. */
+  /** Whether another request would have to wait. */
   get isFull(): boolean {
     return this.#gate.inside >= Math.max(this.#gate.width, FEW);
   }
 
-  /** Number of further links that may be opened now. Dials to distant peers mostly wait. */
+  /**
+   * Number of further dials that may start now. Unlimited for distant peers, whose dials use little CPU time.
+   */
   get #freeDials(): number {
     return this.#roundTripMs > 0 ? Infinity : DIALS_MAX - this.#parts.dials.beside(this.#address, DIALS_MAX);
   }
 
-  /** As {@linkcode Gate.enter}. A link that is idle costs nothing, so the throttle gets wider for it. */
+  /** Takes a slot, like {@linkcode Gate.enter}. Widens the throttle if an idle connection is available. */
   enter(hasIdleLink: boolean, signal?: AbortSignal): Promise<void> | undefined { // hot: per request
     const gate = this.#gate;
     const isCheap = hasIdleLink || (gate.inside < FEW && this.#freeDials > 0);
@@ -138,7 +146,7 @@ export class Throttle {
     return wait;
   }
 
-  /** Ends a request that got in. */
+  /** Releases the slot of a finished request. */
   leave(): void { // hot: per request
     this.#hasMoved = true;
     this.#gate.leave();
@@ -146,7 +154,7 @@ export class Throttle {
     if (this.#gate.inside === 0) this.#home.delete(this.#address);
   }
 
-  /** As {@linkcode Gate.turnAway}. */
+  /** Rejects all queued requests with `reason`. */
   turnAway(reason: unknown): void {
     this.#gate.turnAway(reason);
   }
@@ -155,8 +163,9 @@ export class Throttle {
     const { waiting, width } = this.#gate;
     if (waiting === 0) return this.#rest();
     if (this.#shouldPass()) return;
-    // While requests end, more links help only if the peer is slow. So they come ever more slowly: the width
-    // grows by a fraction. To a distant peer they don't come if they would be too late.
+    // While requests are finishing, more connections help only if the peer is slow, so the width grows ever
+    // more slowly. For a distant peer it does not grow if the queue would drain before a new connection is
+    // ready.
     const isLate = this.#roundTripMs > 0 && waiting <= LINK_TRIPS * width;
     const step = !this.#hasMoved ? STALLED_STEP : isLate ? 0 : FEW / width;
     this.#widen(width + Math.min(step, Math.max(this.#freeDials, 1)));
@@ -164,8 +173,8 @@ export class Throttle {
   }
 
   /**
-   * Whether this look does nothing. Handshakes hold up answers, at both ends and of all peers. If that were
-   * taken for a slow peer, they would lead to ever more of them.
+   * Whether to skip this check. Handshakes delay all replies, at both ends. Mistaking that delay for a slow
+   * peer would cause ever more handshakes.
    */
   #shouldPass(): boolean {
     const now = this.#parts.clock.now();
@@ -192,12 +201,13 @@ export class Throttle {
   }
 
   /**
-   * Waiting for a distant peer takes `requests / width` round trips, and opening links `width × LINK_MS`. The
-   * sum is least at the width `√(requests × round trip / LINK_MS)`.
+   * Widens the throttle for a distant peer. The requests take `requests / width` round trips, and opening the
+   * connections takes `width × CONNECT_MS`. The sum is smallest at the width `√(requests × round trip /
+   * CONNECT_MS)`.
    */
   #widenForDistance(): void {
     const { waiting, inside, width } = this.#gate;
-    if (waiting <= LINK_TRIPS * width) return; // those who wait are served before a new link could
+    if (waiting <= LINK_TRIPS * width) return; // the queue drains before a new connection is ready
     const requests = waiting + inside;
     this.#widen(Math.min(Math.sqrt(requests * this.#roundTripMs / LINK_MS), requests, FAR_MAX));
   }

@@ -1,8 +1,8 @@
 /**
- * The interface of links that carry bytes.
+ * The `ByteStream` interface: a connection that carries raw bytes.
  *
- * Invariant: a stream is ready when it is handed out. If it has `tls`, both certificates were verified and
- * the policy (`security/policy.ts`) passed before the first byte was read or written.
+ * Invariant: a stream is ready for use when a transport returns it. If it has `tls`, both certificates were
+ * verified and the policy (`security/policy.ts`) passed before the first byte was read or written.
  *
  * @module
  */
@@ -18,49 +18,52 @@ export interface SocketAddress {
 }
 
 /**
- * A connected socket. One reader; writes may overlap and keep the order of the calls.
+ * A connected socket. It has one reader; writes may overlap, and are sent in call order.
  *
- * Every failure after the link was up is an `Error` with the reason in its message; nothing is emitted
- * anywhere else.
+ * Once connected, failures are reported only by rejected reads and writes, with the reason in the `Error`'s
+ * message. There are no error events.
  */
 export interface ByteStream {
-  /** This end. */
+  /** Address of the local end. */
   readonly localAddr: SocketAddress;
-  /** The other end. */
+  /** Address of the peer. */
   readonly remoteAddr: SocketAddress;
-  /** TLS facts; absent on a plain socket, and for strangers (`TlsTransport.listenToStrangers`). */
+  /**
+   * Details of the TLS session; absent on plain sockets, and for unauthenticated peers
+   * (`TlsTransport.listenToStrangers`).
+   */
   readonly tls?: TlsInfo;
-  /** Bytes of writes that the operating system has taken, or a buffer that is bounded. */
+  /** Number of written bytes that the operating system, or a bounded buffer, has accepted. */
   readonly sentBytes: number;
   /**
-   * Next bytes, at least one; `null` when the peer ended its side. One call at a time.
+   * Returns the next bytes, at least one; `null` once the peer has closed its side. Calls must not overlap.
    *
-   * The chunk belongs to the stream and is valid until the next call of `read`: copy what is kept longer.
+   * The chunk belongs to the stream, and is valid only until the next `read`; copy it to keep it longer.
    *
-   * @param room Where the next bytes belong. A stream may write them there to save a copy, and then returns
-   * the beginning of `room`. Until the next call it may write more bytes behind them. TLS streams ignore it.
+   * @param room Optional destination buffer. To save a copy, a stream may read into it and return a prefix of
+   * it. Until the next call, the stream may write further bytes after that prefix. TLS streams ignore this
+   * buffer.
    *
-   * @throws {Error} If the link broke, or was aborted or closed by this side.
+   * @throws {Error} If the connection broke, or was aborted or closed by this side.
    */
   read(room?: Uint8Array): Promise<Uint8Array | null>;
   /**
    * Sends `chunks` back to back. Resolves when they were handed to the operating system or a bounded buffer
-   * has room again: that is the back-pressure. They may not be changed before it settles; after that nobody
-   * reads them.
+   * has room again, which provides back-pressure. The chunks must not be modified until the promise settles.
    *
-   * @throws {Error} If the link ended; how much of `chunks` was sent is unknown then.
+   * @throws {Error} If the connection closed; it is then unknown how much of `chunks` was sent.
    */
   write(chunks: readonly Uint8Array[]): Promise<void>;
   /**
-   * Sends what was written, ends this side, and resolves once the socket is gone. A peer that never reads can
-   * delay that for ever: `abort` cuts it short. Idempotent.
+   * Flushes pending writes, closes this side, and resolves once the socket is released. A peer that never
+   * reads can delay this forever; use `abort` to stop waiting. Idempotent.
    */
   close(): Promise<void>;
   /**
-   * Has the operating system ask the peer's for a sign of life, unless data is on the way. After ten calls
-   * without an answer the connection breaks. Absent where there is no way to do that.
+   * Makes the operating system send a TCP keep-alive probe, unless data is in flight. After ten unanswered
+   * probes the connection breaks. Absent if the transport cannot do this.
    */
   askMachine?(): void;
-  /** Ends the connection at once; pending reads and writes reject. Idempotent. */
+  /** Drops the connection immediately; pending reads and writes reject. Idempotent. */
   abort(): void;
 }

@@ -1,6 +1,6 @@
 /**
- * Many byte streams over one link. To open such a channel takes no handshake and no round trip
- * (`docs/decisions/0121-channels.md`).
+ * Multiplexes many byte streams ("channels") over one connection. Opening a channel needs no handshake and no
+ * round trip.
  *
  * @module
  */
@@ -11,52 +11,54 @@ import type { ByteStream } from "./byte_stream.ts";
 import { Channel, type ChannelHost, Kind } from "./channel.ts";
 import { SLICE_BYTES } from "./slices.ts";
 
-/** A record begins with the number of its channel (four bytes), a count (three) and its kind (one). */
+/** Size of a record header: channel id (4 bytes), byte count (3 bytes) and record kind (1 byte). */
 const HEAD_BYTES = 8;
 const COUNT_MASK = 2 ** 24 - 1;
 const ID_MAX = 2 ** 32 - 1;
 
-/** A write takes no further channel when it has so many bytes. */
+/** Once a write has this many bytes, the records of further channels wait for the next write. */
 const WRITE_BYTES = 4 * SLICE_BYTES;
 
-/** Channels that may wait to be sent. A peer that opens them and reads nothing would make ever more. */
+/**
+ * Maximum number of channels with unsent records. Stops a peer that keeps opening channels without reading.
+ */
 const READY_MAX = 2 ** 18;
 
-/** Records after which the reader looks whether others wait. */
+/** Number of records after which the reader yields to the event loop, if it has been busy for long. */
 const RECORDS_IN_A_ROW = 64;
 
 const NO_BYTES = new Uint8Array(0);
 
-/** A link that carries channels. Only the side that dialled it opens them. */
+/** Multiplexes channels over a connection. Only the side that dialled the connection opens channels. */
 export class Carrier {
-  /** Resolves when the link has ended: to the reason, unless that was an orderly end. */
+  /** Resolves when the connection has closed: to the error, or to undefined after a graceful close. */
   readonly ended: Promise<Error | undefined>;
-  /** Bytes that were written to the link. */
+  /** Number of bytes written to the connection. */
   writtenBytes = 0;
-  /** Bytes that were read from it. */
+  /** Number of bytes read from the connection. */
   readBytes = 0;
   readonly #link: ByteStream;
   readonly #accept: ((channel: ByteStream) => void) | undefined;
   readonly #host: ChannelHost;
   readonly #channels = new Map<number, Channel>();
-  /** Those that have something to send, in their order. */
+  /** Channels that have records to send, in FIFO order. */
   readonly #ready = new Set<Channel>();
   #lastId = 0;
   #isWriting = false;
-  /** Memory of the last write. New memory for each would cost more than the copy. */
+  /** Write buffer, which is reused because allocating one per write would cost more than the copy. */
   #memory = NO_BYTES;
   #isRetired = false;
   #isOver = false;
   #failure: Error | undefined = undefined;
   readonly #head = new DataView(new ArrayBuffer(HEAD_BYTES));
   #headLength = 0;
-  /** Bytes of the present record of data that are yet to come. */
+  /** Number of payload bytes of the current data record that have not arrived yet. */
   #left = 0;
 
   /**
-   * Takes over a link, on which nothing is being read.
+   * Takes over a connection, which must have no pending read.
    *
-   * @param accept Gets the channels that the peer opens. Absent on the side that opens them.
+   * @param accept Receives the channels that the peer opens. Absent on the side that opens them.
    */
   constructor(link: ByteStream, accept?: (channel: ByteStream) => void) {
     this.#link = link;
@@ -69,7 +71,7 @@ export class Carrier {
     this.ended = this.#read();
   }
 
-  /** Returns a new channel; undefined if the link has ended, or is to. */
+  /** Opens a new channel. Returns undefined if the connection is closed or retired. */
   open(): ByteStream | undefined {
     if (this.#isOver || this.#isRetired || this.#lastId === ID_MAX) return undefined;
     const channel = new Channel(++this.#lastId, this.#host, true);
@@ -78,12 +80,12 @@ export class Carrier {
     return channel;
   }
 
-  /** Whether somebody still has a channel. */
+  /** Whether any channel is still open. */
   isInUse(): boolean {
     return this.#channels.values().some(({ isAborted }) => !isAborted);
   }
 
-  /** Opens no more channels, and closes the link when the last one has ended. */
+  /** Stops opening channels, and closes the connection once the last channel has closed. */
   retire(): void {
     this.#isRetired = true;
     this.#closeIfDone();
@@ -92,7 +94,7 @@ export class Carrier {
   #closeIfDone(): void {
     if (!this.#isRetired || this.#isOver || this.#isWriting || this.#channels.size > 0) return;
     this.#isOver = true;
-    this.#link.close().catch(() => {}); // no channel is left to be told
+    this.#link.close().catch(() => {}); // no channel is left to report an error to
   }
 
   #forget(channel: Channel): void {
@@ -108,7 +110,9 @@ export class Carrier {
     queueMicrotask(() => void this.#write());
   }
 
-  /** What becomes ready during one write goes out together in the next. */
+  /**
+   * Writes until no channel is ready. Records that become ready during one write are batched into the next.
+   */
   async #write(): Promise<void> {
     const whenSent: (() => void)[] = [];
     try {
@@ -180,7 +184,10 @@ export class Carrier {
     return this.#failure;
   }
 
-  /** Returns where the rest of the chunk begins. Data of a channel that has ended here is dropped. */
+  /**
+   * Delivers payload bytes to their channel, or drops them if it is closed. Returns the new offset in
+   * `chunk`.
+   */
   #readData(chunk: Uint8Array, at: number): number {
     const bytes = chunk.subarray(at, at + this.#left);
     this.#left -= bytes.length;

@@ -1,5 +1,6 @@
 /**
- * One of the byte streams that share a link (`carrier.ts`).
+ * A channel: one of the byte streams that are multiplexed over a connection (`carrier.ts`), with credit-based
+ * flow control.
  *
  * @module
  */
@@ -11,58 +12,66 @@ import type { ByteStream, SocketAddress } from "./byte_stream.ts";
 import { SLICE_BYTES, Slices } from "./slices.ts";
 
 /**
- * Bytes that may be sent on a channel before its reader has given credit for more; the last slice may go
- * beyond that. So a reader that waits holds up no other channel.
+ * Flow-control window: the bytes that may be sent on a channel before its reader grants more credit. The last
+ * slice may exceed it. The window keeps a slow reader from blocking other channels.
  */
 export const WINDOW_BYTES: number = 2 ** 20;
 
-/** Kinds of records on a carrier (`docs/wire.md`, "Channels"). */
+/** Kinds of records on a multiplexed connection (`docs/wire.md`, "Channels"). */
 export const Kind = { open: 0, data: 1, credit: 2, end: 3 } as const;
 
-/** Takes a record to send. `value` is the bytes of `data`, and their number for `credit`. */
+/**
+ * Receives a record to send. `value` is the payload of a `data` record, or the byte count of a `credit`
+ * record.
+ */
 export type OnRecord = (kind: number, value: Uint8Array | number) => void;
 
-/** What a channel needs from its carrier. */
+/** What a channel needs from its multiplexer. */
 export interface ChannelHost {
-  /** The link that is shared. */
+  /** The shared connection. */
   readonly link: ByteStream;
-  /** The channel has records to send: {@linkcode Channel.take} is to be called soon. */
+  /** Signals that the channel has records to send, so that {@linkcode Channel.take} must be called soon. */
   onReady(channel: Channel): void;
-  /** It takes no more records. */
+  /** Signals that the channel is closed, and accepts no more records. */
   onEnd(channel: Channel): void;
 }
 
-/** A channel. Unlike a socket it is never half open: an end from either side is that of both directions. */
+/**
+ * A multiplexed byte stream. Unlike a socket it cannot be half-closed: either side closes both directions.
+ */
 export class Channel implements ByteStream {
-  /** Its number on its carrier. */
+  /** Id of the channel, unique within its connection. */
   readonly id: number;
   readonly localAddr: SocketAddress;
   readonly remoteAddr: SocketAddress;
   readonly tls?: TlsInfo;
   sentBytes = 0;
-  /** Whether this side has aborted it. Its end may still have to be sent. */
+  /** Whether this side has aborted the channel. The `end` record may not have been sent yet. */
   isAborted = false;
   readonly #host: ChannelHost;
   readonly #writes = new Slices<PromiseWithResolvers<void>>();
   /** Bytes that may still be sent. */
   #credit = WINDOW_BYTES;
   readonly #unread = new Fifo<Uint8Array>();
-  /** Bytes that have come, and for which the peer was not given credit yet. */
+  /** Number of received bytes for which the peer has not been given new credit yet. */
   #held = 0;
-  /** Those of them that were read. */
+  /** Number of the `#held` bytes that the reader has consumed. */
   #freed = 0;
   #reader: PromiseWithResolvers<Uint8Array | null> | undefined = undefined;
-  /** Where the next bytes belong, if the last read has said so. */
+  /** Destination buffer for the next bytes, if the last read provided one. */
   #room: Uint8Array | undefined = undefined;
-  /** The peer has to hear of it (`new`), or of its end; or there is nothing more to say (`over`). */
+  /**
+   * `new`: the `open` record is not sent yet. `open`: the `end` record is not. `over`: nothing is left to
+   * send.
+   */
   #stage: "new" | "open" | "over";
-  /** Why this side reads and writes no more. */
+  /** Set when this side closes or aborts; reads and writes reject with this error. */
   #error: Error | undefined = undefined;
-  /** Why the link broke. What came before can still be read. */
+  /** Set when the shared connection broke. Bytes that arrived earlier can still be read. */
   #broken: Error | undefined = undefined;
   readonly #closed = Promise.withResolvers<void>();
 
-  /** @param isOwn Whether this side opens it. */
+  /** @param isOwn Whether this side opens the channel. */
   constructor(id: number, host: ChannelHost, isOwn: boolean) {
     const { localAddr, remoteAddr, tls } = host.link;
     this.id = id;
@@ -125,10 +134,10 @@ export class Channel implements ByteStream {
   }
 
   /**
-   * Gives its next records to the carrier, which copies them at once. There is one slice of data at most, so
-   * that channels take turns.
+   * Passes the channel's next records to the multiplexer, which copies them synchronously. Passes at most one
+   * slice of data, so that channels share the connection fairly.
    *
-   * @returns What to call when these records were sent, if anything.
+   * @returns A callback, if any, to run once these records are sent.
    */
   take(send: OnRecord): (() => void) | undefined { // hot: per batch
     if (this.#stage === "over") return undefined;
@@ -156,7 +165,7 @@ export class Channel implements ByteStream {
     try {
       slice = this.#writes.take();
     } catch (error) {
-      return this.abort(error as TypeError); // the peer can't find the next message
+      return this.abort(error as TypeError); // part of a message is lost, so the peer cannot resynchronize
     }
     if (slice === undefined) return;
     send(Kind.data, slice);
@@ -166,9 +175,9 @@ export class Channel implements ByteStream {
   }
 
   /**
-   * Takes bytes of the peer, which are valid during the call.
+   * Receives bytes from the peer. They are valid only during the call.
    *
-   * @throws {FrameError} If the peer had no credit for them.
+   * @throws {FrameError} If the peer exceeded its credit.
    */
   receive(bytes: Uint8Array): void { // hot: per batch
     this.#held += bytes.length;
@@ -176,7 +185,7 @@ export class Channel implements ByteStream {
       throw new FrameError("A channel got more than its credit");
     }
     if (this.#error !== undefined) {
-      this.#handOut(bytes); // else two sides that close with much to say would wait for each other
+      this.#handOut(bytes); // keep granting credit, or two closing sides with unsent data would deadlock
       return;
     }
     const chunk = this.#copyOf(bytes);
@@ -194,13 +203,15 @@ export class Channel implements ByteStream {
     return room.subarray(0, bytes.length);
   }
 
-  /** The peer has read so many bytes. */
+  /** Adds the credit that the peer granted after reading `bytes` bytes. */
   addCredit(bytes: number): void {
     this.#credit = Math.min(this.#credit + bytes, WINDOW_BYTES);
     if (!this.#writes.isEmpty) this.#host.onReady(this);
   }
 
-  /** The peer has ended it, or the whole link; or the link broke with `error`. */
+  /**
+   * Called when the peer closed the channel or the whole connection, or the connection broke with `error`.
+   */
   end(error?: Error): void {
     this.#stage = "over";
     this.#broken = error;
@@ -208,7 +219,8 @@ export class Channel implements ByteStream {
     if (error === undefined) this.#reader?.resolve(null);
     else this.#reader?.reject(error);
     this.#reader = undefined;
-    // After an orderly end no write fails: the comm would stop reading, and lose the peer's last words.
+    // After a graceful close, writes succeed: a failed write would abort the comm before it has read the
+    // peer's last messages.
     for (const { resolve, reject } of this.#writes.clear()) {
       if (error === undefined) resolve();
       else reject(error);

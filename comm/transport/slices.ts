@@ -1,6 +1,6 @@
 /**
- * The writes of a link, as slices for a socket that takes one in each turn of the event loop. Large writes
- * are cut, so that this side encrypts one slice while the peer decrypts another. Small ones are joined.
+ * A write queue that yields slices for a socket that accepts one write per event-loop turn. Large writes are
+ * split, so that this side encrypts one slice while the peer decrypts another. Small writes are coalesced.
  *
  * @module
  */
@@ -8,33 +8,33 @@
 import { Fifo } from "../../internal/collections/fifo.ts";
 
 /**
- * Bytes of a slice. One write of 64 MiB would be encrypted whole before the peer gets anything, into memory
- * that is touched for the first time. Deno copies each slice; from 128 KiB on, glibc would get the memory for
- * that from the system each time, in a worker that is set to give memory back.
+ * Maximum bytes of a slice. A single write of 64 MiB would be encrypted completely, into freshly allocated
+ * memory, before the peer received anything. Slices stay below 128 KiB because Deno copies each one, and from
+ * that size glibc maps new memory for every copy in a worker that is configured to return memory to the OS.
  */
 export const SLICE_BYTES: number = 96 * 1024;
 
-/** Chunks that wait together are copied into one slice of up to so many bytes. */
+/** Maximum bytes of a slice that is coalesced from several small chunks. */
 const JOINED_BYTES = 64 * 1024;
 
-/** A chunk of a write. It is not empty: Deno fails a write of no bytes. */
+/** A chunk of a write. It is never empty, because Deno fails a write of zero bytes. */
 interface Chunk<Waiter> {
   readonly bytes: Uint8Array;
-  /** Its length when it was written. */
+  /** Length of `bytes` at the time of the write, to detect a detached or resized buffer. */
   readonly length: number;
   /** Set for the last chunk of a write. */
   readonly waiter: Waiter | undefined;
 }
 
-/** Writes that are not sent yet, in order. A `Waiter` stands for whoever waits for one. */
+/** A queue of unsent writes. Each has a `Waiter`, which is returned when the write is complete. */
 export class Slices<Waiter> {
   readonly #chunks = new Fifo<Chunk<Waiter>>();
-  /** Bytes of the first chunk that were taken. */
+  /** Number of bytes of the first chunk that were already taken. */
   #at = 0;
-  /** Those whose writes end with the slice that was taken last. */
+  /** Waiters of the writes that the most recently taken slice completes. */
   #ending: Waiter[] = [];
 
-  /** Whether no bytes wait. */
+  /** Whether no bytes are queued. */
   get isEmpty(): boolean {
     return this.#chunks.size === 0;
   }
@@ -52,9 +52,9 @@ export class Slices<Waiter> {
   }
 
   /**
-   * Takes the next slice, if a write waits.
+   * Removes and returns the next slice; undefined if the queue is empty.
    *
-   * @throws {TypeError} If the memory of a chunk was transferred or shrunk meanwhile.
+   * @throws {TypeError} If the buffer of a chunk was transferred or resized after the write.
    */
   take(): Uint8Array | undefined { // hot: per batch
     const first = this.#chunks.at(0);
@@ -86,14 +86,14 @@ export class Slices<Waiter> {
     return rest;
   }
 
-  /** Notes that the last slice was sent. Returns those whose writes ended with it. */
+  /** Records that the last slice was sent. Returns the waiters of the writes that it completed. */
   sent(): readonly Waiter[] { // hot: per batch
     const ended = this.#ending;
     this.#ending = [];
     return ended;
   }
 
-  /** Drops all writes, because the link is broken. Returns those who waited. */
+  /** Drops all writes, because the connection is broken. Returns their waiters. */
   clear(): readonly Waiter[] {
     for (const { waiter } of this.#chunks) if (waiter !== undefined) this.#ending.push(waiter);
     this.#chunks.drop(this.#chunks.size);

@@ -1,5 +1,5 @@
 /**
- * Plain TCP.
+ * The transport for `tcp://`: dials and accepts unencrypted TCP connections as byte streams.
  *
  * @module
  */
@@ -9,13 +9,15 @@ import { systemClock } from "../../internal/async/clock.ts";
 import type { TcpConn } from "../../internal/node_conn.ts";
 import { runtime } from "../../internal/runtime.ts";
 
-/** Reads start small, so that a thousand idle links cost little, and grow with what arrives. */
+/**
+ * The read buffer starts small, so that a thousand idle connections cost little, and grows with the traffic.
+ */
 const READ_BYTES_MIN = 16 * 1024;
 const READ_BYTES_MAX = 256 * 1024;
 
 /**
- * How long a peer has to end its side after we ended ours. Closing the socket while it still holds unread
- * bytes would reset the link, and the peer could lose what we sent last.
+ * Milliseconds that the peer has to close its side after we closed ours. Closing a socket with unread bytes
+ * would reset the connection, and the peer could lose the last data that we sent.
  */
 const LINGER_MS = 1000;
 
@@ -23,9 +25,9 @@ const LINGER_MS = 1000;
 export interface TcpDialOptions {
   /** Name or address of the peer. */
   readonly hostname: string;
-  /** Its port. */
+  /** TCP port of the peer. */
   readonly port: number;
-  /** Gives up; the promise rejects with its reason. */
+  /** Cancels the dial; the promise rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -33,26 +35,26 @@ export interface TcpDialOptions {
 export interface TcpListenOptions {
   /** Address to bind. */
   readonly hostname: string;
-  /** Port; 0 for any. */
+  /** Port; 0 picks a free port. */
   readonly port: number;
   /** Called with each accepted connection. Must not throw. */
   readonly onConnection: (stream: ByteStream) => void;
-  /** Called when accepting failed; it is tried again. Must not throw. */
+  /** Called when accepting fails; the listener then retries. Must not throw. */
   readonly onAcceptError: (error: unknown) => void;
 }
 
 /** A bound listener. */
 export interface TcpListener {
-  /** Address that it is bound to, with the real port. */
+  /** The bound address, with the actual port. */
   readonly addr: SocketAddress;
   /** Stops accepting. Accepted streams stay open. Idempotent. */
   close(): Promise<void>;
 }
 
 /**
- * Connects.
+ * Opens a TCP connection.
  *
- * @throws {Error} What the runtime throws, or the signal's reason.
+ * @throws {Error} The runtime's connection error, or the signal's reason.
  */
 export async function dialTcp(options: TcpDialOptions): Promise<ByteStream> {
   const { hostname, port, signal } = options;
@@ -69,7 +71,7 @@ export async function dialTcp(options: TcpDialOptions): Promise<ByteStream> {
   }
 }
 
-/** Listens, which roles do that need Deno. Throws what `Deno.listen` throws. */
+/** Listens for TCP connections. Works only on Deno, and throws the errors of `Deno.listen`. */
 export function listenTcp(options: TcpListenOptions): TcpListener {
   const { hostname, port, onConnection, onAcceptError } = options;
   const listener = Deno.listen({ hostname: hostname === "" ? "0.0.0.0" : hostname, port });
@@ -124,9 +126,9 @@ class TcpStream implements ByteStream {
   readonly #conn: TcpConn;
   #buffer = new Uint8Array(READ_BYTES_MIN);
   #reading: Promise<number | null> | undefined = undefined;
-  /** Whether the last read took all that the socket had. */
+  /** Whether the last read drained the socket. */
   #wasEmptied = false;
-  /** Ends when everything written so far is handed to the system. */
+  /** Resolves when everything written so far has been handed to the operating system. */
   #tail: Promise<void> = Promise.resolve();
   #pendingWrites = 0;
   #ended: Error | undefined = undefined;
@@ -138,15 +140,15 @@ class TcpStream implements ByteStream {
     this.remoteAddr = { hostname: conn.remoteAddr.hostname, port: conn.remoteAddr.port };
     try {
       conn.setNoDelay(true);
-      // Deno leaves the intervals to the system, mostly hours: roles notice silent peers by their heartbeats.
+      // The system's keep-alive interval is usually hours and Deno can't set it, so roles rely on heartbeats.
       conn.setKeepAlive(true);
     } catch {
-      // The peer is gone already; the first read or write tells.
+      // The peer has already disconnected; the first read or write reports that.
     }
   }
 
   async read(room?: Uint8Array): Promise<Uint8Array | null> {
-    // This read will most likely find nothing. So answers that wait in a microtask are written first.
+    // This read will probably find no data, so let replies that wait in a microtask be written first.
     if (this.#wasEmptied && room === undefined) await Promise.resolve();
     if (this.#ended !== undefined) throw this.#ended;
     const buffer = room?.subarray(0, READ_BYTES_MAX) ?? this.#buffer;
@@ -191,7 +193,10 @@ class TcpStream implements ByteStream {
     }
   }
 
-  /** Why this side ended the connection, if it did. Writes continue while it is being closed. */
+  /**
+   * The error that ended the connection, if any. Undefined during a graceful close, which still flushes
+   * writes.
+   */
   get #dropped(): Error | undefined {
     return this.#closing === undefined ? this.#ended : undefined;
   }
@@ -206,7 +211,7 @@ class TcpStream implements ByteStream {
     try {
       this.#conn.close();
     } catch {
-      // Closed before.
+      // Already closed.
     }
   }
 
@@ -222,7 +227,7 @@ class TcpStream implements ByteStream {
       await this.#conn.closeWrite();
       await this.#linger();
     } catch {
-      // The peer closed first; there is no one to tell.
+      // The peer closed first, which is not an error here.
     }
     this.#drop();
   }
@@ -239,7 +244,7 @@ class TcpStream implements ByteStream {
   }
 
   abort(): void {
-    // Also cuts short a close that lingers.
+    // This also interrupts a graceful close that is waiting for the peer.
     this.#ended ??= new Error("Connection was aborted by this side");
     this.#drop();
   }

@@ -1,12 +1,13 @@
 /**
- * OpenSSL's cipher strings, read as `ssl_create_cipher_list` in `ssl/ssl_ciph.c` reads them, for the suites
- * that Deno can negotiate. What a string does to other suites is of no effect here, so their words are passed
- * over.
+ * Parses OpenSSL cipher strings as `ssl_create_cipher_list` in `ssl/ssl_ciph.c` does, but only for the suites
+ * that Deno can negotiate. Keywords for other suites are accepted and ignored.
  *
  * @module
  */
 
-/** The words of a suite, as bits, so that `+` between words is a bitwise "and" as in OpenSSL. */
+/**
+ * Attributes of a cipher suite as bit masks, so that `+` between keywords is a bitwise AND, as in OpenSSL.
+ */
 interface Traits {
   readonly exchange?: number;
   readonly authentication?: number;
@@ -46,7 +47,7 @@ function suite(
   };
 }
 
-/** What Deno has for TLS 1.2. */
+/** The TLS 1.2 suites that Deno supports. */
 const TLS12_SUITES: readonly Suite[] = [
   suite("ECDHE-ECDSA-AES256-GCM-SHA384", "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", ECDSA, AES256GCM),
   suite("ECDHE-ECDSA-AES128-GCM-SHA256", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", ECDSA, AES128GCM),
@@ -56,17 +57,17 @@ const TLS12_SUITES: readonly Suite[] = [
   suite("ECDHE-RSA-CHACHA20-POLY1305", "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256", RSA, CHACHA20),
 ];
 
-/** What Deno has for TLS 1.3, and the bits of each. */
+/** The TLS 1.3 suites that Deno supports, with their key sizes in bits. */
 const TLS13_SUITES: ReadonlyMap<string, number> = new Map([
   ["TLS_AES_256_GCM_SHA384", 256],
   ["TLS_AES_128_GCM_SHA256", 128],
   ["TLS_CHACHA20_POLY1305_SHA256", 256],
 ]);
 
-/** All of TLS 1.3's suites; those without Deno's can be named too. */
+/** Matches the name of any TLS 1.3 suite, including those that Deno does not support. */
 const TLS13_NAME = /^TLS_(?:AES_(?:128|256)_(?:GCM|CCM|CCM_8)|CHACHA20_POLY1305)_SHA(?:256|384)$/;
 
-/** Words that some of Deno's suites answer to. */
+/** OpenSSL keywords that select some of Deno's suites. */
 const WORDS: Readonly<Record<string, Traits>> = {
   ALL: {},
   kEECDH: { exchange: ECDHE },
@@ -87,7 +88,7 @@ const WORDS: Readonly<Record<string, Traits>> = {
   FIPS: { strength: FIPS },
 };
 
-/** OpenSSL's words for suites that Deno has not: legal, and without effect here. */
+/** OpenSSL keywords for suites that Deno does not support. They are valid, but have no effect here. */
 const OTHER_WORDS: ReadonlySet<string> = new Set(
   ("COMPLEMENTOFALL COMPLEMENTOFDEFAULT kRSA kEDH kDHE DH kDHr kDHd kDH kECDHr kECDHe kECDH kPSK kRSAPSK kECDHEPSK " +
     "kDHEPSK kSRP kGOST kGOST18 aDSS DSS aNULL aPSK aGOST aGOST01 aGOST12 aSRP aDH aECDH EDH DHE NULL eNULL RSA ADH " +
@@ -96,7 +97,7 @@ const OTHER_WORDS: ReadonlySet<string> = new Set(
     "EXP EXP40 EXP56 EXPORT EXPORT40 EXPORT56").split(" "),
 );
 
-/** Suite B (RFC 6460) stands for a whole string, whatever comes behind it. The longest words first. */
+/** Suite B keywords (RFC 6460), longest first. Each replaces the whole cipher string, whatever follows it. */
 const SUITE_B: readonly (readonly [word: string, string: string])[] = [
   ["SUITEB128ONLY", "ECDHE-ECDSA-AES128-GCM-SHA256"],
   ["SUITEB128C2", "ECDHE-ECDSA-AES256-GCM-SHA384"],
@@ -104,7 +105,7 @@ const SUITE_B: readonly (readonly [word: string, string: string])[] = [
   ["SUITEB192", "ECDHE-ECDSA-AES256-GCM-SHA384"],
 ];
 
-/** Fewest bits of a suite, by security level. */
+/** Minimum key size in bits, by OpenSSL security level. */
 const LEVEL_BITS: readonly number[] = [0, 80, 112, 128, 192, 256];
 
 const ITEM = /([-+!@]?)([A-Za-z0-9\-_.=]*)/y;
@@ -118,16 +119,16 @@ export interface CipherString {
   readonly tls12: ReadonlySet<string>;
   /** Suites of TLS 1.3. */
   readonly tls13: ReadonlySet<string>;
-  /** Whether it names suites of TLS 1.3; if not, it leaves them all. */
+  /** Whether the string names any TLS 1.3 suite; if not, all of them are allowed. */
   readonly namesTls13: boolean;
-  /** Words that OpenSSL does not know, and passes over. */
+  /** Keywords that OpenSSL does not know, and ignores. */
   readonly unknown: readonly string[];
 }
 
 /**
- * Expands a cipher string.
+ * Expands a cipher string into the suites that it allows.
  *
- * @throws {SyntaxError} Where OpenSSL does too; the message is the part that can't be read.
+ * @throws {SyntaxError} If OpenSSL would reject the string; the message is the invalid part.
  */
 export function expandCipherString(text: string): CipherString {
   const suiteB = SUITE_B.find(([word]) => text.startsWith(word));
@@ -135,7 +136,7 @@ export function expandCipherString(text: string): CipherString {
   return new Expansion(text).result();
 }
 
-/** One string being read. */
+/** Parser state for one cipher string. */
 class Expansion {
   readonly #text: string;
   readonly #active = new Set<Suite>();
@@ -173,7 +174,7 @@ class Expansion {
     };
   }
 
-  /** One part of the string: a sign, and words with `+` between. */
+  /** Parses one item: an optional operator, then keywords joined by `+`. */
   #item(): void {
     const start = this.#at;
     const [, sign = "", first = ""] = this.#match(ITEM);
@@ -199,7 +200,7 @@ class Expansion {
     this.#skip(REST_OF_ITEM);
   }
 
-  /** OpenSSL has a list of their own for these; here they are named in the same string. */
+  /** Applies a TLS 1.3 suite name. OpenSSL configures these separately; here they share the cipher string. */
   #tls13(sign: string, name: string): void {
     if (sign === "!" || sign === "-") {
       this.#without13.add(name);
@@ -210,11 +211,12 @@ class Expansion {
   }
 
   /**
-   * The suites that have all of the words; nothing if a word is for suites that Deno has not, or is unknown.
+   * Returns the suites that match all keywords; undefined if a keyword is unknown or only names unsupported
+   * suites.
    */
   #select(words: readonly string[]): readonly Suite[] | undefined {
     let rest: readonly Suite[] = TLS12_SUITES;
-    // OpenSSL compares HIGH and FIPS as grades that exclude each other, although suites have both.
+    // OpenSSL treats HIGH and FIPS as mutually exclusive here, although a suite can have both.
     let strength = HIGH | FIPS;
     for (const word of words) {
       const exact = TLS12_SUITES.find(({ name, standard }) => word === name || word === standard);
@@ -234,7 +236,7 @@ class Expansion {
       if (sign === "!") this.#killed.add(one);
       if (sign === "!" || sign === "-") this.#active.delete(one);
       else if (sign === "" && !this.#killed.has(one)) this.#active.add(one);
-      // "+" moves suites to the end, and @STRENGTH sorts: the order is Deno's here.
+      // "+" and @STRENGTH only reorder suites, which has no effect because Deno uses its own order.
     }
   }
 
@@ -250,7 +252,7 @@ class Expansion {
   }
 }
 
-/** The shape of suite names, of which Deno has a few. */
+/** Matches anything that looks like a suite name, supported by Deno or not. */
 const SUITE_NAME = /^[A-Z0-9]+(?:[-_][A-Za-z0-9]+)+$/;
 
 function fits(one: Suite, { exchange, authentication, encryption, version, strength }: Traits): boolean {

@@ -1,6 +1,6 @@
 /**
- * The allowed cipher suites. Deno's TLS layer ignores `ciphers`, so they are compared after the handshake and
- * before the first byte.
+ * Enforces the `tlsCiphers` option. Deno's TLS layer ignores its `ciphers` option, so the negotiated suite is
+ * checked after the handshake, before any data is exchanged.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 import { type CipherString, expandCipherString } from "./cipher_string.ts";
 import { ContradictionError } from "../material/errors.ts";
 
-/** A TLS version that links may have. */
+/** A supported TLS version. */
 export type TlsVersion = "1.2" | "1.3";
 
 /** Suites that Deno can negotiate, by OpenSSL's names, in its order of preference. */
@@ -27,11 +27,11 @@ export const DENO_SUITES: readonly string[] = [
 const VERSIONS = ["1.2", "1.3"] as const;
 
 /**
- * The suites that an OpenSSL cipher string allows, of those that Deno can negotiate: for TLS 1.2 what it
- * means to OpenSSL; for TLS 1.3 all, unless it names some.
+ * Returns the suites that an OpenSSL cipher string allows and Deno can negotiate. For TLS 1.2, the string
+ * means what it does in OpenSSL. All TLS 1.3 suites are allowed unless the string names some.
  *
- * @throws {SecurityError} If OpenSSL could not read the string, or if it fits nothing that Deno can negotiate
- * within the range of versions.
+ * @throws {SecurityError} If the string is invalid, or allows no suite that Deno can negotiate in the given
+ * range of versions.
  */
 export function parseCiphers(
   text: string,
@@ -52,10 +52,7 @@ export function parseCiphers(
   return new Set([...tls13, ...tls12]);
 }
 
-/**
- * Words of a cipher string that OpenSSL would pass over, because it does not know them: typing errors, most
- * likely.
- */
+/** Returns the keywords of a cipher string that OpenSSL would ignore as unknown; they are probably typos. */
 export function unknownCipherWords(text: string): readonly string[] {
   return expanded(text).unknown;
 }
@@ -73,15 +70,15 @@ export interface ListenerCiphers {
   readonly minVersion: TlsVersion;
   /** Highest TLS version. */
   readonly maxVersion: TlsVersion;
-  /** Whether the listener's own key is an RSA one, which decides about the suites of TLS 1.2. */
+  /** Whether the listener's key is RSA, which determines the usable TLS 1.2 suites. */
   readonly rsa: boolean;
 }
 
 /**
- * Refuses a listener that no peer could link with: a dialler that prefers what Deno prefers, as all roles of
- * this package do, negotiates a suite that is not allowed, in every version.
+ * Rejects a configuration under which no Deno peer could connect: in every TLS version, the suite that Deno
+ * prefers, and therefore negotiates, is not allowed.
  *
- * @throws {SecurityError} Says what is negotiated.
+ * @throws {SecurityError} The message lists the suites that Deno would negotiate.
  */
 export function checkListenerCiphers(listener: ListenerCiphers): void {
   if (listener.ciphers === undefined) return;
@@ -95,7 +92,7 @@ export function checkListenerCiphers(listener: ListenerCiphers): void {
   );
 }
 
-/** The suite that two roles with the same options negotiate, if `ciphers` forbid it. */
+/** Returns the suite that two Deno peers with these options would negotiate, if `ciphers` forbids it. */
 export function forbiddenPreference(listener: ListenerCiphers): string | undefined {
   const [best] = preferences(listener);
   return best === undefined || cipherAllowed(listener.ciphers, best) ? undefined : best;

@@ -1,10 +1,10 @@
 /**
- * The last word on a peer whose handshake passed the policy: how its certificates are written, their path to
- * our CA, revocation and authorization.
+ * The final checks of a peer that passed the TLS policy: the encoding of its certificates, their path to our
+ * CA, revocation, and authorization.
  *
- * On a dialler Deno's word that a peer is verified is not enough: where it can't read a certificate, it skips
- * the proof of the key and compares names alone (decision 0018). So every certificate must be one that it can
- * read, and the path is searched for again, with all that RFC 5280 demands.
+ * When dialling, Deno's verification is not enough: if Deno cannot parse a certificate, it skips the proof of
+ * key possession and only compares names. This module therefore requires certificates that Deno can parse,
+ * and repeats the path validation of RFC 5280.
  *
  * @module
  */
@@ -20,19 +20,19 @@ import { policyRefusal, type TlsPeer } from "../verdict.ts";
 import { isReadable } from "../x509/webpki.ts";
 import { type Certificate, certificateName, isSame } from "../x509/certificate.ts";
 
-/** A peer that may have its link. */
+/** A peer that passed all checks. */
 export interface AdmittedPeer {
-  /** What to tell about the link. */
+  /** Details of the TLS session, including the peer's rights. */
   readonly tls: TlsInfo;
-  /** The peer's certificate, and what was sent behind it. */
+  /** The peer's certificate, followed by the intermediates that it sent. */
   readonly chain: readonly Certificate[];
 }
 
 /**
- * Checks whether a peer is accepted.
+ * Checks a peer's certificates, and returns its rights.
  *
- * @param expect What a dialled peer must be.
- * @throws {TlsRefusedError} If it is not let in; always final.
+ * @param expect The role that a dialled peer must have.
+ * @throws {TlsRefusedError} If the peer is refused; the refusal is always final.
  */
 export function admit(
   tls: TlsInfo,
@@ -77,9 +77,9 @@ export function encodingFault(
   cas: readonly Certificate[],
 ): string | undefined {
   for (const one of chain) {
-    // A peer of another Deno sends what it trusts along, so that a v1 root of ours is no reason.
+    // Deno peers also send their trusted CAs. Skip ours, so that a v1 root is not a reason to refuse.
     if (cas.some((ca) => isSame(ca, one))) continue;
-    if (one.version !== 3) continue; // the search for a path says it better
+    if (one.version !== 3) continue; // path validation gives a clearer error
     const fault = derFault(one.raw);
     if (fault === undefined) continue;
     return `"${

@@ -1,6 +1,6 @@
 /**
- * Certificates and keys of one role: read, checked, ready for handshakes. A mistake ends the start with a
- * sentence instead of a link that fails later.
+ * Loads, validates and reloads the certificates and keys of one role. A mistake fails the start-up with a
+ * clear message, rather than making connections fail later.
  *
  * @module
  */
@@ -33,43 +33,43 @@ import { isRsa, keyBelongsTo, keyProblem, privateKeyOf } from "../material/keys.
 
 const logger = getLogger("distributed.security");
 
-/** Options for the TLS implementation. */
+/** The certificates and the private key that are passed to the TLS implementation. */
 export interface TlsMaterial {
   /** The trusted certificates, PEM. */
   readonly ca: readonly string[];
-  /** Own certificate and the chain behind it, PEM. */
+  /** The role's certificate followed by its intermediates, PEM. */
   readonly cert: string;
   /** Own private key, PEM. */
   readonly key: string;
 }
 
-/** What {@linkcode TlsContext} is made of, read and checked at one time. */
+/** The contents of a {@linkcode TlsContext} from one load or reload. */
 export interface LoadedContext {
-  /** A record by which the same is loaded again. */
+  /** A `Security` record that reproduces this context. */
   readonly security: Security;
-  /** Public parts. */
+  /** The parts that are not secret. */
   readonly options: TlsContextOptions;
-  /** Secret parts. */
+  /** The parts that include the private key. */
   readonly material: TlsMaterial;
   /** Decides which peers are accepted. */
   readonly trust: Trust;
-  /** Files that were read, or that say what is read. */
+  /** Paths of the certificate, key, CA and revocation files. */
   readonly files: readonly string[];
-  /** Of what the files held. */
+  /** Hash of the contents of `files` and of the configuration files. */
   readonly digest: string;
 }
 
-/** Where a record comes from, again and again. */
+/** Provides the `Security` record for each reload. */
 export interface SecuritySource {
-  /** The record; `given` takes the place of what a program gave at first. */
+  /** Returns the current record. `given` replaces the record that user code originally passed. */
   readonly read: (given?: Security) => Security;
-  /** Files that decide what `read` gives. */
+  /** Configuration files that `read` depends on. */
   readonly files: readonly string[];
 }
 
-/** One role's side of every handshake. Opaque: inspecting it shows no key. */
+/** A role's certificates and TLS policy, used in every handshake. Inspecting it does not reveal the key. */
 export class TlsContext implements TlsContextOptions {
-  /** The links that are up. */
+  /** The open TLS connections. */
   readonly links: LivingLinks = new LivingLinks();
   /** Number of refusals by reason. */
   readonly refusals: Refusals = new Refusals();
@@ -79,18 +79,18 @@ export class TlsContext implements TlsContextOptions {
   #loaded: LoadedContext;
   #generation = 0;
 
-  /** Made by {@linkcode loadTlsContext}. */
+  /** Created by {@linkcode loadTlsContext}. */
   constructor(loaded: LoadedContext, source: SecuritySource) {
     this.#loaded = loaded;
     this.#source = source;
   }
 
-  /** Which certificate is shown. */
+  /** The role whose certificate is presented. */
   get role(): TlsRole {
     return this.#loaded.options.role;
   }
 
-  /** Whether plain text is forbidden beside it. */
+  /** Whether unencrypted connections are forbidden. */
   get requireEncryption(): boolean {
     return this.#loaded.options.requireEncryption;
   }
@@ -110,22 +110,22 @@ export class TlsContext implements TlsContextOptions {
     return this.#loaded.options.ciphers;
   }
 
-  /** TCP keep-alive probes. */
+  /** Whether TCP keep-alive is enabled. */
   get keepAlive(): boolean {
     return this.#loaded.options.keepAlive;
   }
 
-  /** Send small messages at once. */
+  /** Whether small messages are sent without delay (`TCP_NODELAY`). */
   get noDelay(): boolean {
     return this.#loaded.options.noDelay;
   }
 
-  /** Own certificate. */
+  /** The role's certificate. */
   get certificate(): Certificate {
     return this.#loaded.options.certificate;
   }
 
-  /** Own certificate, and what is sent behind it. */
+  /** The role's certificate, followed by its intermediates. */
   get chain(): readonly Certificate[] {
     return this.#loaded.options.chain;
   }
@@ -135,28 +135,29 @@ export class TlsContext implements TlsContextOptions {
     return this.#loaded.trust;
   }
 
-  /** How often {@linkcode TlsContext.reload} did its work. */
+  /** Number of successful calls of {@linkcode TlsContext.reload}. */
   get generation(): number {
     return this.#generation;
   }
 
-  /** Files whose change makes a reload worth while. */
+  /** Files to watch: a change in any of them calls for a reload. */
   get files(): readonly string[] {
     return [...this.#loaded.files, ...this.#source.files];
   }
 
-  /** Of what {@linkcode TlsContext.files} held when they were read. */
+  /** Hash of the contents of {@linkcode TlsContext.files} at the last load. */
   get digest(): string {
     return this.#loaded.digest;
   }
 
   /**
-   * Reads everything again. New links use what is there now; links whose peer is not trusted any more are
-   * ended. All or nothing: if something can't be used, everything stays as it is. But if peers would refuse
-   * the new certificate, and accept the old one, only that stays.
+   * Reloads all files. New connections use the new certificates, and connections whose peer is no longer
+   * trusted are closed. The reload is atomic: if anything is invalid, nothing changes. As an exception, if
+   * peers would refuse the role's new certificate but accept the old one, the old certificate is kept and the
+   * rest is reloaded.
    *
-   * @param given Takes the place of the record that the program gave at first.
-   * @throws {SecurityError} If a file can't be read or used.
+   * @param given Replaces the record that user code originally passed.
+   * @throws {SecurityError} If a file can't be read or is invalid.
    */
   async reload(given?: Security): Promise<void> {
     const record = given ?? this.#given;
@@ -187,12 +188,12 @@ export class TlsContext implements TlsContextOptions {
     return () => void this.#onChange.delete(changed);
   }
 
-  /** The secrets of `context`, for the TLS implementation. */
+  /** Returns the certificates and private key of `context`, for the TLS implementation. */
   static material(context: TlsContext): TlsMaterial {
     return context.#loaded.material;
   }
 
-  /** A record by which another thread loads what `context` has now. It may hold a key. */
+  /** Returns a record from which another thread can load the same context. It may contain a private key. */
   static record(context: TlsContext): Security {
     return context.#loaded.security;
   }
@@ -210,10 +211,10 @@ const MAKE_V3 = "openssl x509 -req -in ROLE.csr -CA ca.pem -CAkey ca-key.pem -da
   'extendedKeyUsage=serverAuth,clientAuth\\n")';
 
 /**
- * Reads and checks what `security` names for `role`.
+ * Loads and validates the certificates that `security` specifies for `role`.
  *
- * @param source What says more at a reload. Default: the same record.
- * @throws {SecurityError} If a field is missing, or a file can't be read or used.
+ * @param source Provides the record for reloads. Default: the same record.
+ * @throws {SecurityError} If a field is missing, or a file can't be read or is invalid.
  */
 export async function loadTlsContext(
   security: Security,
@@ -224,8 +225,10 @@ export async function loadTlsContext(
 }
 
 /**
- * @param before What is in use now. A revocation list in it that has expired must not keep a leaked key from
- * being revoked.
+ * Reads and validates all files of a role.
+ *
+ * @param before The context in use, on a reload. An expired revocation list that it already has is tolerated,
+ * so that the list cannot block the revocation of a leaked key.
  */
 async function load(
   security: Security,
@@ -290,7 +293,7 @@ function certificatePem({ raw }: Certificate): string {
   return pem("CERTIFICATE", raw);
 }
 
-/** Values of the record that are paths. */
+/** Returns the values in `security` that are file paths, as opposed to PEM text. */
 function filesOf(security: Security, role: TlsRole): string[] {
   const { cert, key } = FIELDS[role];
   return (["tlsCaFile", cert, key, "tlsCrlFile"] as const).flatMap((field) => {
@@ -300,7 +303,9 @@ function filesOf(security: Security, role: TlsRole): string[] {
 }
 
 /**
- * @param chain The own certificate and what stands behind it: one of them may have signed a revocation list.
+ * Loads the revocation lists and the authorization rules.
+ *
+ * @param chain The role's certificate and its intermediates, which may have signed a revocation list.
  */
 async function loadTrust(
   security: Security,
@@ -403,7 +408,9 @@ function checkOwn(
   }
 }
 
-/** As what a role's certificate is shown: to those that it dials, and to those that dial it. */
+/**
+ * The purposes that a role's certificate must allow: `client` to dial, and `server` to accept connections.
+ */
 const PURPOSES: Readonly<Record<TlsRole, readonly Purpose[]>> = {
   client: ["client"],
   scheduler: ["server", "client"],
@@ -411,9 +418,9 @@ const PURPOSES: Readonly<Record<TlsRole, readonly Purpose[]>> = {
 };
 
 /**
- * Says why peers with the same security will refuse a role; empty if they won't.
+ * Returns the reasons why peers with the same security settings would refuse this role; empty if none.
  *
- * @param source What holds the certificate.
+ * @param source Describes where the certificate comes from, for the messages.
  */
 function refusalsOf(
   chain: readonly Certificate[],
@@ -436,7 +443,9 @@ function refusalsOf(
   return refusals;
 }
 
-/** Returns what is in use, if peers accept its certificate by the new CAs, lists and rules, too. */
+/**
+ * Returns `before` if peers would still accept its certificate under the new CAs, revocation lists and rules.
+ */
 function stillAccepted(
   before: LoadedContext | undefined,
   role: TlsRole,
@@ -452,7 +461,7 @@ function isValidNow({ validFrom, validTo }: Certificate): boolean {
   return validFrom.getTime() <= now && validTo.getTime() >= now;
 }
 
-/** Why peers that trust `cas` will refuse a role that shows `chain`, once per reason; empty if they won't. */
+/** Returns the distinct reasons why peers that trust `cas` would refuse `chain` for `role`; empty if none. */
 export function ownFaults(
   chain: readonly Certificate[],
   role: TlsRole,
@@ -478,7 +487,7 @@ function loadCiphers(
     );
   }
   const preferred = forbiddenPreference({ ciphers, minVersion, maxVersion, rsa });
-  if (preferred !== undefined && runtime.name === "Deno") { // others offer only what is allowed
+  if (preferred !== undefined && runtime.name === "Deno") { // Node and Bun offer only the allowed suites
     logger.warning(
       `"tlsCiphers" leaves out ${preferred}, which Deno prefers and can't be told not to: a link between two roles ` +
         "of this package will be refused",

@@ -1,10 +1,10 @@
 /**
- * Keeps a role's certificates up to date while it runs: looks after the files, takes new ones over, warns
- * before they end, and tells what there is to know.
+ * Keeps a running role's certificates up to date: watches the files, reloads them when they change, warns
+ * before certificates expire, and reports their status.
  *
- * Files are polled: that needs no more than the permission to read them, and sees what mounted secrets do (a
- * link that points elsewhere). `Deno.watchFs` would not save that: it notices such a link only if the whole
- * folder may be read, and nothing that another machine writes to NFS.
+ * The files are polled, which needs only read permission, and detects rotated secret mounts (a symlink that
+ * gets a new target). `Deno.watchFs` notices such a symlink only if the whole folder is readable, and misses
+ * writes that another machine makes over NFS.
  *
  * @module
  */
@@ -20,19 +20,21 @@ import { type Certificate, certificateName, fingerprint256, nameText } from "../
 
 const logger = getLogger("distributed.security");
 
-/** Milliseconds between looks at the files. */
+/** Milliseconds between polls of the files. */
 const POLL_MS = 5000;
-/** Milliseconds that closing waits for a read. One can hang for ever, as on NFS without its server. */
+/** Milliseconds that closing waits for a file read, which can hang forever if an NFS server is down. */
 const LAST_READ_MS = 1000;
 
-/** Waits for the read of certificates that is under way when a role closes, unless it hangs. */
+/** Waits up to one second for a reload that is in progress when a role closes. */
 export async function lastRead(reading: Promise<unknown>): Promise<void> {
   const { promise: late, resolve } = Promise.withResolvers<void>();
   const timer = setTimeout(resolve, LAST_READ_MS);
   await Promise.race([reading, late]).finally(() => clearTimeout(timer));
 }
 
-/** Looks after the credentials of one role until it is closed. A role without TLS has none to look after. */
+/**
+ * Watches and reloads the certificates of one role until it is closed. Does nothing for a role without TLS.
+ */
 export class Credentials {
   readonly #context: TlsContext | undefined;
   readonly #expiry = new ExpiryWarnings();
@@ -45,20 +47,20 @@ export class Credentials {
   #isChecking = false;
   #closed = false;
 
-  /** Begins to look after `context`. */
+  /** Starts polling the files of `context`. */
   constructor(context: TlsContext | undefined) {
     this.#context = context;
     if (context === undefined) return;
     this.#warn(context);
-    this.#timer = setInterval(() => void this.check().catch(() => {}), POLL_MS); // `reload` logs
+    this.#timer = setInterval(() => void this.check().catch(() => {}), POLL_MS); // `#reload` logs errors
   }
 
   /**
-   * Reads the files again, whether they changed or not. New links use what they hold now; links whose peer is
-   * not trusted any more are ended. If a file can't be used, everything stays as it is.
+   * Reloads the files, whether or not they changed. New connections use the new certificates, and connections
+   * whose peer is no longer trusted are closed. If a file is invalid, nothing changes.
    *
-   * @param security Takes the place of the record that the program gave at first.
-   * @throws {SecurityError} If a file can't be read or used; it was logged as well.
+   * @param security Replaces the record that user code originally passed.
+   * @throws {SecurityError} If a file can't be read or is invalid; the error is also logged.
    */
   reload(security?: Security): Promise<void> {
     const context = this.#context;
@@ -83,7 +85,7 @@ export class Credentials {
     isRegular: boolean,
   ): Promise<void> {
     if (this.#closed) return;
-    const held = await digest(context.files); // before: what is written meanwhile is seen at the next look
+    const held = await digest(context.files); // hash first, so that the next poll sees concurrent writes
     try {
       await context.reload(security);
     } catch (error) {
@@ -143,12 +145,12 @@ export class Credentials {
     }
   }
 
-  /** Counts an operation of a peer that may not use it. */
+  /** Counts an operation that was refused because the peer lacks the rights. */
   countRefusal(): void {
     if (this.#context !== undefined) this.#context.refusals.operation++;
   }
 
-  /** Returns facts about certificates and refusals; undefined without TLS. */
+  /** Returns the status of the certificates and the refusal counters; undefined without TLS. */
   facts(): SecurityFacts | undefined {
     const context = this.#context;
     if (context === undefined) return undefined;
@@ -192,12 +194,14 @@ export class Credentials {
   }
 }
 
-/** Returns a reason without times, so that equal reasons are logged once. */
+/** Removes timestamps from an error message, so that a repeated error is recognized and logged only once. */
 function withoutTimes(text: string): string {
   return text.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, "");
 }
 
-/** Facts that never change. Each `identity` asks for those of all links. */
+/**
+ * Caches the immutable details of certificates, because every `identity` request reports those of all peers.
+ */
 const lastingFacts = new WeakMap<Certificate, Omit<CertificateFacts, "days_left">>();
 
 function factsOf(certificate: Certificate, now: number): CertificateFacts {

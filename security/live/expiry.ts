@@ -1,5 +1,5 @@
 /**
- * Warnings before certificates and revocation lists end.
+ * Logs warnings before certificates and revocation lists expire.
  *
  * @module
  */
@@ -10,10 +10,10 @@ const logger = getLogger("distributed.security");
 
 const DAY_MS = 86_400_000;
 
-/** Days before the end at which a warning is due. */
+/** Days before expiry at which a warning is logged. */
 const WARNING_DAYS: readonly number[] = [30, 7, 1];
 
-/** Things that are remembered as warned about; peers come and go. */
+/** Maximum number of remembered warnings. It is needed because peers come and go. */
 const REMEMBERED_MAX = 4096;
 
 /** Whole days until `end`; negative afterwards. */
@@ -21,16 +21,17 @@ export function daysLeft(end: Date, now: number): number {
   return Math.floor((end.getTime() - now) / DAY_MS);
 }
 
-/** Warns once for each threshold that something passes. */
+/** Warns once for each threshold that a certificate or revocation list passes. */
 export class ExpiryWarnings {
-  /** Lowest threshold that was warned about, by what it is about. */
+  /** Lowest threshold already warned about, by name and expiry time. */
   readonly #warned = new Map<string, number>();
 
   /**
-   * Warns if `thing` passed a threshold since the last look at it.
+   * Warns if `thing` has passed a threshold since the last check.
    *
-   * @param name Returns what it is, for the message. To name the certificates of 1,000 peers takes long.
-   * @param thresholds Days before the end, descending.
+   * @param name Returns its name for the message. This is lazy because naming 1,000 peer certificates is
+   * slow.
+   * @param thresholds Days before expiry, in descending order.
    */
   look(
     name: () => string,

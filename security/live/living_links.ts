@@ -1,5 +1,5 @@
 /**
- * The links of a role that are up, so that they can be judged again when trust changes.
+ * Tracks a role's open TLS connections, so that their peers can be checked again after a certificate reload.
  *
  * @module
  */
@@ -12,21 +12,21 @@ import type { Certificate } from "../x509/certificate.ts";
 
 const logger = getLogger("distributed.security");
 
-/** A link that is up. */
+/** An open TLS connection. */
 export interface LivingLink {
-  /** The peer's certificate. */
+  /** Describes the peer for error messages. */
   readonly peer: TlsPeer;
-  /** The peer's certificate and what it sent behind it. */
+  /** The peer's certificate, followed by the intermediates that it sent. */
   readonly chain: readonly Certificate[];
   /** Role and rights of the peer. */
   readonly grant: Grant | undefined;
-  /** Drops it, for that reason. */
+  /** Aborts the connection with the given reason. */
   readonly end: (reason: Error) => void;
 }
 
 /** Counters of refusals, by reason. */
 export class Refusals {
-  /** TLS handshakes and policy. */
+  /** Peers that failed the TLS handshake or the TLS policy. */
   handshake = 0;
   /** Revoked certificates. */
   revoked = 0;
@@ -34,35 +34,35 @@ export class Refusals {
   unauthorized = 0;
   /** Operations that the peer may not use. */
   operation = 0;
-  /** Open links that were closed because their peer is no longer trusted. */
+  /** Open connections that were closed because their peer is no longer trusted. */
   ended = 0;
-  /** Links that were closed before their handshake because of limits. */
+  /** Connections that were rejected before their handshake because of rate limits. */
   keptOut = 0;
 }
 
-/** See the module. */
+/** The open TLS connections of one role. */
 export class LivingLinks {
   readonly #links = new Set<LivingLink>();
 
-  /** The certificates at the other ends. */
+  /** Yields the certificate of each connection's peer. */
   *peers(): Iterable<Certificate> {
     for (const [leaf] of this.chains()) if (leaf !== undefined) yield leaf;
   }
 
-  /** The certificates at the other ends, each with what was sent behind it. */
+  /** Yields the certificate chain of each connection's peer. */
   *chains(): Iterable<readonly Certificate[]> {
     for (const { chain } of this.#links) yield chain;
   }
 
-  /** Counts a link in, until the returned function is called. */
+  /** Tracks a connection until the returned function is called. */
   add(link: LivingLink): () => void {
     this.#links.add(link);
     return () => void this.#links.delete(link);
   }
 
   /**
-   * Ends all links whose peers `trust` no longer accepts with the same role and rights. Returns the number of
-   * ended links.
+   * Closes all connections whose peer `trust` no longer accepts with at least the same rights. Returns the
+   * number of closed connections.
    */
   judge(trust: Trust): number {
     let ended = 0;

@@ -1,5 +1,5 @@
 /**
- * Judges a caller that needs no link, as it is in the same process.
+ * Applies a server's certificate checks to a caller in the same process, which needs no TLS connection.
  *
  * @module
  */
@@ -9,16 +9,19 @@ import type { Admitted, Refused } from "../trust.ts";
 import { isSame } from "../x509/certificate.ts";
 import type { TlsContext } from "./context.ts";
 
-/** What a caller would show in a handshake. */
+/** The certificates that the caller would present in a handshake. */
 type Shown = Pick<TlsContext, "certificate" | "chain">;
 
-/** It counts like a link that stays open: each reload judges it again, but expiry does not lock it out. */
+/**
+ * An in-process caller, treated like an open connection: it is checked again on each reload, but not on
+ * expiry.
+ */
 export class LocalCaller implements Disposable {
   readonly #server: TlsContext;
   readonly #stopListening: () => void;
   #admitted: Shown & Admitted | undefined = undefined;
 
-  /** @param server Context of the server that it would dial. */
+  /** @param server Context of the server that the caller would otherwise dial. */
   constructor(server: TlsContext) {
     this.#server = server;
     this.#stopListening = server.onChange(() => {
@@ -26,7 +29,7 @@ export class LocalCaller implements Disposable {
     });
   }
 
-  /** Lets it in, if the server would. Returns whether it may then use an operation that needs `access`. */
+  /** Returns whether the server would accept the certificates, and allow an operation that needs `access`. */
   admit(shown: Shown, access: Access, now: Date): boolean {
     if (this.#admitted === undefined || !isSame(this.#admitted.certificate, shown.certificate)) {
       this.#note(shown, this.#server.trust.admit(shown.chain, { now, purpose: "client" }));

@@ -1,7 +1,6 @@
 /**
- * Gets Deno's TLS ready in another thread. Its library seeds its generator of random numbers when it is first
- * used, from the jitter of the processor. That takes 40 ms, in which the first handshake of a process would
- * keep its main thread still.
+ * Warms up Deno's TLS library in another thread. On first use, the library seeds its random number generator
+ * from CPU jitter. That takes 40 ms, for which the first handshake would otherwise block the main thread.
  *
  * @module
  */
@@ -10,22 +9,22 @@ import type { Config } from "../../runtime/config/config.ts";
 import { runtime } from "../../internal/runtime.ts";
 import type { Security } from "../security.ts";
 
-/** Whether a role has a CA, as all have that speak TLS. It checks nothing, and throws nothing. */
+/** Whether a CA is configured, which means that the role uses TLS. Validates nothing, and never throws. */
 export function hasAuthority(security: Security | undefined, config: Config): boolean {
   return (security?.tlsCaFile ?? config.get("distributed.comm.tls.ca-file") ?? null) !== null;
 }
 
-/** Has the generator seeded: Deno makes this key in another thread, with the library of its TLS. */
+/** Seeds the generator by creating a key, which Deno does in another thread with the same library as TLS. */
 export async function seedTls(): Promise<void> {
   if (runtime.name !== "Deno") return;
   try {
     await crypto.subtle.generateKey({ name: "ECDSA", namedCurve: "P-256" }, false, ["sign"]);
   } catch {
-    // The first handshake does it then.
+    // The first handshake will seed the generator instead.
   }
 }
 
-/** Waits for `loading`, and meanwhile gets TLS ready for a role that will need it. */
+/** Waits for `loading`, and meanwhile warms up TLS if the role will use it. */
 export async function whileSeeding<T>(
   loading: Promise<T>,
   security: Security | undefined,

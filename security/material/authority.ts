@@ -1,5 +1,6 @@
 /**
- * A CA, and pairs that it signs: a CA in memory, or one from files.
+ * A certificate authority (CA) that issues certificates with their keys. It is created in memory, or loaded
+ * from PEM files.
  *
  * @module
  */
@@ -20,7 +21,7 @@ import { certificatesOf, sourceOf } from "./pem.ts";
 import type { Certificate } from "../x509/certificate.ts";
 import { extensionList } from "../x509/extensions.ts";
 
-/** Other machines' clocks may be a little behind. */
+/** Milliseconds by which new certificates are backdated, because other machines' clocks may be behind. */
 const CLOCK_SKEW_MS = 5 * 60_000;
 const DAY_MS = 86_400_000;
 /** Lifetime of a CA, as a multiple of that of its first certificates. */
@@ -38,11 +39,11 @@ export interface Pair {
   readonly key: string;
 }
 
-/** Signs pairs. */
+/** A CA that issues certificates. */
 export class Authority {
-  /** Its own certificate, PEM. */
+  /** The CA's certificate, PEM. */
   readonly cert: string;
-  /** Until when its pairs hold. */
+  /** Expiry time of the certificates that this CA issues. */
   readonly validTo: Date;
   readonly #issuer: Issuer;
   readonly #validFrom: Date;
@@ -55,10 +56,10 @@ export class Authority {
   }
 
   /**
-   * Creates a CA. Its certificates are valid for `days`. The CA is valid ten times as long, for renewals. It
-   * can't sign other CAs.
+   * Creates a CA whose certificates are valid for `days`. The CA itself is valid ten times as long, to allow
+   * renewals. It can't sign other CAs.
    *
-   * @param earlyMs For how long before now all of them are valid.
+   * @param earlyMs Milliseconds by which the CA and its certificates are backdated.
    */
   static async make(name: NameAttributes, days: number, earlyMs: number = CLOCK_SKEW_MS): Promise<Authority> {
     const keys = await makeKeys();
@@ -79,11 +80,11 @@ export class Authority {
   }
 
   /**
-   * Loads an existing CA. Its certificates are valid for `days`, and expire at least one day before the CA.
+   * Loads an existing CA. Its certificates are valid for `days`, but expire at least one day before the CA.
    *
-   * @param cert Its certificate, PEM.
-   * @param key Its private key, PEM: EC P-256.
-   * @throws {SecurityError} If they can't be used.
+   * @param cert The CA's certificate, PEM.
+   * @param key The CA's private key, PEM; it must be EC P-256.
+   * @throws {SecurityError} If the certificate or key is unusable.
    */
   static async load(cert: string, key: string, days: number): Promise<Authority> {
     const caKey = privateKeyOf(sourceOf("The CA's key file", key));
@@ -108,12 +109,12 @@ export class Authority {
     return new Authority(pem("CERTIFICATE", certificate.raw), issuer, validFrom, validTo);
   }
 
-  /** Its private key, PEM. */
+  /** Returns the CA's private key, PEM. */
   async key(): Promise<string> {
     return await keyPem(this.#issuer.keys);
   }
 
-  /** A new pair for `subject`. */
+  /** Issues a certificate with a new private key for `subject`. */
   async issue(
     subject: NameAttributes,
     names: Pick<CertificateContent, "dnsNames" | "ipAddresses" | "uris"> = {},
@@ -131,7 +132,7 @@ export class Authority {
   }
 }
 
-/** The certificate that `key` belongs to: while a CA is changed, a file holds two. */
+/** Returns the CA certificate that matches `key`. During a CA rotation, the file holds two certificates. */
 function readCa(text: string, key: string): Certificate {
   const certificates = certificatesOf(sourceOf("The CA's certificate file", text));
   const certificate = certificates.find((one) => keyBelongsTo(key, one));
@@ -164,14 +165,14 @@ async function caKeys(certificate: Certificate, key: string): Promise<CryptoKeyP
       ),
     };
   } catch {
-    // The cause might quote the key.
+    // Omit the cause, because it might quote the key.
     throw new SecurityError(
       "The CA's key is not an EC P-256 one, as this command makes: sign with the program that made the CA, such as openssl",
     );
   }
 }
 
-/** The subject as it is written there: a certificate must name its issuer byte for byte. */
+/** Returns the raw DER of a certificate's subject, because the issuer name must match it byte for byte. */
 function subjectOf({ raw }: Certificate): Uint8Array {
   const body = new DerReader(raw).enter(Tag.sequence).enter(Tag.sequence);
   body.next(Tag.context);

@@ -1,5 +1,5 @@
 /**
- * What can be wrong with certificates, keys and options, before any link exists.
+ * Errors in certificates, keys and security options, which are detected before any connection is made.
  *
  * @module
  */
@@ -7,8 +7,8 @@
 import { DistributedError } from "../../internal/errors.ts";
 
 /**
- * A security option, certificate or key can't be used. The message names the option, the file and the reason;
- * it never holds a key.
+ * A security option, certificate or key is invalid. The message names the option, the file and the reason; it
+ * never contains a key.
  *
  * ```ts
  * import { Scheduler } from "jsr:@dask/distributed";
@@ -20,17 +20,17 @@ import { DistributedError } from "../../internal/errors.ts";
  * ```
  */
 export class SecurityError extends DistributedError {
-  /** Made by readers of certificates, keys and options. */
+  /** Creates the error. For internal use. */
   constructor(message: string, options?: ErrorOptions) {
     super("SECURITY", message, options);
   }
 }
 
 /**
- * Options contradict each other, or an address, whatever the files hold. Trying again does not help, so a
- * role ends with exit code 2. Programs see a {@linkcode SecurityError}.
+ * Security options contradict each other or an address, regardless of file contents. Retrying does not help,
+ * so a role exits with code 2. User code sees a {@linkcode SecurityError}.
  */
 export class ContradictionError extends SecurityError {
-  /** Programs and peers see this name. */
+  /** User code and peers see the name of the public base class. */
   static override readonly name = "SecurityError";
 }

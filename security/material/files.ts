@@ -1,5 +1,5 @@
 /**
- * Whether files changed.
+ * Detects changes of files, by their metadata or by a hash of their contents.
  *
  * @module
  */
@@ -7,7 +7,9 @@
 import { createHash } from "node:crypto";
 import { runtime } from "../../internal/runtime.ts";
 
-/** Changes when a file was written or replaced, and costs little. */
+/**
+ * Returns a string from the files' metadata that changes when one is written or replaced. Cheap to compute.
+ */
 export async function stamp(paths: Iterable<string>): Promise<string> {
   const looks = await Promise.all(Array.from(paths, async (path) => {
     try {
@@ -19,7 +21,7 @@ export async function stamp(paths: Iterable<string>): Promise<string> {
   return looks.join("\0");
 }
 
-/** Changes when what a file holds does. What can't be read is the business of the reload. */
+/** Returns a hash of the files' contents. Read errors are hashed too, and left for the reload to report. */
 export async function digest(paths: Iterable<string>): Promise<string> {
   const hash = createHash("sha256");
   for (const path of paths) {

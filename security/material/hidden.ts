@@ -1,14 +1,14 @@
 /**
- * Records that hold secrets and don't tell them when they are logged.
+ * Redacts the secrets in a record when it is logged or converted to JSON.
  *
  * @module
  */
 
 /**
- * A copy of `record` whose inspection and JSON show what `told` returns.
+ * Returns a frozen copy of `record` whose inspection and JSON show only what `redacted` returns.
  *
- * The inspection hooks are enumerable, so that a spread copy hides as well; `toJSON` is not, because a
- * function among the fields can't be sent to a thread.
+ * The inspection hooks are enumerable, so that a spread copy is redacted too. `toJSON` is not enumerable,
+ * because an object with a function field can't be sent to a thread.
  */
 export function hidden<T extends object>(
   record: T,

@@ -1,5 +1,5 @@
 /**
- * Private keys.
+ * Parses private keys, and checks that a key is supported and matches its certificate.
  *
  * @module
  */
@@ -12,10 +12,10 @@ import { pem, type PemBlock } from "../x509/pem.ts";
 import { SecurityError } from "./errors.ts";
 import { blockError, type Source } from "./pem.ts";
 
-/** Words for every refusal. */
+/** Lists the supported keys, for error messages. */
 const USABLE = "RSA (2048 to 4096 bits), EC (P-256, P-384, P-521) and Ed25519 keys can be used";
 
-/** What `createPrivateKey` calls the forms of a key, by the kind of the block. */
+/** The `type` values to try with `createPrivateKey`, by PEM label. */
 const FORMS: Readonly<Record<string, readonly ("pkcs8" | "pkcs1" | "sec1")[]>> = {
   "PRIVATE KEY": ["pkcs8"],
   "RSA PRIVATE KEY": ["pkcs1", "pkcs8"],
@@ -23,11 +23,11 @@ const FORMS: Readonly<Record<string, readonly ("pkcs8" | "pkcs1" | "sec1")[]>> =
 };
 
 /**
- * Returns the first private key of a source as PKCS#8 PEM, whichever form it came in (PKCS#1, SEC 1). As in
- * OpenSSL, blocks around it don't matter.
+ * Returns the first private key of a source as PKCS#8 PEM, converting from PKCS#1 or SEC 1 if needed. As in
+ * OpenSSL, other PEM blocks are ignored.
  *
- * @param hint Says what to do if there is no key. Default: what a key file must hold.
- * @throws {SecurityError} If there is none, or none can be used. It has no cause, which might quote the key.
+ * @param hint Appended to the error message if there is no key. Default: says what a key file must contain.
+ * @throws {SecurityError} If there is no usable key. The error has no `cause`, which might quote the key.
  */
 export function privateKeyOf(
   source: Source,
@@ -56,32 +56,32 @@ function normalKey({ kind, content }: PemBlock): string | undefined {
       if (kind !== "PRIVATE KEY" && !kind.startsWith(key.asymmetricKeyType?.toUpperCase() ?? "")) continue;
       return pem("PRIVATE KEY", key.export({ type: "pkcs8", format: "der" }));
     } catch {
-      // Another form, or none that can be used.
+      // Not in this format; try the next one.
     }
   }
   return undefined;
 }
 
-/** OpenSSL passes over what stands behind a key. */
+/** Returns the first DER element. Like OpenSSL, we ignore bytes that follow a key. */
 function firstElement(content: Uint8Array): Uint8Array {
   return new DerReader(content).next(Tag.sequence).whole;
 }
 
-/** Curves that Deno's TLS has. */
+/** Curves that Deno's TLS supports. */
 const CURVES: readonly unknown[] = ["prime256v1", "secp384r1", "secp521r1"];
-/** What Deno's TLS takes, and the most that `node:crypto` reads of a certificate. */
+/** RSA key sizes: the minimum that Deno's TLS accepts, and the maximum that `node:crypto` can parse. */
 const RSA_BITS = { least: 2048, most: 4096 } as const;
 
 /**
- * Why no link can be made with the key that `certificate` certifies; nothing if one can. Without this look at
- * it a listener would start, and refuse everybody.
+ * Describes the public key of `certificate` if it is unusable for TLS; otherwise returns undefined. Without
+ * this check, a listener would start and then refuse every peer.
  */
 export function keyProblem(certificate: Certificate): string | undefined {
   let key: KeyObject;
   try {
     key = new X509Certificate(certificate.raw).publicKey;
   } catch {
-    return `a key that can't be read; ${USABLE}`; // RSA with more bits is one of them
+    return `a key that can't be read; ${USABLE}`; // such as an oversized RSA key
   }
   const { asymmetricKeyType: type = "unknown", asymmetricKeyDetails: details = {} } = key;
   if (type === "ed25519") return undefined;
@@ -97,21 +97,21 @@ export function keyProblem(certificate: Certificate): string | undefined {
 }
 
 /**
- * Whether `key` signs what the key in `certificate` verifies. To compare the public halves is not enough: a
- * key file has one beside the private key, which may be another key's.
+ * Whether `key` is the private key of `certificate`, tested by signing and verifying. Comparing public keys
+ * is not enough, because the public key stored in a key file may belong to another private key.
  */
 export function keyBelongsTo(key: string, certificate: Certificate): boolean {
   const { publicKey } = new X509Certificate(certificate.raw);
-  const digest = publicKey.asymmetricKeyType === "ed25519" ? null : "sha512"; // P-521 takes no shorter one
+  const digest = publicKey.asymmetricKeyType === "ed25519" ? null : "sha512"; // P-521 requires SHA-512
   const probe = crypto.getRandomValues(new Uint8Array(32));
   try {
     return verify(digest, probe, publicKey, sign(digest, probe, key));
   } catch {
-    return false; // keys of two kinds
+    return false; // the keys are of different types
   }
 }
 
-/** Whether the key that `certificate` certifies is an RSA one. */
+/** Whether the public key of `certificate` is an RSA key. */
 export function isRsa(certificate: Certificate): boolean {
   return new X509Certificate(certificate.raw).publicKey.asymmetricKeyType === "rsa";
 }

@@ -1,5 +1,6 @@
 /**
- * PEM files, and PEM text in their place.
+ * Loads certificates and keys from an option that is either a file path or PEM text, with errors that say how
+ * to fix the input.
  *
  * @module
  */
@@ -11,29 +12,29 @@ import { BEGIN, type PemBlock, readPem } from "../x509/pem.ts";
 import { readTrustSettings } from "../x509/trust_settings.ts";
 import { SecurityError } from "./errors.ts";
 
-/** Contents of one option. */
+/** The parsed PEM contents of one option. */
 export interface Source {
   /** Names the option and the file for messages; never shows the content. */
   readonly label: string;
-  /** Its blocks, good ones and bad ones. */
+  /** All PEM blocks, including malformed ones. */
   readonly blocks: readonly PemBlock[];
-  /** Describes contents without PEM blocks, as the end of a message; empty for unknown contents. */
+  /** Suffix for error messages that says what the source contains instead; empty if that is unknown. */
   readonly hint: string;
 }
 
-/** More than any chain; a wrong path may lead to a device or a dump. */
+/** Maximum file size: more than any chain needs. It guards against a wrong path to a huge file. */
 const MAX_BYTES = 4 * 1024 * 1024;
 const CERTIFICATES: readonly string[] = ["CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICATE"];
 
 /**
- * Whether the value of an option is PEM text, and no path: a newline is Dask's rule; PEM that lost them must
- * not be told.
+ * Whether an option's value is PEM text rather than a path. Dask's rule is that it contains a newline. PEM
+ * that has lost its newlines counts too, so that a key is never printed as a path in an error message.
  */
 export function isPemText(value: string): boolean {
   return value.includes("\n") || value.includes(BEGIN);
 }
 
-/** Returns the blocks of a text. */
+/** Parses PEM text into a {@linkcode Source}. */
 export function sourceOf(label: string, text: string): Source {
   const blocks = readPem(text);
   return { label, blocks, hint: blocks.length === 0 ? whyNone(text) : `; it holds ${kindsOf(blocks)}` };
@@ -62,9 +63,10 @@ export async function readPems(option: string, value: string): Promise<Source> {
 }
 
 /**
- * Returns the certificates of a source in their order.
+ * Returns the certificates of a source, in order.
  *
- * @throws {SecurityError} If any block is bad, as in OpenSSL: what is cut off would go missing in silence.
+ * @throws {SecurityError} If any block is malformed, as in OpenSSL; otherwise a truncated certificate would
+ * be dropped silently.
  */
 export function certificatesOf({ label, blocks }: Source): Certificate[] {
   const found: Certificate[] = [];
@@ -81,7 +83,9 @@ export function certificatesOf({ label, blocks }: Source): Certificate[] {
   return found;
 }
 
-/** OpenSSL passes over what stands behind a certificate, but for settings of trust. */
+/**
+ * Parses a certificate block. Like OpenSSL, ignores bytes after the certificate, except for trust settings.
+ */
 function certificateIn({ kind, content }: PemBlock): Certificate {
   const { whole, content: parts } = new DerReader(content).next(Tag.sequence);
   const certificate = parseCertificate(whole);
@@ -90,7 +94,7 @@ function certificateIn({ kind, content }: PemBlock): Certificate {
   return { ...certificate, trust: readTrustSettings(content.subarray(whole.length)) };
 }
 
-/** {@linkcode parseCertificate} does not look behind what is signed. */
+/** Checks the outer structure, because {@linkcode parseCertificate} reads only the signed part. */
 function checkSigned(parts: DerReader): void {
   for (const tag of [Tag.sequence, Tag.sequence, Tag.bitString]) parts.next(tag);
   if (!parts.done) throw new SyntaxError("something stands behind its signature");
@@ -115,7 +119,7 @@ function kindsOf(blocks: readonly PemBlock[]): string {
   return [...new Set(blocks.map(({ kind }) => `a ${kind}`))].join(" and ");
 }
 
-/** Says why a text with a block in it has none for OpenSSL either. */
+/** Explains why text that seems to contain PEM has no block that OpenSSL would recognize either. */
 function whyNone(text: string): string {
   if (/^\ufffd\ufffd|\0/.test(text)) return "; it seems to be UTF-16: save it as UTF-8";
   const [before, behind] = text.split(BEGIN, 2);
@@ -124,7 +128,7 @@ function whyNone(text: string): string {
   return `; on line ${before.split("\n").length} it has "${BEGIN}…", which must stand alone on its line`;
 }
 
-/** Returns a file's text. A byte order mark is left in, since it belongs to the format. */
+/** Decodes a file as UTF-8. A byte order mark is kept, because the PEM parser handles it. */
 export function textOf(bytes: Uint8Array): string {
   return new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
 }
@@ -132,8 +136,8 @@ export function textOf(bytes: Uint8Array): string {
 /**
  * Returns the content of a file.
  *
- * @param most Bytes that it may have.
- * @throws {SecurityError} If it can't be read.
+ * @param most Maximum size in bytes.
+ * @throws {SecurityError} If the file can't be read.
  */
 export async function readBytes(label: string, path: string, most: number): Promise<Uint8Array> {
   try {
@@ -160,7 +164,7 @@ function refuseDer(bytes: Uint8Array, option: string, label: string): void {
   );
 }
 
-/** A sequence that begins with the number of its version, 3. (That of keys is 0 or 1.) */
+/** Whether DER bytes are PKCS#12: a sequence that starts with version 3. (Keys have version 0 or 1.) */
 function isPkcs12(bytes: Uint8Array): boolean {
   const length = bytes[1] ?? 0;
   const at = length < 0x80 ? 2 : 2 + (length & 0x7f);
@@ -168,7 +172,7 @@ function isPkcs12(bytes: Uint8Array): boolean {
 }
 
 /**
- * A sequence whose length takes several bytes, as all certificates and nearly all keys; no text begins so.
+ * Whether bytes look like DER: a sequence with a multi-byte length, or with a length that matches the file.
  */
 function isDer(bytes: Uint8Array): boolean {
   const [tag, length = 0] = bytes;

@@ -1,5 +1,5 @@
 /**
- * Throw-away credentials in memory.
+ * Creates a throw-away CA and role certificates in memory, for `Security.temporary`.
  *
  * @module
  */
@@ -9,8 +9,8 @@ import { Authority } from "./authority.ts";
 /** Options of `Security.temporary`. */
 export interface TemporaryOptions {
   /**
-   * Whether all roles share one certificate and key, as in Dask. If not, each role has its own. @default
-   * {false}
+   * Whether all roles share one certificate and key, as in Dask. If not, each role has its own.
+   * @default {false}
    */
   readonly shared?: boolean;
   /** Lowest TLS version. */
@@ -21,9 +21,9 @@ export interface TemporaryOptions {
   readonly tlsCiphers?: string;
 }
 
-/** PEM texts of a CA and a pair per role. */
+/** A CA certificate, and a certificate and key for each role, as PEM text. */
 export interface TemporaryPems {
-  /** The CA; its key is gone. */
+  /** The CA's certificate. Its private key is discarded. */
   readonly tlsCaFile: string;
   /** Client's certificate. */
   readonly tlsClientCert: string;
@@ -39,14 +39,17 @@ export interface TemporaryPems {
   readonly tlsWorkerKey: string;
 }
 
-/** As Dask's (`Security.temporary`, 365 days). */
+/** Days of validity, as in Dask's `Security.temporary`. */
 const DAYS = 365;
-/** Nobody renews them if the clock is set back, as when it was that of another time zone. */
+/**
+ * Backdate by a day, so that the certificates stay valid if the clock is set back, such as by a time zone
+ * fix.
+ */
 const EARLY_MS = 86_400_000;
 
 const ORGANIZATION = ["O", "dask-internal"] as const;
 
-/** Makes them; about 3 ms. */
+/** Creates the CA and the certificates; takes about 3 ms. */
 export async function temporaryPems(options: TemporaryOptions): Promise<TemporaryPems> {
   const authority = await Authority.make([ORGANIZATION, ["CN", "dask-internal-ca"]], DAYS, EARLY_MS);
   const pair = (role: string) =>

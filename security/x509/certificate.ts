@@ -1,6 +1,6 @@
 /**
- * What we read of an X.509 certificate (RFC 5280, 4.1). It takes more than there should be: whether one is
- * written as it should be is what `strict_der.ts` says, and where it leads `path.ts`.
+ * Parses the parts of an X.509 certificate (RFC 5280, 4.1) that this package uses. The parser is lenient:
+ * `strict_der.ts` checks the encoding, and `path.ts` validates the chain.
  *
  * @module
  */
@@ -16,11 +16,11 @@ import type { TrustSettings } from "./trust_settings.ts";
 /** One attribute of a name, such as `["CN", "worker-1"]`. */
 export type NameAttribute = readonly [type: string, value: string];
 
-/** The parts of a certificate that we look at. */
+/** The parsed fields of a certificate. */
 export interface Certificate {
-  /** DER. */
+  /** The whole certificate, DER. */
   readonly raw: Uint8Array<ArrayBuffer>;
-  /** 1, 2 or 3. */
+  /** X.509 version: 1, 2 or 3. */
   readonly version: number;
   /** Serial number, upper-case hexadecimal without leading zeros. */
   readonly serial: string;
@@ -28,19 +28,19 @@ export interface Certificate {
   readonly subject: readonly NameAttribute[];
   /** Distinguished name of the issuer. */
   readonly issuer: readonly NameAttribute[];
-  /** Since when it holds. */
+  /** Start of the validity period. */
   readonly validFrom: Date;
-  /** Until when. */
+  /** End of the validity period. */
   readonly validTo: Date;
-  /** Its public key (SubjectPublicKeyInfo), DER. */
+  /** The public key (SubjectPublicKeyInfo), DER. */
   readonly publicKey: Uint8Array;
   /** Extensions. */
   readonly extensions: Extensions;
-  /** Purposes for which it is trusted, if its file has them. */
+  /** Purposes for which the certificate is trusted, if its PEM block has OpenSSL trust settings. */
   readonly trust?: TrustSettings | undefined;
 }
 
-/** Short names of RFC 4514, and what else certificates commonly have. */
+/** Short names of attribute types by OID: those of RFC 4514, and other common ones. */
 const ATTRIBUTES: Readonly<Record<string, string>> = {
   "2.5.4.3": "CN",
   "2.5.4.5": "SERIALNUMBER",
@@ -54,16 +54,16 @@ const ATTRIBUTES: Readonly<Record<string, string>> = {
   "1.2.840.113549.1.9.1": "E",
 };
 
-/** Constructed `[0]` in front: the version; a v1 certificate has none. */
+/** Tag of the version field, a constructed `[0]`. A v1 certificate has no such field. */
 const VERSION_TAG = Tag.context;
 
 /**
- * Reads a certificate: DER, or a PEM text that begins with it.
+ * Parses a certificate from DER, or from the first block of PEM text.
  *
- * @throws {SyntaxError} If it is none.
+ * @throws {SyntaxError} If the input is not a certificate.
  */
 export function parseCertificate(source: Uint8Array | string): Certificate {
-  // A copy: buffers of the TLS layer may be shared.
+  // Copy the bytes, because the TLS layer may share its buffers.
   const raw = typeof source === "string" ? fromPem(source) : Uint8Array.from(source);
   const certificate = new DerReader(raw).enter(Tag.sequence).enter(Tag.sequence);
   const version = certificate.peek() === VERSION_TAG
@@ -86,7 +86,7 @@ export function serialText(content: Uint8Array): string {
   return toHex(content).toUpperCase().replace(/^0+(?=.)/, "");
 }
 
-/** `name` as RFC 4514 writes it: last attribute first, `CN=worker-1,O=acme`. */
+/** Formats a distinguished name as in RFC 4514, last attribute first: `CN=worker-1,O=acme`. */
 export function nameText(name: readonly NameAttribute[]): string {
   return name.map(([type, value]) => `${type}=${escaped(value)}`).reverse().join(",");
 }
@@ -140,7 +140,7 @@ export function readName(rdns: DerReader): NameAttribute[] {
 }
 
 const BMP_STRING = 0x1e;
-/** A byte order mark is a character of a name like others: without it, another name would be the same. */
+/** Keeps a byte order mark, because dropping it would make two different names equal. */
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 function readText(reader: DerReader): string {
@@ -159,7 +159,7 @@ export function readTime(reader: DerReader): Date {
   const match = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(full);
   const [, year, month, day, hours, minutes, seconds] = match ?? [];
   const date = new Date(`${year}-${month}-${day}T${hours}:${minutes}:${seconds}Z`);
-  // `Date` makes 1 March of 30 February.
+  // Check by round trip, because `Date` rolls an invalid day such as 30 February over into March.
   const isTime = !Number.isNaN(date.getTime()) &&
     date.toISOString().replaceAll(/\D/g, "").startsWith(full.slice(0, 14));
   if (match === null || !isTime || (!short && tag !== Tag.generalizedTime)) {
@@ -172,12 +172,12 @@ function escaped(value: string): string {
   return printed(value, /[,+"\\<>;=]/g);
 }
 
-/** A name comes from a peer and ends up in logs. */
+/** Escapes a name for printing, because it comes from a peer and ends up in logs. */
 function printed(value: string, special: RegExp = /["\\]/g): string {
   return printable(value.replaceAll(special, "\\$&"));
 }
 
-/** Whether two certificates, or lists, are the same one, byte for byte. */
+/** Whether two certificates or revocation lists are identical, byte for byte. */
 export function isSame(a: { readonly raw: Uint8Array }, b: { readonly raw: Uint8Array }): boolean {
   return hasSameBytes(a.raw, b.raw);
 }

@@ -1,5 +1,5 @@
 /**
- * The little of DER (X.690) that certificates need.
+ * Reads and writes the subset of DER (X.690) that certificates need.
  *
  * @module
  */
@@ -16,26 +16,26 @@ export const Tag = {
   set: 0x31,
   utcTime: 0x17,
   generalizedTime: 0x18,
-  /** `[n]` constructed; `[0]` is this. */
+  /** The constructed context tag `[0]`; add `n` for `[n]`. */
   context: 0xa0,
 } as const;
 
-/** One element: its tag, its content, and all of it. */
+/** One DER element. */
 export interface Element {
-  /** First byte. */
+  /** The tag byte. */
   readonly tag: number;
-  /** Content. */
+  /** The bytes after the tag and the length. */
   readonly content: Uint8Array;
   /** Tag, length and content. */
   readonly whole: Uint8Array;
 }
 
-/** Reads elements one after the other. Every length is checked against what is there. */
+/** Reads DER elements in sequence. Every length is checked against the remaining bytes. */
 export class DerReader {
   readonly #bytes: Uint8Array;
   #at = 0;
 
-  /** Over all of `bytes`. */
+  /** Starts reading at the beginning of `bytes`. */
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
   }
@@ -53,8 +53,8 @@ export class DerReader {
   /**
    * Reads the next element.
    *
-   * @param tag What it must be.
-   * @throws {SyntaxError} If it is something else, or cut off.
+   * @param tag The tag that the element must have.
+   * @throws {SyntaxError} If the element has another tag, or is truncated.
    */
   next(tag?: number): Element {
     const start = this.#at;
@@ -92,7 +92,7 @@ export class DerReader {
   }
 }
 
-/** An element of `tag` around the concatenated `parts`. */
+/** Encodes an element with `tag`, whose content is the concatenation of `parts`. */
 export function der(tag: number, ...parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   let length = 0;
   for (const part of parts) length += part.length;
@@ -114,7 +114,7 @@ export function der(tag: number, ...parts: readonly Uint8Array[]): Uint8Array<Ar
   return element;
 }
 
-/** An object identifier from its dotted form. */
+/** Encodes an object identifier, given in dotted form. */
 export function derOid(dotted: string): Uint8Array<ArrayBuffer> {
   const [first = 0, second = 0, ...rest] = dotted.split(".").map(Number);
   const bytes = [first * 40 + second];
@@ -126,9 +126,7 @@ export function derOid(dotted: string): Uint8Array<ArrayBuffer> {
   return der(Tag.oid, Uint8Array.from(bytes));
 }
 
-/**
- * A positive integer from its big-endian bytes: no needless zeros in front, one where the first bit is set.
- */
+/** Encodes a positive integer from its big-endian bytes, with a leading zero only if the high bit is set. */
 export function derInteger(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   let from = 0;
   while (from < bytes.length - 1 && bytes[from] === 0) from++;
@@ -136,7 +134,7 @@ export function derInteger(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   return (trimmed[0] ?? 0) >= 0x80 ? der(Tag.integer, Uint8Array.of(0), trimmed) : der(Tag.integer, trimmed);
 }
 
-/** A bit string. */
+/** Encodes a bit string. */
 export function derBitString(unusedBits: number, bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   return der(Tag.bitString, Uint8Array.of(unusedBits), bytes);
 }

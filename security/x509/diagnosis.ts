@@ -1,9 +1,7 @@
 /**
- * Why a certificate was refused, in words. The TLS layer has one code for almost everything; here is looked
- * for what it, or the search for a path, must have met, with what to do about it. Nothing here lets a peer
- * in.
- *
- * Pure: certificates and a time in, words out.
+ * Explains why a certificate was refused. The TLS layer uses one error code for almost everything, so this
+ * module inspects the chain to find the actual problem and its remedy. It only produces messages, and never
+ * decides whether a peer is accepted. Does no I/O.
  *
  * @module
  */
@@ -12,20 +10,20 @@ import { boundsFault, issuerFault, leafFault, type Purpose, rootFault } from "./
 import { isSignedBy, isUncheckable, signatureName } from "./signatures.ts";
 import { type Certificate, certificateName, isSame, nameText } from "./certificate.ts";
 
-/** Longest chain that is followed. */
+/** Maximum number of certificates that are followed up the chain. */
 const LONGEST_CHAIN = 10;
 /**
- * Most signatures that are checked on the way up. A stranger may send certificates that name our CAs again
- * and again, and each check takes a good part of what the handshake took.
+ * Maximum number of signatures checked while following the chain. An unauthenticated peer may send many
+ * certificates that name our CAs, and each check costs a good part of a handshake.
  */
 const MOST_SIGNATURES = 8;
 
 /**
  * Describes what is wrong with a chain, such as `certificate "CN=worker-1" has expired on …`. Returns
- * undefined if nothing is found.
+ * undefined if no problem is found.
  *
- * @param chain The peer's certificate, then what it sent along.
- * @param cas What is trusted.
+ * @param chain The peer's certificate, followed by the intermediates that it sent.
+ * @param cas The trusted CAs.
  */
 export function diagnose(
   chain: readonly Certificate[],
@@ -35,15 +33,15 @@ export function diagnose(
 ): string | undefined {
   const [leaf, ...sent] = chain;
   if (leaf === undefined) return undefined;
-  // What is self-signed is mostly a CA's, too: `openssl req -x509` says CA:TRUE. To say that it is
-  // self-signed helps more.
+  // A self-signed certificate usually also has CA:TRUE, which `openssl req -x509` sets. Skip that complaint,
+  // because reporting it as self-signed is more helpful.
   const isTrusted = cas.some((ca) => isSame(ca, leaf)) || nameText(leaf.subject) === nameText(leaf.issuer);
   const what = leafFault(leaf, isTrusted, {}) ?? ofItsIssuers(leaf, sent, cas, now, purpose) ??
     leafFault(leaf, isTrusted, { now, purpose });
   return what === undefined ? undefined : `certificate "${certificateName(leaf)}" ${what}`;
 }
 
-/** Follows the chain upwards until a CA that is trusted. */
+/** Follows the chain up to a trusted CA, and returns the first problem on the way. */
 function ofItsIssuers(
   leaf: Certificate,
   sent: readonly Certificate[],
@@ -51,7 +49,7 @@ function ofItsIssuers(
   now: Date,
   purpose: Purpose,
 ): string | undefined {
-  // The TLS layer puts trusted certificates of the right name behind what was sent.
+  // Remove the trusted CAs, which the TLS layer appends to the chain that the peer sent.
   const between = sent.filter((one) => !cas.some((ca) => isSame(ca, one)));
   const below: Certificate[] = [];
   let signatures = 0;
@@ -97,7 +95,7 @@ function ofItsIssuers(
   return `has more than ${LONGEST_CHAIN} certificates above it`;
 }
 
-/** From the trusted end downwards, so that only trusted keys are used. */
+/** Checks the signatures of a path from the trusted CA downwards, so that only trusted keys are used. */
 function ofSignatures(path: readonly Certificate[]): string | undefined {
   for (let at = path.length - 1; at > 0; at--) {
     const [signed, issuer] = [path[at - 1], path[at]];
@@ -108,7 +106,9 @@ function ofSignatures(path: readonly Certificate[]): string | undefined {
   return undefined;
 }
 
-/** @param isRoot Whether the issuer is a root, which has no issuer above it. */
+/**
+ * Explains why a certificate has no trusted issuer. `isRoot`: whether the peer sent that issuer as a root.
+ */
 function withoutIssuer(
   certificate: Certificate,
   issuer: string,

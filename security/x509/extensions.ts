@@ -1,6 +1,6 @@
 /**
- * Extensions of certificates and revocation lists, as far as paths, authorization and revocation look at
- * them.
+ * Parses the extensions of certificates and revocation lists that path validation, authorization and
+ * revocation use.
  *
  * @module
  */
@@ -23,31 +23,31 @@ export interface Extensions {
   readonly dnsNames: readonly string[];
   /** All subject alternative names. */
   readonly names: readonly GeneralName[];
-  /** Whether it is a CA's (basic constraints). */
+  /** Whether this is a CA certificate (basic constraints). */
   readonly isCa: boolean;
-  /** Maximum number of CAs between it and a certificate; undefined for any number. */
+  /** Maximum number of intermediate CAs below this one; undefined for no limit. */
   readonly pathLength: number | undefined;
-  /** Extended key usages, dotted; nothing for any usage. */
+  /** Extended key usages as dotted OIDs; undefined if any usage is allowed. */
   readonly usages: readonly string[] | undefined;
-  /** Whether its key may sign TLS handshakes by its key usage (digitalSignature); true without one. */
-  readonly signsHandshakes: boolean;
-  /** Whether it may sign certificates by its key usage; true without one. */
-  readonly signsCertificates: boolean;
-  /** Whether it may sign revocation lists by its key usage; true without one. */
-  readonly signsCrls: boolean;
-  /** Which names those below it may have; nothing for any. */
-  readonly nameConstraints: NameConstraints | undefined;
   /**
-   * Critical extensions that the TLS layer does not know, dotted: it must refuse certificates that have them.
+   * Whether the key usage allows signing TLS handshakes (digitalSignature); true if there is no key usage.
    */
+  readonly signsHandshakes: boolean;
+  /** Whether the key usage allows signing certificates; true if there is no key usage. */
+  readonly signsCertificates: boolean;
+  /** Whether the key usage allows signing revocation lists; true if there is no key usage. */
+  readonly signsCrls: boolean;
+  /** Constraints on the names in certificates below this CA; undefined if there are none. */
+  readonly nameConstraints: NameConstraints | undefined;
+  /** Dotted OIDs of the critical extensions that the TLS layer does not know, and must therefore refuse. */
   readonly unknownCritical: readonly string[];
 }
 
-/** One extension, unread. */
+/** One extension with its value unparsed. */
 export interface Extension {
   /** Dotted object identifier. */
   readonly oid: string;
-  /** Whether a reader that does not know it must refuse the certificate. */
+  /** Whether a parser that does not know the extension must refuse the certificate. */
   readonly critical: boolean;
   /** Value, DER. */
   readonly value: Uint8Array;
@@ -58,7 +58,7 @@ const BASIC_CONSTRAINTS = "2.5.29.19";
 const KEY_USAGE = "2.5.29.15";
 const EXTENDED_KEY_USAGE = "2.5.29.37";
 const NAME_CONSTRAINTS = "2.5.29.30";
-/** What rustls knows of besides. */
+/** CRL distribution points: not used here, but known to rustls, so they may be critical. */
 const REVOCATION_LIST_POINTS = "2.5.29.31";
 
 /** `[3]`, constructed: a certificate's extensions. */
@@ -70,7 +70,7 @@ const CRL_SIGN = 0x02;
 
 const ascii = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** Reads the rest of a certificate behind its public key. */
+/** Parses the extensions. `rest` is positioned after the certificate's public key. */
 export function readExtensions(rest: DerReader): Extensions {
   const names: GeneralName[] = [];
   const unknownCritical: string[] = [];
@@ -126,7 +126,7 @@ function smallInteger(content: Uint8Array): number {
   return content.reduce((number, byte) => number * 256 + byte, 0);
 }
 
-/** Takes a sequence of extensions apart. */
+/** Splits a DER sequence into its extensions. */
 export function extensionList(list: DerReader): Extension[] {
   const found: Extension[] = [];
   while (!list.done) {

@@ -1,29 +1,29 @@
 /**
- * Alternative names, and the bounds that a CA may have for those of its certificates (RFC 5280, 4.2.1.6 and
+ * Parses subject alternative names, and checks them against a CA's name constraints (RFC 5280, 4.2.1.6 and
  * 4.2.1.10).
  *
- * Deno's TLS looks at bounds, too, but not where it looks at nothing but the names of issuers (decision
- * 0018). So they are judged here as rustls judges them: DNS names and IP addresses are compared, and where
- * there is a bound for another kind of name, each name of that kind is out of bounds.
+ * Deno's TLS also checks name constraints, but not in the cases where it only compares issuer names. So they
+ * are checked here as rustls does: DNS names and IP addresses are compared, and a constraint on any other
+ * kind of name rejects every name of that kind.
  *
  * @module
  */
 
 import { DerReader, Tag } from "./der.ts";
 
-/** One name. */
+/** A GeneralName, such as a DNS name or an IP address. */
 export interface GeneralName {
-  /** Its kind. */
+  /** DER tag, which gives the kind of name. */
   readonly tag: number;
-  /** Value. */
+  /** The name's raw bytes. */
   readonly content: Uint8Array;
 }
 
-/** Bounds. */
+/** A CA's name constraints. */
 export interface NameConstraints {
-  /** Of the kinds that occur here, a name must be within one. */
+  /** Permitted subtrees. If there are any of a name's kind, the name must be within one of them. */
   readonly permitted: readonly GeneralName[];
-  /** A name must be within none. */
+  /** Excluded subtrees. A name must not be within any of them. */
   readonly excluded: readonly GeneralName[];
 }
 
@@ -32,21 +32,21 @@ export const DNS_NAME = 0x82;
 /** `[6]`, a URI. */
 export const URI = 0x86;
 const IP_ADDRESS = 0x87;
-/** What every certificate has one of: its subject. */
+/** `[4]`, a directory name. Every certificate has one: its subject. */
 const DIRECTORY_NAME = 0xa4;
 
-/** Kinds of names. */
+/** Tags of all kinds of GeneralName. */
 export const GENERAL_NAMES: ReadonlySet<number> = new Set([
   ...[0xa0, 0x81, DNS_NAME, 0xa3, DIRECTORY_NAME],
   ...[0xa5, URI, IP_ADDRESS, 0x88],
 ]);
 
 const SUBJECT: GeneralName = { tag: DIRECTORY_NAME, content: new Uint8Array() };
-/** A host name, maybe with a star in front. */
+/** Matches a host name, optionally with a leading wildcard. */
 const HOST = /^(?:\*\.)?[a-z\d_-]+(?:\.[a-z\d_-]+)*$/;
 const ascii = new TextDecoder();
 
-/** Names one behind the other. */
+/** Parses a sequence of GeneralNames. */
 export function readGeneralNames(list: DerReader): GeneralName[] {
   const names: GeneralName[] = [];
   while (!list.done) {
@@ -57,9 +57,9 @@ export function readGeneralNames(list: DerReader): GeneralName[] {
 }
 
 /**
- * Reads bounds.
+ * Parses the value of a name constraints extension.
  *
- * @throws {SyntaxError} If they are not as they should be: it is unknown then what they let through.
+ * @throws {SyntaxError} If it is malformed, because it is then unknown which names are allowed.
  */
 export function readNameConstraints(value: Uint8Array): NameConstraints {
   const whole = new DerReader(value);
@@ -77,7 +77,7 @@ function readSubtrees(parts: DerReader, tag: number): GeneralName[] {
   while (!subtrees.done) {
     const subtree = subtrees.enter(Tag.sequence);
     const base = subtree.next();
-    // RFC 5280 leaves minimum and maximum out.
+    // RFC 5280 forbids the optional `minimum` and `maximum` fields.
     if (!subtree.done || !GENERAL_NAMES.has(base.tag)) {
       throw new SyntaxError("X.509: a name constraint is not as it should be");
     }
@@ -86,7 +86,7 @@ function readSubtrees(parts: DerReader, tag: number): GeneralName[] {
   return bases;
 }
 
-/** Whether certificates with `names` may stand below a CA with `bounds`. */
+/** Whether a certificate with the alternative names `names` satisfies a CA's name constraints. */
 export function isWithin(names: readonly GeneralName[], { permitted, excluded }: NameConstraints): boolean {
   return [...names, SUBJECT].every((name) => {
     const bounds = permitted.filter(({ tag }) => tag === name.tag);
@@ -95,7 +95,7 @@ export function isWithin(names: readonly GeneralName[], { permitted, excluded }:
   });
 }
 
-/** @param doubtful What is said where it can't be told. */
+/** Whether `name` is within the subtree `base`. Returns `doubtful` if that cannot be determined. */
 function contains(base: GeneralName, name: GeneralName, doubtful: boolean): boolean {
   if (name.tag === DNS_NAME) {
     return containsHost(text(base), text(name), doubtful);
@@ -112,15 +112,15 @@ function containsHost(base: string, host: string, doubtful: boolean): boolean {
   if (!HOST.test(host) || (domain !== "" && !HOST.test(domain))) return doubtful;
   if (domain === "" || host.endsWith(`.${domain}`)) return true;
   if (host === domain) return !base.startsWith(".");
-  // A star may stand for what is excluded.
+  // A wildcard name could match the excluded host.
   return doubtful && host.startsWith("*.") && domain.endsWith(host.slice(1));
 }
 
-/** @param base Address and mask. */
+/** Whether an IP address is in the network `base`, which is an address followed by its mask. */
 function containsAddress(base: Uint8Array, address: Uint8Array, doubtful: boolean): boolean {
   const { length } = address;
   const mask = base.subarray(length);
   if ((length !== 4 && length !== 16) || (base.length !== 8 && base.length !== 32)) return doubtful;
-  if (mask.length !== length) return false; // of the other kind
+  if (mask.length !== length) return false; // one is IPv4, the other IPv6
   return address.every((byte, at) => ((byte ^ (base[at] ?? 0)) & (mask[at] ?? 0)) === 0);
 }

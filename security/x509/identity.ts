@@ -1,9 +1,9 @@
 /**
- * Which certificates are those of one peer.
+ * Derives a stable identity for a peer from its certificate.
  *
- * A renewed certificate has another key, serial number and time, and maybe another issuer, but the same
- * names. So the names tell peers apart: the subject with all its parts, and every alternative name. Where a
- * CA gives all peers one subject, as SPIRE does, they differ in the alternative names.
+ * A renewed certificate has a new key, serial number and validity period, and maybe a new issuer, but the
+ * same names. The identity therefore consists of the whole subject and all alternative names. The latter
+ * matter if a CA gives all peers the same subject, as SPIRE does.
  *
  * @module
  */
@@ -13,8 +13,8 @@ import { toHex } from "../../internal/bytes.ts";
 import type { Certificate } from "./certificate.ts";
 
 /**
- * Returns a text that is equal for two certificates if they belong to one peer: they have the same names, or
- * have none and the same key.
+ * Returns a hash that is equal for two certificates of the same peer: they have the same names, or have no
+ * names and the same key.
  */
 export function identityOf({ subject, extensions: { names }, publicKey }: Certificate): string {
   const alternative = names.map(({ tag, content }) => `${tag} ${toHex(content)}`).sort();

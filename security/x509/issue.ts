@@ -1,6 +1,7 @@
 /**
- * Makes certificates: for {@linkcode Security.temporary} and for tests. A writer of our own, because the
- * libraries that can do it bring twenty packages and a polyfill; it signs by Web Crypto, and judges nothing.
+ * Creates certificates, for {@linkcode Security.temporary} and for tests. It is written here because the
+ * existing libraries bring twenty packages and a polyfill. It signs with Web Crypto, and does not validate
+ * the contents.
  *
  * @module
  */
@@ -11,33 +12,33 @@ import { pem } from "./pem.ts";
 /** A key pair whose private key can be exported. */
 export type KeyPair = CryptoKeyPair;
 
-/** A signer. */
+/** The CA that signs a certificate. */
 export interface Issuer {
-  /** Its name; of a certificate that is there already, its DER. */
+  /** The issuer's name: attributes, or the DER subject of an existing CA certificate. */
   readonly name: readonly (readonly [type: string, value: string])[] | Uint8Array;
-  /** Its keys. */
+  /** The issuer's key pair. */
   readonly keys: KeyPair;
-  /** Key identifier in its certificate. @default {SHA-1 of the key} */
+  /** Key identifier in the issuer's certificate. @default {SHA-1 of the key} */
   readonly keyId?: Uint8Array;
 }
 
 /** Contents of a certificate. */
 export interface CertificateContent {
-  /** Subject. */
+  /** Attributes of the subject's name. */
   readonly subject: readonly (readonly [type: string, value: string])[];
-  /** Whose key it certifies. */
+  /** The subject's public key. */
   readonly publicKey: CryptoKey;
-  /** The signer. Absent: the certificate is self-signed. */
+  /** The signer; for a self-signed certificate, the subject itself. */
   readonly issuer: Issuer;
-  /** Since when it holds. */
+  /** Start of the validity period. */
   readonly validFrom: Date;
-  /** Until when. */
+  /** End of the validity period. */
   readonly validTo: Date;
-  /** Whether it may sign others. @default {false} */
+  /** Whether this is a CA certificate. @default {false} */
   readonly ca?: boolean;
-  /** Maximum number of CAs between a CA and a certificate. @default Any number */
+  /** Maximum number of intermediate CAs below this CA. @default No limit */
   readonly pathLength?: number;
-  /** 1 leaves version and extensions out. @default {3} */
+  /** X.509 version. A v1 certificate has no version field and no extensions. @default {3} */
   readonly version?: 1 | 3;
   /** DNS names. */
   readonly dnsNames?: readonly string[];
@@ -45,13 +46,13 @@ export interface CertificateContent {
   readonly ipAddresses?: readonly string[];
   /** URIs, such as SPIFFE ids. */
   readonly uris?: readonly string[];
-  /** Extended key usages. @default Both, for what is no CA */
+  /** Extended key usages. @default Both, or none for a CA */
   readonly usages?: readonly ("serverAuth" | "clientAuth")[];
 }
 
 const ECDSA = { name: "ECDSA", namedCurve: "P-256" } as const;
 
-/** ECDSA with SHA-256: what everything is signed with. */
+/** ECDSA with SHA-256, the only signature algorithm that this module uses. */
 export const SIGNATURE_ALGORITHM: Uint8Array = der(Tag.sequence, derOid("1.2.840.10045.4.3.2"));
 
 const OID = {
@@ -76,17 +77,17 @@ const IP_ADDRESS = 0x87;
 
 const encoder = new TextEncoder();
 
-/** A fresh P-256 pair. */
+/** Generates a P-256 key pair. */
 export async function makeKeys(): Promise<KeyPair> {
   return await crypto.subtle.generateKey(ECDSA, true, ["sign", "verify"]);
 }
 
-/** A private key as PKCS#8 PEM. */
+/** Exports a private key as PKCS#8 PEM. */
 export async function keyPem(keys: KeyPair): Promise<string> {
   return pem("PRIVATE KEY", new Uint8Array(await crypto.subtle.exportKey("pkcs8", keys.privateKey)));
 }
 
-/** A signed certificate, PEM. */
+/** Creates and signs a certificate, and returns it as PEM. */
 export async function makeCertificate(content: CertificateContent): Promise<string> {
   const publicKey = await spki(content.publicKey);
   const v3 = (content.version ?? 3) === 3;
@@ -104,7 +105,9 @@ export async function makeCertificate(content: CertificateContent): Promise<stri
   return pem("CERTIFICATE", await signed(tbs, content.issuer));
 }
 
-/** Puts a signature behind the part that is signed. */
+/**
+ * Signs the to-be-signed part of a certificate or revocation list, and returns the complete DER structure.
+ */
 export async function signed(tbs: Uint8Array<ArrayBuffer>, issuer: Issuer): Promise<Uint8Array<ArrayBuffer>> {
   const signature = await crypto.subtle.sign({ name: "ECDSA", hash: "SHA-256" }, issuer.keys.privateKey, tbs);
   return der(
@@ -167,14 +170,14 @@ async function extensions(
 /**
  * Returns the 4 or 16 bytes of an IP address.
  *
- * @throws {TypeError} If it is none.
+ * @throws {TypeError} If `address` is not an IP address.
  */
 export function ipBytes(address: string): Uint8Array {
   if (/^\d+(\.\d+){3}$/.test(address)) {
     const bytes = address.split(".").map(Number);
     if (bytes.every((byte) => byte < 256)) return Uint8Array.from(bytes);
   }
-  // The parser of URLs knows all forms of an IPv6 address, and writes them with hexadecimal groups.
+  // The URL parser accepts every IPv6 notation, and normalizes it to hexadecimal groups.
   const host = address.includes(":") ? URL.parse(`http://[${address}]`)?.hostname : undefined;
   if (host === undefined) throw new TypeError(`"${address}" is no IP address`);
   const [head = [], tail = []] = host.slice(1, -1).split("::").map((part) =>
@@ -189,18 +192,18 @@ async function spki(key: CryptoKey): Promise<Uint8Array<ArrayBuffer>> {
   return new Uint8Array(await crypto.subtle.exportKey("spki", key));
 }
 
-/** A name for a key; the hash is no signature, and need not be a strong one (RFC 5280, 4.2.1.2). */
+/** Returns a key identifier. It is not a signature, so SHA-1 is sufficient (RFC 5280, 4.2.1.2). */
 export async function keyIdOf(publicKey: Uint8Array<ArrayBuffer>): Promise<Uint8Array<ArrayBuffer>> {
   return new Uint8Array(await crypto.subtle.digest("SHA-1", publicKey));
 }
 
-/** One extension of a certificate. */
+/** Encodes one certificate extension. */
 export function derExtension(oid: string, critical: boolean, value: Uint8Array): Uint8Array {
   const flag = critical ? [der(Tag.boolean, Uint8Array.of(0xff))] : [];
   return der(Tag.sequence, derOid(oid), ...flag, der(Tag.octetString, value));
 }
 
-/** A name, DER. */
+/** Encodes a distinguished name. */
 export function derName(attributes: Issuer["name"]): Uint8Array {
   if (attributes instanceof Uint8Array) return attributes;
   return der(
@@ -227,7 +230,9 @@ function serialNumber(): Uint8Array {
   return bytes;
 }
 
-/** Web Crypto gives r and s side by side; X.509 and TLS want a sequence of the two. */
+/**
+ * Converts an ECDSA signature from Web Crypto's concatenated r and s to the DER sequence of X.509 and TLS.
+ */
 export function ecdsaSignature(raw: Uint8Array): Uint8Array {
   const half = raw.length / 2;
   return der(Tag.sequence, derInteger(raw.subarray(0, half)), derInteger(raw.subarray(half)));

@@ -1,16 +1,16 @@
 /**
- * Remembers which bytes have passed a slow check that depends on nothing else. A peer shows the same
- * certificates on each of its links (`docs/decisions/0119-signatures-are-checked-once.md`).
+ * Caches the successes of slow, deterministic checks such as signature verification, because a peer presents
+ * the same certificates on each of its connections.
  *
  * @module
  */
 
 import { createHash } from "node:crypto";
 
-/** Entries of one check: some for each peer of a large cluster. */
+/** Maximum number of entries per cache: a few for each peer of a large cluster. */
 const REMEMBERED_MAX = 10_000;
 
-/** The inputs that have passed one check. Failures are not kept. */
+/** The inputs that have passed one check. Failures are not cached. */
 export class PassedChecks {
   readonly #most: number;
   /** SHA-256 of each input, the oldest first. */
@@ -20,7 +20,7 @@ export class PassedChecks {
     this.#most = most;
   }
 
-  /** Returns what `check` says of `inputs`. It is not called if they have passed before. */
+  /** Returns the result of `check`, or true without calling it if the same `inputs` have passed before. */
   passes(inputs: readonly Uint8Array[], check: () => boolean): boolean {
     const digest = inputs.map((bytes) => createHash("sha256").update(bytes).digest("base64")).join(" ");
     if (this.#passed.has(digest)) return true;

@@ -1,9 +1,9 @@
 /**
- * The path from a certificate to a trusted CA (RFC 5280, 6.1, without policies), and what keeps a certificate
- * from standing on it.
+ * Certificate path validation (RFC 5280, 6.1, without policies): finds a path from a certificate to a trusted
+ * CA, and explains why a certificate cannot be part of one. Does no I/O.
  *
- * On a listener Deno's TLS has verified the chain before. On a dialler it may have looked at names alone
- * (decision 0018), so that this must do for itself. Pure: certificates and a time in, a path or words out.
+ * When listening, Deno's TLS has already verified the chain. When dialling, it may only have compared names,
+ * so this validation must be sufficient on its own.
  *
  * @module
  */
@@ -13,12 +13,12 @@ import { isSignedBy } from "./signatures.ts";
 import { isTrustedFor } from "./trust_settings.ts";
 import { type Certificate, certificateName, isSame, nameText } from "./certificate.ts";
 
-/** Purpose for which a certificate is shown. */
+/** The side of a TLS connection on which a certificate is presented. */
 export type Purpose = "client" | "server";
 
 /** Requirements on a path besides signatures. */
 export interface PathDemands {
-  /** When all must be valid. Default: at any time. */
+  /** Time at which all certificates must be valid. Default: validity periods are not checked. */
   readonly now?: Date;
   /** Purpose that all certificates must allow. Default: any. */
   readonly purpose?: Purpose;
@@ -30,12 +30,12 @@ const USAGES: Readonly<Record<Purpose, string>> = {
 };
 const OTHER: Readonly<Record<Purpose, Purpose>> = { server: "client", client: "server" };
 
-/** Chains are short; this ends loops of certificates that sign each other. */
+/** Maximum length of a path. It stops loops of certificates that sign each other. */
 const LONGEST_PATH = 10;
 
 /**
- * The path from `chain[0]` to one of `cas`, both included; nothing if there is none. Those between are looked
- * for in the rest of the chain.
+ * Returns a valid path from `chain[0]` to one of `cas`, both included; undefined if there is none.
+ * Intermediates are taken from the rest of `chain`.
  */
 export function findPath(
   chain: readonly Certificate[],
@@ -50,8 +50,10 @@ export function findPath(
 }
 
 /**
- * @param left Certificates that were not tried: none is tried twice, so that a made-up tangle costs no more
- * than a chain.
+ * Extends `path` to a trusted CA by depth-first search.
+ *
+ * @param left Intermediates not tried yet. None is tried twice, so a crafted set costs no more than a plain
+ * chain.
  */
 function search(
   path: readonly Certificate[],
@@ -81,9 +83,9 @@ function issued(issuer: Certificate, certificate: Certificate): boolean {
 }
 
 /**
- * Returns what is wrong with a role's own certificate, for any CA.
+ * Returns why a certificate is invalid as a leaf, regardless of its issuer; undefined if it is valid.
  *
- * @param isTrusted Whether it is in the bundle itself, as Python's `Security.temporary()` has it.
+ * @param isTrusted Whether the certificate is itself in the CA file, as with Python's `Security.temporary()`.
  */
 export function leafFault(
   certificate: Certificate,
@@ -98,16 +100,16 @@ export function leafFault(
     return "is a CA's (CA:TRUE): a role needs one that a CA signed for it (CA:FALSE)";
   }
   if (unknownCritical.length > 0) return notUnderstood(unknownCritical);
-  // The holder of a trusted CA's key can sign itself any certificate: its key usage keeps nothing from it.
+  // Ignore the key usage of a trusted CA, because the holder of its key could issue itself any certificate.
   const isTrustedCa = isCa && isTrusted;
   return timeFault(certificate, demands.now) ?? useFault(certificate, isTrustedCa, demands.purpose) ??
     trustFault(certificate, demands.purpose);
 }
 
 /**
- * Returns why a certificate can't be a CA of others.
+ * Returns why a certificate is invalid as an intermediate CA; undefined if it is valid.
  *
- * @param below How many CAs stand between it and the role's own certificate.
+ * @param below Number of CAs between this one and the leaf.
  */
 export function issuerFault(
   certificate: Certificate,
@@ -121,7 +123,7 @@ export function issuerFault(
 }
 
 /**
- * As {@linkcode issuerFault}, of one in the bundle: that it is there makes up for what X.509 v1 can't say.
+ * Like {@linkcode issuerFault}, for a trusted root. A root may be X.509 v1, because it is trusted explicitly.
  */
 export function rootFault(
   certificate: Certificate,
@@ -134,7 +136,7 @@ export function rootFault(
   return fault ?? trustFault(certificate, demands.purpose);
 }
 
-/** Compares a certificate of the bundle with the purposes for which its file trusts it. */
+/** Checks `purpose` against the OpenSSL trust settings of a certificate in the CA file. */
 function trustFault({ trust }: Certificate, purpose: Purpose | undefined): string | undefined {
   if (trust === undefined || purpose === undefined || isTrustedFor(USAGES[purpose], trust)) return undefined;
   return `is not trusted for ${purpose}s by the settings behind it (openssl x509 -trustout)`;
@@ -156,8 +158,8 @@ function caFault(certificate: Certificate, below: number, demands: PathDemands):
 }
 
 /**
- * Returns what is wrong with the names on a path, as a statement about `path[0]`: a CA can restrict the names
- * of all certificates below it.
+ * Checks the name constraints of all CAs on a path. Returns a violation, phrased as a statement about
+ * `path[0]`.
  */
 export function boundsFault(path: readonly Certificate[]): string | undefined {
   for (const [at, { extensions: { nameConstraints } }] of path.entries()) {
@@ -191,7 +193,7 @@ function useFault(
   purpose: Purpose | undefined,
 ): string | undefined {
   if (purpose === undefined) return undefined;
-  // RFC 8446, 4.4.2.2, and every suite of TLS 1.2 that is negotiated here signs, too.
+  // Required by RFC 8446, 4.4.2.2, and also by all TLS 1.2 suites that are negotiated here.
   if (!signsHandshakes && !isTrustedCa) {
     return "may not sign handshakes: its key usage lacks digitalSignature, which a role's certificate needs";
   }

@@ -1,30 +1,30 @@
 /**
- * The certificates that a peer sent.
+ * Parses the certificate chain that a peer sent in the TLS handshake.
  *
  * @module
  */
 
 import { type Certificate, isSame, parseCertificate } from "./certificate.ts";
 
-/** Most certificates that a peer may send. */
+/** Maximum number of certificates that a peer may send. */
 const LONGEST_CHAIN = 10;
 
-/** Certificates from the TLS layer. */
+/** A peer's certificates, as the TLS layer provides them. */
 export interface ShownCertificates {
-  /** All that was sent, DER, the peer's own first; nothing if the TLS layer has no such list. */
+  /** All certificates that the peer sent, DER, leaf first; undefined if the TLS layer has no such list. */
   readonly sent: readonly Uint8Array[] | undefined;
   /**
-   * What `getPeerCertificate(true)` gives: each with its issuer behind it. What does not fit by name is left
-   * out.
+   * The result of `getPeerCertificate(true)`: a linked list of issuers, without certificates whose names
+   * don't chain.
    */
   readonly linked: unknown;
-  /** Whether the TLS layer has the peer's own certificate alone, and what is behind it here is a guess. */
+  /** Whether the TLS layer provided only the leaf, so that the intermediates in `sent` are a guess. */
   readonly isGuess?: boolean;
 }
 
 /**
- * Says more of why a peer was refused that showed `shown`, where that may be due to what is not known of
- * it.
+ * Appends a hint to a refusal for a missing intermediate, if this runtime cannot see the peer's
+ * intermediates.
  */
 export function withDoubt(why: string, { isGuess = false }: ShownCertificates): string {
   if (!isGuess || !why.includes("not sent along")) return why;
@@ -38,9 +38,9 @@ export function shownBytes({ sent = [] }: ShownCertificates): number {
 }
 
 /**
- * Certificates, the peer's own first; empty if it showed none.
+ * Returns the parsed chain, leaf first; empty if the peer presented no certificate.
  *
- * @throws {SyntaxError} If one can't be read, or there are too many.
+ * @throws {SyntaxError} If a certificate is malformed, or there are too many.
  */
 export function peerChain({ sent, linked }: ShownCertificates): Certificate[] {
   const chain: Certificate[] = [];

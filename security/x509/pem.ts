@@ -1,11 +1,11 @@
 /**
- * PEM texts: the only reader of them, and the only writer. It reads what OpenSSL reads, and so Python's
- * `ssl`: text between blocks, spaces at the ends of lines, lines of any length, LF and CRLF. What OpenSSL
- * refuses has a fault. Deno's own reader differs from both; it gets PEM that was written here, from the bytes
- * that were read.
+ * The package's only PEM parser and writer. It accepts what OpenSSL, and thus Python's `ssl`, accepts: text
+ * between blocks, trailing spaces, lines of any length, LF and CRLF. Blocks that OpenSSL rejects get a
+ * `fault`. Deno's own parser differs from both, so it is only given PEM that this module re-encoded.
  *
- * OpenSSL's rules are those of `PEM_read_bio` (`crypto/pem/pem_lib.c`). `tests/tls/pem_test.ts` compares. One
- * is stricter here: a `-` in a block ends its content there, and what follows goes missing in silence.
+ * The rules are those of OpenSSL's `PEM_read_bio` (`crypto/pem/pem_lib.c`); `tests/tls/pem_test.ts` compares
+ * the two. One rule is stricter here: a `-` inside a block is an error, whereas OpenSSL silently drops what
+ * follows.
  *
  * @module
  */
@@ -16,33 +16,34 @@ import { fromBase64, toBase64 } from "../../internal/bytes.ts";
 export interface PemBlock {
   /** Label, such as `CERTIFICATE`. */
   readonly kind: string;
-  /** Its number in the text, from 1. */
+  /** Position of the block in the text, starting at 1. */
   readonly number: number;
-  /** The line on which it begins, from 1. */
+  /** Number of the block's first line, starting at 1. */
   readonly line: number;
   /** Content; empty if it can't be decoded. */
   readonly content: Uint8Array<ArrayBuffer>;
   /** Whether a header says that the content is encrypted. */
   readonly isEncrypted: boolean;
-  /** Why it can't be read, to be said of the block. It never quotes the content. */
+  /** Why the block is malformed, as a phrase such as "has no end". It never quotes the content. */
   readonly fault?: string;
 }
 
-/** Begins a block if it stands at the beginning of a line. */
+/** Starts a block when it is at the start of a line. */
 export const BEGIN = "-----BEGIN ";
 /**
- * The first line of a block. A longer name is none: where lines end with CR alone, a whole key stands there.
+ * Matches the first line of a block. The label's length is limited because, with CR-only line endings, a
+ * whole key would be on this line, and labels appear in error messages.
  */
 const FIRST_LINE = /^-----BEGIN ([\w .]{1,60})-----$/;
 const END = "-----END ";
 const DASHES = "-----";
-/** What OpenSSL takes off the ends of lines: control characters, spaces, and all that is not ASCII. */
+/** Characters that OpenSSL trims from line ends: control characters, spaces, and all non-ASCII characters. */
 const LINE_END = /[\0-\x20\x80-\uffff]+$/;
-/** Characters of a line, if a blank line stands above. */
+/** Length that OpenSSL requires of base64 lines that follow a blank line. */
 const STRICT_LENGTH = 64;
 const NOTHING = new Uint8Array();
 
-/** Returns the blocks of `text`, good ones and bad ones. */
+/** Returns all blocks of `text`, including malformed ones. */
 export function readPem(text: string): PemBlock[] {
   const lines = text.replace(/^\ufeff/, "").split("\n").map((line) => line.replace(LINE_END, ""));
   const blocks: PemBlock[] = [];

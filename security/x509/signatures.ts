@@ -1,5 +1,5 @@
 /**
- * Signatures of certificates and revocation lists.
+ * Verifies the signatures of certificates and revocation lists.
  *
  * @module
  */
@@ -9,7 +9,9 @@ import { DerReader, oidText, Tag } from "./der.ts";
 import type { Certificate } from "./certificate.ts";
 import { PassedChecks } from "./passed_checks.ts";
 
-/** Hash by signature algorithm; SHA-1 and MD5 are not trusted. `null`: the algorithm has its own. */
+/**
+ * Hash function by OID of the trusted signature algorithms (not SHA-1 or MD5). `null`: Ed25519 needs none.
+ */
 const HASHES: Readonly<Record<string, string | null>> = {
   "1.2.840.113549.1.1.11": "sha256",
   "1.2.840.113549.1.1.12": "sha384",
@@ -20,7 +22,7 @@ const HASHES: Readonly<Record<string, string | null>> = {
   "1.3.101.112": null,
 };
 
-/** Algorithms that exist and are not trusted. */
+/** Names of the known weak algorithms, for error messages. */
 const WEAK: Readonly<Record<string, string>> = {
   "1.2.840.113549.1.1.4": "MD5",
   "1.2.840.113549.1.1.5": "SHA-1",
@@ -54,20 +56,20 @@ function verifies(signed: Uint8Array, issuer: Certificate["raw"]): boolean {
     const hash = Object.hasOwn(HASHES, oid) ? HASHES[oid] : undefined;
     return hash !== undefined && verify(hash, body, publicKey, signature);
   } catch {
-    return false; // can't be read, or a key that does not fit the algorithm
+    return false; // malformed, or the key does not match the algorithm
   }
 }
 
 /**
- * Whether a signature by `issuer` can't be checked: `node:crypto` takes P-521 with SHA-512 alone; OpenSSL
- * signs with SHA-256.
+ * Whether a signature by `issuer` can't be verified here: `node:crypto` supports P-521 only with SHA-512,
+ * while OpenSSL signs with SHA-256 by default.
  */
 export function isUncheckable(signed: Uint8Array, issuer: Certificate): boolean {
   try {
     const { asymmetricKeyDetails } = new X509Certificate(issuer.raw).publicKey;
     return asymmetricKeyDetails?.namedCurve === "secp521r1" && algorithmOf(signed) !== ECDSA_WITH_SHA512;
   } catch {
-    return false; // a key that can't be read at all
+    return false; // the key is malformed
   }
 }
 
@@ -77,14 +79,16 @@ function algorithmOf(signed: Uint8Array): string {
   return oidText(outer.enter(Tag.sequence).next(Tag.oid).content);
 }
 
-/** The algorithm of a certificate's signature, in words, if it is one that is not trusted. */
+/** Returns the name of a certificate's signature algorithm if it is not trusted; otherwise undefined. */
 export function signatureName(signed: Uint8Array): string | undefined {
   const oid = algorithmOf(signed);
   if (Object.hasOwn(HASHES, oid) || oid === RSA_PSS) return undefined;
   return Object.hasOwn(WEAK, oid) ? WEAK[oid] : `algorithm ${oid}`;
 }
 
-/** Parameters: `[0] { hash }`, mask and salt follow the hash by convention. */
+/**
+ * Verifies an RSA-PSS signature. Only the hash is read from the parameters; the mask and salt must match it.
+ */
 function isPssSigned(
   body: Uint8Array,
   signature: Uint8Array,

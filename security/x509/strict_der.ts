@@ -1,10 +1,10 @@
 /**
- * Whether a certificate is written to the letter of DER and RFC 5280. Deno's client asks for no proof of the
- * key, and looks at nothing but names, where rustls can't read a certificate (decision 0018). So one that
- * rustls might not read is refused, whichever CA signed it: an attacker could append a byte to another's
- * certificate.
+ * Checks that a certificate is encoded strictly as DER and RFC 5280 require. If rustls can't parse a
+ * certificate, Deno's client skips the proof of key possession and only compares names. An attacker could
+ * exploit that by appending a byte to someone else's certificate, so any certificate that rustls might fail
+ * to parse is refused, whichever CA signed it.
  *
- * Stricter than rustls' reader (webpki) in all that it looks at; `strict_der_test.ts` compares the two.
+ * This check is at least as strict as rustls' parser (webpki); `strict_der_test.ts` compares the two.
  *
  * @module
  */
@@ -13,9 +13,9 @@ import { DerReader, oidText, Tag } from "./der.ts";
 import { GENERAL_NAMES } from "./general_names.ts";
 import { readTime } from "./certificate.ts";
 
-/** Nesting of elements; certificates have about eight levels. */
+/** Maximum nesting depth of elements; certificates have about eight levels. */
 const DEEPEST = 16;
-/** Longest element that webpki reads. */
+/** Maximum bytes of an element that webpki accepts. */
 const LONGEST = 0xfffe;
 /** `[3]`, constructed: a certificate's extensions. */
 const EXTENSIONS = Tag.context | 3;
@@ -84,7 +84,7 @@ function checkExtensions(list: DerReader): void {
     if (extension.peek() === Tag.boolean) expectBoolean(extension, `extension ${oid} is not as it should be`);
     const value = extension.next(Tag.octetString).content;
     expect(extension.done, `something stands behind extension ${oid}`);
-    // Those of X.509 itself; unknown ones are opaque bytes.
+    // Check the standard X.509 extensions; the values of others are opaque bytes.
     if (oid.startsWith("2.5.29.")) checkKnown(oid, value);
   }
 }
@@ -123,13 +123,13 @@ function expectBoolean(reader: DerReader, fault: string): void {
   expect(content.length === 1 && (content[0] === 0 || content[0] === 0xff), fault);
 }
 
-/** At least one, and all of a kind. */
+/** Requires a non-empty list whose elements all have a tag that `isKind` accepts. */
 function expectAll(list: DerReader, isKind: (tag: number) => boolean, fault: string): void {
   expect(!list.done, fault);
   while (!list.done) expect(isKind(list.next().tag), fault);
 }
 
-/** One element, whose lengths and those of all in it are as short as they can be, and fit. */
+/** Requires exactly one element, in which all lengths are minimally encoded and within bounds. */
 function checkLengths(bytes: Uint8Array): void {
   const end = elementEnd(bytes, 0, bytes.length, 0);
   expect(end === bytes.length, "something stands behind it");

@@ -7,11 +7,11 @@
 
 import { DerReader, oidText, Tag } from "./der.ts";
 
-/** For which extended key usages a certificate is trusted, dotted. */
+/** The extended key usages, as dotted OIDs, for which a certificate is trusted. */
 export interface TrustSettings {
-  /** Usages that it is trusted for; absent: all that are not rejected. */
+  /** Trusted usages; undefined for all that are not rejected. */
   readonly trusted: readonly string[] | undefined;
-  /** Usages that it is not trusted for. */
+  /** Rejected usages. */
   readonly rejected: readonly string[];
 }
 
@@ -19,9 +19,9 @@ export interface TrustSettings {
 const ANY = "2.5.29.37.0";
 
 /**
- * Reads the bytes behind a certificate.
+ * Parses the trust settings that follow a certificate; undefined if `rest` is empty.
  *
- * @throws {SyntaxError} If they are something else.
+ * @throws {SyntaxError} If the bytes are not trust settings.
  */
 export function readTrustSettings(rest: Uint8Array): TrustSettings | undefined {
   if (rest.length === 0) return undefined;

@@ -1,7 +1,7 @@
 /**
- * Certificates that differ only in their signature. From an ECDSA signature (r, s) anybody can make another
- * valid one, (r, n − s), so a certificate has two fingerprints. If only one of them is revoked, its owner
- * could use the other. No other trusted algorithm has this property.
+ * Handles the malleability of ECDSA signatures. From a signature (r, s) anybody can derive a second valid
+ * one, (r, n − s), so each certificate has a "twin" with a different fingerprint. If only one fingerprint
+ * were revoked, the owner could use the other. No other trusted algorithm has this property.
  *
  * @module
  */
@@ -10,22 +10,24 @@ import { fromHex, toHex } from "../../internal/bytes.ts";
 import { der, derBitString, derInteger, DerReader, oidText, Tag } from "./der.ts";
 import { type Certificate, fingerprint256, hexOf } from "./certificate.ts";
 
-/** Orders of P-256, P-384 and P-521. Of the three, which signed is not known here. */
+/**
+ * Group orders (n) of P-256, P-384 and P-521. All are tried, because the issuer's curve is not known here.
+ */
 const ORDERS = [
   0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n,
   0xffffffffffffffffffffffffffffffffffffffffffffffffc7634d81f4372ddf581a0db248b0a77aecec196accc52973n,
   0x01fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffa51868783bf2f966b7fcc0148f709a5d03bb5c9b8899c47aebb6fb71e91386409n,
 ] as const;
 
-/** Beginning of the identifiers of ECDSA signatures. */
+/** OID prefix of the ECDSA signature algorithms. */
 const ECDSA = "1.2.840.10045.4.";
 
-/** SHA-256 of a certificate, and of those that have another signature in place of its own. */
+/** Returns the SHA-256 fingerprints of a certificate and of its twins. */
 export function fingerprints(certificate: Uint8Array): string[] {
   return [certificate, ...twins(certificate)].map(fingerprint256);
 }
 
-/** Each rule with a fingerprint asks for them, at each handshake. */
+/** Caches the fingerprints, because every fingerprint rule needs them at every handshake. */
 const byCertificate = new WeakMap<Certificate, readonly string[]>();
 
 /** Returns the {@linkcode fingerprints} of a certificate as {@linkcode hexOf} writes them. */
@@ -35,7 +37,9 @@ export function hexFingerprints(certificate: Certificate): readonly string[] {
   return found;
 }
 
-/** The twins, by whichever curve made the signature: one of them is as good as `certificate`. */
+/**
+ * Returns one candidate twin per curve; the one for the issuer's curve is valid. Empty for other algorithms.
+ */
 export function twins(certificate: Uint8Array): Uint8Array[] {
   try {
     const outer = new DerReader(certificate).enter(Tag.sequence);
@@ -51,7 +55,7 @@ export function twins(certificate: Uint8Array): Uint8Array[] {
       return der(Tag.sequence, body, algorithm.whole, derBitString(0, der(Tag.sequence, r, other)));
     });
   } catch (error) {
-    // No certificate that would be let in.
+    // A malformed certificate is refused anyway.
     if (error instanceof SyntaxError || error instanceof RangeError) return [];
     throw error;
   }

@@ -1,14 +1,13 @@
 /**
- * Asks Deno's own reader of certificates (rustls' webpki) whether it can read one. Where it can't, Deno's
- * client skips the proof of the key (decision 0018). `strict_der.ts` should have refused such a one already:
- * this is the second lock, which knows webpki as it is in the Deno that runs.
+ * Tests whether Deno's own certificate parser (rustls' webpki) can parse a certificate. If it can't, Deno's
+ * client skips the proof of key possession. `strict_der.ts` should already have refused such a certificate;
+ * this is a second line of defence, which tests the webpki of the running Deno.
  *
- * The question is put by making an HTTP client that would show the certificate, with a key that is not its
- * own: webpki reads the certificate before it compares the keys. Nothing is connected, and no permission is
- * needed.
+ * The test creates an HTTP client with the certificate and an unrelated key: webpki parses the certificate
+ * before it compares the keys, so the error message shows whether parsing succeeded. This opens no
+ * connection, and needs no permission.
  *
- * Node and Bun have OpenSSL and BoringSSL, which take the key from the certificate that they read, and end
- * the handshake if they can't. There is nothing to ask.
+ * Node and Bun need no such test: OpenSSL and BoringSSL fail the handshake if they can't parse a certificate.
  *
  * @module
  */
@@ -21,16 +20,16 @@ import type { Certificate } from "./certificate.ts";
 
 type Readable = Pick<Certificate, "raw">;
 
-/** The message for a certificate that can be read: its key is another one. */
+/** The error message for a certificate that parses: the key does not match. */
 let expected: string | undefined;
 let strangerKey: string | undefined;
 const read = new PassedChecks();
 
 /**
- * Whether webpki reads `certificate`.
+ * Whether webpki can parse `certificate`.
  *
- * @param good One that it reads for sure: what is said of it is what must be said. Nothing has to be known
- * about words.
+ * @param good A certificate that is known to parse. Its error message is the reference, so that this does not
+ * depend on Deno's wording.
  */
 export function isReadable(certificate: Readable, good: Readable): boolean {
   if (runtime.name !== "Deno") return true;
@@ -39,16 +38,17 @@ export function isReadable(certificate: Readable, good: Readable): boolean {
 }
 
 /**
- * Whether it can be asked at all: what is said of `good` differs from what is said of a certificate that it
- * can't read. It does not where Deno can't make a client for another reason, such as a `DENO_CERT` that is
- * not there.
+ * Whether the test works: `good` and a corrupted copy of it must give different errors. They don't if Deno
+ * can't create a client for another reason, such as a missing `DENO_CERT` file.
  */
 export function canAsk(good: Readable): boolean {
   if (runtime.name !== "Deno") return true;
   return webpkiSays(good) !== webpkiSays({ raw: Uint8Array.from([...good.raw, 0]) });
 }
 
-/** What webpki says of a certificate. Words may be others in another Deno. */
+/**
+ * Returns Deno's error message for a client with this certificate. The wording depends on the Deno version.
+ */
 export function webpkiSays({ raw }: Readable): string {
   strangerKey ??= generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey
     .export({ type: "pkcs8", format: "pem" }).toString();

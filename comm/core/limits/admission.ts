@@ -1,35 +1,35 @@
 /**
- * Decides whether a host may open a link now, which limits what peers cost before they have proved anything.
- * Pure: times are given.
+ * Rate-limits incoming connections per host, to bound the cost of unauthenticated peers. Uses token buckets
+ * and does no I/O; the caller passes in the time.
  *
- * Counts are per host, so that one that misbehaves does not shut others out. For IPv6 that is a network of 64
- * bits, which is what one host is given, and whose addresses it may change at will.
+ * Limits are per host, so that one misbehaving host does not lock out the others. For IPv6, a "host" is a /64
+ * network, because a single machine is given one and can use any address in it.
  *
  * @module
  */
 
 import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "./limits.ts";
 
-/** Seconds of `acceptsPerSecond` that a host may have saved. */
+/** Capacity of a host's token bucket, in seconds' worth of `acceptsPerSecond`. */
 const BURST_SECONDS = 4;
 /**
- * What a refused handshake costs its host in accepts. One takes 0.5 to 0.7 milliseconds of this process: with
- * the defaults, a host that is refused again and again is so 25 times a second, and gets a fiftieth of one
- * core. One that takes longer costs more, so that the host gets no more time.
+ * Tokens that a host is charged for a refused handshake. A handshake takes 0.5 to 0.7 ms of CPU time, so with
+ * the default limits a host can be refused 25 times a second, and uses 2% of one core. Slower handshakes are
+ * charged proportionally more.
  */
 const REFUSAL_COST = 20;
-/** Milliseconds that a refused handshake may take at that price. */
+/** CPU time in ms that `REFUSAL_COST` pays for. */
 const REFUSAL_MS = 1;
 /**
- * What a refused handshake costs a host that has had a successful one. It is less, because good and bad peers
- * can share an address. The host's debt is limited to half a burst, so its good peers get a chance about
- * every two seconds.
+ * Tokens charged for a refused handshake if the host has had a successful one. The charge is lower because
+ * good and bad peers can share an address. The host's debt is limited to half a burst, so its good peers get
+ * a chance about every two seconds.
  */
 const REFUSAL_COST_KNOWN = 5;
 /**
- * Refused handshakes of hosts that never had a good one, per second and at once. With more of them, as only
- * many hosts can bring about, hosts that are not known are kept out, and the process is there for those that
- * are.
+ * Rate (per second) and burst of refused handshakes, summed over all hosts that never completed one. Above
+ * this rate, which takes many hosts to reach, all unknown hosts are rejected so that known hosts are still
+ * served.
  */
 const STRANGERS_REFUSED = 200;
 const STRANGERS_BURST = 800;
@@ -37,21 +37,21 @@ const STRANGERS_BURST = 800;
 const HOSTS_MAX = 10_000;
 
 interface Host {
-  /** Links that it may still open now. */
+  /** Number of connections that the host may open now. */
   tokens: number;
-  /** When `tokens` was right, in milliseconds. */
+  /** Time of the last refill of `tokens`, in milliseconds. */
   at: number;
-  /** Its links that are in their handshake. */
+  /** Number of the host's handshakes in progress. */
   pending: number;
-  /** Whether it was told that the host is kept out. */
+  /** Whether the current run of rejections of this host has been logged. */
   isTold: boolean;
-  /** Whether one of its handshakes succeeded. */
+  /** Whether the host has ever completed a handshake. */
   isKnown: boolean;
 }
 
-/** Decides which links are accepted. The server counts open links (`comm/rpc/server.ts`). */
+/** Decides which connections may start a handshake. `comm/rpc/server.ts` limits the established ones. */
 export class Admission {
-  /** Limits. */
+  /** The limits in effect. */
   readonly limits: FullLinkLimits;
   readonly #burst: number;
   readonly #hosts = new Map<string, Host>();
@@ -60,15 +60,15 @@ export class Admission {
   #strangers = STRANGERS_BURST;
   #strangersAt = 0;
 
-  /** @param limits Those that differ from the defaults. */
+  /** @param limits Overrides of the default limits. */
   constructor(limits: Partial<FullLinkLimits> = {}) {
     this.limits = { ...DEFAULT_LINK_LIMITS, ...limits };
     this.#burst = this.limits.acceptsPerSecond * BURST_SECONDS;
   }
 
   /**
-   * Whether `host` may begin a handshake at `now` (milliseconds). The end of one that was admitted, good or
-   * bad, is told by {@linkcode Admission.settled}.
+   * Whether `host` may start a handshake at `now` (milliseconds). If so, the caller must call
+   * {@linkcode Admission.settled} when the handshake succeeds or fails.
    */
   admit(host: string, now: number): boolean {
     if (this.#pending >= this.limits.handshakes) return false;
@@ -82,13 +82,13 @@ export class Admission {
     return true;
   }
 
-  /** Notes that a handshake of `host` succeeded. */
+  /** Records that a handshake of `host` succeeded. */
   proved(host: string): void {
     const entry = this.#hosts.get(hostGroup(host));
     if (entry !== undefined) entry.isKnown = true;
   }
 
-  /** Notes that a handshake of `host` ended. */
+  /** Records that a handshake of `host` finished, successfully or not. */
   settled(host: string): void {
     const entry = this.#hosts.get(hostGroup(host));
     if (entry === undefined || entry.pending === 0) return;
@@ -96,7 +96,7 @@ export class Admission {
     this.#pending--;
   }
 
-  /** Whether this is the first time in a row that `host` is kept out: once is enough for a log. */
+  /** Whether to log a rejection of `host`: true only for the first of consecutive rejections. */
   isNews(host: string, now: number): boolean {
     const entry = this.#entry(host, now);
     const isNews = !entry.isTold;
@@ -105,9 +105,9 @@ export class Admission {
   }
 
   /**
-   * A handshake of `host` was refused.
+   * Charges `host` for a refused handshake.
    *
-   * @param costMs Milliseconds that it took of this process. Default: as usual.
+   * @param costMs CPU time of the handshake in milliseconds. Default: `REFUSAL_MS`.
    */
   refused(host: string, now: number, costMs: number = REFUSAL_MS): void {
     const entry = this.#entry(host, now);
@@ -117,9 +117,9 @@ export class Admission {
       entry.tokens = Math.max(before - REFUSAL_COST_KNOWN * refusals, -this.#burst / 2);
       return;
     }
-    // It may have many links that were admitted before. The more these cost, the more it can owe.
+    // The host may have many handshakes in progress. The costlier they are, the deeper it can go into debt.
     entry.tokens = Math.max(before - REFUSAL_COST * refusals, Math.min(before, -this.#burst * refusals));
-    // One host alone must not use up what all strangers may cause.
+    // A single host must not be able to exhaust the budget that all unknown hosts share.
     const paid = Math.max(0, before - Math.max(entry.tokens, -this.#burst));
     this.#strangers = this.#strangersLeft(now) - paid / REFUSAL_COST;
   }
@@ -146,7 +146,10 @@ export class Admission {
     return entry;
   }
 
-  /** Forgets hosts that are in no handshake and had no good one, the oldest first; their debts with them. */
+  /**
+   * Evicts hosts without a handshake in progress until half of the table is free: unknown hosts first, oldest
+   * first. Their debts are dropped too.
+   */
   #forget(): void {
     for (const isSparing of [true, false]) {
       for (const [host, { pending, isKnown }] of this.#hosts) {
@@ -157,7 +160,9 @@ export class Admission {
   }
 }
 
-/** What counts as one host: an IPv4 address or a name as it is, an IPv6 address by its network. */
+/**
+ * Returns the key under which a host is rate-limited: its /64 network for IPv6, otherwise the host itself.
+ */
 export function hostGroup(host: string): string {
   if (!host.includes(":")) return host;
   const [, mapped] = /^::ffff:([\d.]+)$/i.exec(host) ?? [];

@@ -1,6 +1,6 @@
 /**
- * Limits on what a peer can cost: links, handshakes, messages and waiting data. Roles that are started from a
- * command line get them from `distributed.comm.limits`; the defaults are in `runtime/config/defaults.ts`.
+ * Limits on the resources that a peer can use: connections, handshakes, message sizes and queued data. They
+ * are configured under `distributed.comm.limits`; the defaults are in `runtime/config/defaults.ts`.
  *
  * @module
  */
@@ -12,44 +12,44 @@ import { TIMEOUT } from "../../../internal/options/kinds.ts";
 import { checkOptions, type Kinds } from "../../../internal/options/options.ts";
 import { TIMER_MAX_MS } from "../../../internal/async/clock.ts";
 
-/** Limits on incoming links: high for a cluster, low compared with what a process can handle. */
+/** Limits on incoming connections. The defaults suit large clusters, yet keep a process from overloading. */
 export interface LinkLimits {
   /**
-   * Time for TLS, and again for the first message: milliseconds, or a text such as `"5s"`. @default {10_000}
+   * Timeout for the TLS handshake, and separately for the first message: milliseconds, or a string such as
+   * `"5s"`.
+   * @default {10_000}
    */
   readonly handshakeTimeout?: number | string;
   /** Maximum bytes of the first message, which identifies the peer. @default {4096} */
   readonly handshakeBytes?: number;
-  /** Frames of the first message. @default {8} */
+  /** Maximum number of frames in the first message. @default {8} */
   readonly handshakeFrames?: number;
   /**
-   * Maximum number of links in their handshake, from all hosts; each costs a socket and about 50 KiB.
+   * Maximum number of handshakes in progress, over all hosts; each costs a socket and about 50 KiB.
    * @default {1024}
    */
   readonly handshakes?: number;
-  /**
-   * As {@linkcode LinkLimits.handshakes}, for one host, so that one host can't use all of them. @default
-   * {256}
-   */
+  /** Maximum number of handshakes in progress from one host. @default {256} */
   readonly handshakesPerHost?: number;
-  /** New links per second from one host; four times as many may come at once. @default {500} */
+  /** Maximum new connections per second from one host; bursts may be four times as large. @default {500} */
   readonly acceptsPerSecond?: number;
-  /** Links that are open at once, over all hosts. @default {8192} */
+  /** Maximum number of open connections, over all hosts. @default {8192} */
   readonly links?: number;
-  /** Links that are open at once from one host. @default {4096} */
+  /** Maximum number of open connections from one host. @default {4096} */
   readonly linksPerHost?: number;
   /**
-   * Channels that are open at once, over all links; one host may have half of them. The client of a task has
-   * a few. @default {131_072}
+   * Maximum number of open multiplexed channels, over all connections; one host may use half of them. A
+   * client inside a task uses a few.
+   * @default {131_072}
    */
   readonly channels?: number;
-  /** Bytes of one message after the handshake; the memory is taken as they come. @default {2^40} */
+  /** Maximum bytes of one message after the handshake; memory is allocated as they arrive. @default {2^40} */
   readonly messageBytes?: number;
-  /** Frames of one message after the handshake. @default {500_000} */
+  /** Maximum number of frames in one message after the handshake. @default {500_000} */
   readonly messageFrames?: number;
   /**
-   * Arrays and maps inside each other in one message; 511 is the most that Dask's MessagePack can. @default
-   * {511}
+   * Maximum nesting depth of arrays and maps in one message. Dask's MessagePack supports at most 511.
+   * @default {511}
    */
   readonly messageDepth?: number;
   /**
@@ -60,25 +60,26 @@ export interface LinkLimits {
    */
   readonly messageValues?: number;
   /**
-   * Maximum bytes that wait for a client to read its stream, besides the batch that is being sent; with more,
-   * the client is dropped.
+   * Maximum bytes queued for one client's stream, not counting the batch that is being sent. A client that
+   * falls further behind is disconnected.
    * @default {2^28}
    */
   readonly queuedBytes?: number;
   /**
-   * As {@linkcode LinkLimits.queuedBytes}, for all clients of one host together, including the batches that
-   * are being sent. @default {2^30}
+   * Maximum bytes queued for all clients on one host, including the batches that are being sent.
+   * @default {2^30}
    */
   readonly queuedBytesPerHost?: number;
   /**
-   * Maximum number of large answers that are being sent to one peer: answers to `gather`, and answers of 1
-   * MiB and more to `who_has`, `identity` and similar requests. Further large answers wait; smaller ones do
-   * not. @default {8}
+   * Maximum number of large responses in flight to one peer: responses to `gather`, and responses of 1 MiB or
+   * more to `who_has`, `identity` and similar requests. Further large responses wait; smaller ones do not.
+   * @default {8}
    */
   readonly answersPerPeer?: number;
   /**
-   * Time after which a peer is dropped if it reads none of the bytes that wait for it: milliseconds, or a
-   * text such as `"5m"`. @default {300_000}
+   * Time after which a peer that reads none of its queued data is disconnected: milliseconds, or a string
+   * such as `"5m"`.
+   * @default {300_000}
    */
   readonly stallTimeout?: number | string;
 }
@@ -92,7 +93,7 @@ type Kind = readonly [read: "milliseconds" | "bytes" | "wholeNumber", least: num
 const MOST = Number.MAX_SAFE_INTEGER;
 const KINDS: Readonly<Record<keyof LinkLimits, Kind>> = {
   handshakeTimeout: ["milliseconds", 1, TIMER_MAX_MS],
-  handshakeBytes: ["bytes", 512, MOST], // a handshake has some 200, and what is left is for the years to come
+  handshakeBytes: ["bytes", 512, MOST], // a handshake has about 200 bytes; the rest is for future fields
   handshakeFrames: ["wholeNumber", 1, MOST],
   handshakes: ["wholeNumber", 1, MOST],
   handshakesPerHost: ["wholeNumber", 1, MOST],
@@ -103,7 +104,7 @@ const KINDS: Readonly<Record<keyof LinkLimits, Kind>> = {
   messageBytes: ["bytes", 65_536, MOST],
   messageFrames: ["wholeNumber", 16, MOST],
   messageDepth: ["wholeNumber", 16, 511],
-  messageValues: ["wholeNumber", 100_000, MOST], // streams put 2,000 messages together
+  messageValues: ["wholeNumber", 100_000, MOST], // streams send batches of up to 2,000 messages
   queuedBytes: ["bytes", 65_536, MOST],
   queuedBytesPerHost: ["bytes", 65_536, MOST],
   answersPerPeer: ["wholeNumber", 1, MOST],
@@ -112,10 +113,10 @@ const KINDS: Readonly<Record<keyof LinkLimits, Kind>> = {
 const NAMES = Object.keys(KINDS) as (keyof LinkLimits)[];
 
 /**
- * Returns the limits that a program gives, with defaults from `config`.
+ * Returns the limits in `given`, with missing ones taken from `config`.
  *
- * @throws {ConfigError} If a setting can't be used.
- * @throws {TypeError | RangeError} If what the program gives is unknown, or can't be used.
+ * @throws {ConfigError} If a setting is invalid.
+ * @throws {TypeError | RangeError} If `given` has an unknown or invalid limit.
  */
 export function linkLimits(config: Config, given: LinkLimits = {}): FullLinkLimits {
   checkOptions("limits", given, OPTIONS);
@@ -137,7 +138,7 @@ const OPTIONS = Object.fromEntries(NAMES.map((name) => {
   return [name, { wanted: wanted(name), accepts, isNumber: true }];
 })) as Kinds<LinkLimits>;
 
-/** Converts a text such as `"5s"` to milliseconds; leaves what is none. */
+/** Converts a duration such as `"5s"` to milliseconds; returns other values unchanged. */
 function inMs(value: unknown): unknown {
   return TIMEOUT.accepts(value) ? timeoutMs(value as string) : value;
 }
@@ -146,7 +147,7 @@ function configured(name: keyof LinkLimits, config: Config): number {
   const key = settingOf(name);
   const [read, least, most] = KINDS[name];
   const value = read === "wholeNumber" ? config.wholeNumber(key, least) : config[read](key);
-  if (value === undefined) return DEFAULT_LINK_LIMITS[name]; // null
+  if (value === undefined) return DEFAULT_LINK_LIMITS[name]; // the setting is null
   if (value >= least && value <= most) return value;
   const shown = read === "milliseconds" ? `${value / 1000} s` : value;
   throw new ConfigError(`"${key}" must be ${wanted(name)}, not ${shown} (${config.origin(key)})`);

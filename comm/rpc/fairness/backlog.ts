@@ -1,25 +1,25 @@
 /**
- * Limits on the bytes that wait for slow peers, per stream and per host. Peers that do not read can't make a
- * role hold more bytes than that, however many streams they have.
+ * Limits the bytes queued for slow peers, per stream and per host. The per-host limit bounds the memory that
+ * a peer which does not read can tie up, however many streams it opens.
  *
  * @module
  */
 
 import type { FullLinkLimits } from "../../core/limits/limits.ts";
 
-/** Smaller backlogs are not counted: each stream has one for a moment. */
+/** Minimum backlog in bytes that is tracked. Every stream briefly has a smaller one. */
 const COUNTED_BYTES = 64 * 1024;
 
 /** A stream that can be dropped. */
 export interface BackloggedStream {
   /**
-   * Ends the stream at once because its peer does not read, and sets its backlog to 0
+   * Aborts the stream because its peer is not reading, and sets its backlog to 0
    * ({@linkcode Backlogs.update}).
    */
   drop(reason: string): unknown;
 }
 
-/** Waiting bytes of one host, by stream. */
+/** Bytes queued for one host, in total and by stream. */
 interface Host {
   sum: number;
   readonly streams: Map<BackloggedStream, number>;
@@ -42,8 +42,9 @@ export class Backlogs {
   }
 
   /**
-   * Sets the backlog of a stream to `host`: `bytes` in total, `behind` of them behind the current batch. If
-   * the stream has too much, it is dropped; if its host has, the stream with the largest backlog is dropped.
+   * Updates the backlog of a stream to `host`: `bytes` in total, of which `behind` are queued behind the
+   * current batch. Drops the stream if it exceeds its limit; drops the host's largest backlog if the host
+   * exceeds its limit.
    */
   update(host: string, stream: BackloggedStream, bytes: number, behind: number): void {
     const entry = this.#count(host, stream, bytes);

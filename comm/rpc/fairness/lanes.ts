@@ -1,7 +1,6 @@
 /**
- * Limits concurrent requests with large answers: a peer can have a limited number at a time, from the request
- * until the peer has read the answer. A peer that sends requests on many links without reading blocks only
- * itself.
+ * Limits the number of concurrent large responses per peer. A request holds a slot until the peer has read
+ * the response, so a peer that sends requests on many connections without reading blocks only itself.
  *
  * @module
  */
@@ -11,7 +10,7 @@ interface Lane {
   readonly waiting: (() => void)[];
 }
 
-/** Running and waiting requests, by peer. */
+/** One semaphore per peer. */
 export class Lanes {
   readonly #width: number;
   readonly #lanes = new Map<string, Lane>();
@@ -22,7 +21,7 @@ export class Lanes {
   }
 
   /**
-   * Resolves when it is the turn of a request of `peer`; disposing of the result ends the turn. Resolves to
+   * Waits for a free slot for a request of `peer`; disposing of the result releases the slot. Resolves to
    * undefined if `signal` is aborted first.
    */
   async enter(peer: string, signal?: AbortSignal): Promise<Disposable | undefined> {
@@ -48,7 +47,7 @@ export class Lanes {
     return (this.#lanes.get(peer)?.active ?? 0) >= this.#width;
   }
 
-  /** Returns the turn of a request of `peer`; undefined if it would have to wait. */
+  /** Takes a slot for a request of `peer`; returns undefined if none is free. */
   tryEnter(peer: string): Disposable | undefined {
     const lane = this.#lane(peer);
     if (lane.active >= this.#width) return undefined;
@@ -74,7 +73,7 @@ export class Lanes {
 
   #leave(peer: string, lane: Lane): void {
     const next = lane.waiting.shift();
-    if (next !== undefined) return next(); // the next one takes the place
+    if (next !== undefined) return next(); // hand the slot to the next waiting request
     if (--lane.active === 0) this.#lanes.delete(peer);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Who pays for the time that a request takes: work for one peer is measured, and others that have used less
- * come first.
+ * Per-peer CPU accounting: the time spent on each peer's requests is measured, and under load the peers that
+ * have used less are served first.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import { hostGroup } from "../../core/limits/admission.ts";
 
 const names = new WeakMap<Comm, string>();
 
-/** Returns the name of a peer: host and certificate, because many peers can share one of them. */
+/** Returns the account name of a peer: host plus certificate, because many peers can share either one. */
 export function payerOf(comm: Comm): string { // hot: per request
   let name = names.get(comm);
   if (name === undefined) {
@@ -21,12 +21,12 @@ export function payerOf(comm: Comm): string { // hot: per request
   return name;
 }
 
-/** Returns what to wait for before work for a peer begins, if others come first. */
+/** Returns a promise to await before working for this peer, if other peers go first; otherwise undefined. */
 export function turnOf(comm: Comm): Promise<void> | undefined { // hot: per request
   return comm.turn?.(payerOf(comm));
 }
 
-/** Does work of which the peer pays the time. */
+/** Runs `work`, and charges its CPU time to the peer of `comm`. */
 export function charged<T>(comm: Comm, work: () => T): T { // hot: per request
   return comm.charge === undefined ? work() : comm.charge(payerOf(comm), work);
 }

@@ -10,25 +10,26 @@ import { hostGroup } from "../../core/limits/admission.ts";
 import { type FullLinkLimits, settingOf } from "../../core/limits/limits.ts";
 
 /**
- * Maximum number of links of clients of one host that may only observe. Each can hold most of a megabyte with
- * a message that it does not finish.
+ * Maximum number of connections from read-only clients on one host. Each can tie up almost 1 MB with an
+ * unfinished message.
  */
 const OBSERVERS_PER_HOST = 256;
 
 type Limits = Pick<FullLinkLimits, "links" | "linksPerHost" | "channels">;
 
-/** Counts comms. Channels take no sockets, and are counted apart: however many, they keep no link out. */
+/**
+ * Counts open comms. Channels use no sockets and have their own quota, so they never crowd out connections.
+ */
 export class Quotas {
   readonly #limits: Limits;
   readonly #links = new Tally();
   readonly #channels = new Tally();
 
-  /** Has counted none yet. */
   constructor(limits: Limits) {
     this.#limits = limits;
   }
 
-  /** Returns why there is no room for a comm; undefined if there is. */
+  /** Returns which quota a new comm would exceed; undefined if it fits. */
   refusalOf(comm: Comm): string | undefined {
     const { links, linksPerHost, channels } = this.#limits;
     const host = quotaNameOf(comm);
@@ -38,7 +39,7 @@ export class Quotas {
     }
     const most = isObserver(comm) ? Math.min(linksPerHost, OBSERVERS_PER_HOST) : linksPerHost;
     const refusal = this.#links.refusal(host, links, most);
-    if (most < linksPerHost) return refusal; // no setting gives observers more
+    if (most < linksPerHost) return refusal; // the limit for observers is not configurable
     return refusal && `${refusal} (${settingOf("linksPerHost")} and .links)`;
   }
 
@@ -50,7 +51,7 @@ export class Quotas {
   }
 }
 
-/** Comms of one kind, in all and by host. */
+/** Number of comms of one kind, in total and by host. */
 class Tally {
   #all = 0;
   readonly #byHost = new Map<string, number>();
@@ -73,7 +74,7 @@ function isObserver(comm: Comm): boolean {
   return comm.tls?.peer.grant?.access === "observe";
 }
 
-/** Returns the name under which the comms of a host are counted; those of observers are apart. */
+/** Returns the key under which a comm is counted: its host, with read-only clients counted separately. */
 function quotaNameOf(comm: Comm): string {
   const host = hostGroup(addressHost(comm.peerAddress));
   return isObserver(comm) ? `${host} (observers)` : host;

@@ -1,6 +1,6 @@
 /**
- * Finds peers that read nothing although data waits for them. Their data would stay in memory for ever,
- * because their kernels keep the connection alive.
+ * Detects peers that have stopped reading although data is queued for them. Their kernels keep the connection
+ * alive, so the data would otherwise stay in memory forever.
  *
  * @module
  */
@@ -12,8 +12,7 @@ import type { Clock } from "../../../internal/async/clock.ts";
 const LOOKS = 4;
 
 /**
- * Progress of a comm that has stopped: bytes taken so far, and the time of the first check that saw it, in
- * milliseconds.
+ * A comm's last observed progress: the bytes sent so far, and the time (ms) of the first check that saw them.
  */
 interface Still {
   readonly sentBytes: number;
@@ -32,7 +31,7 @@ export class StallWatch {
   /**
    * @param timeoutMs Milliseconds for which a peer may read nothing.
    * @param onStalled Called with a comm whose peer read nothing for that time; the comm is no longer watched.
-   * @param clock Time.
+   * @param clock Runs the periodic check.
    */
   constructor(timeoutMs: number, onStalled: (comm: Comm, queuedBytes: number) => void, clock: Clock) {
     this.#clock = clock;
@@ -40,14 +39,14 @@ export class StallWatch {
     this.#onStalled = onStalled;
   }
 
-  /** Begins to watch a comm. */
+  /** Starts watching a comm. */
   add(comm: Comm): void {
-    if (comm.queuedBytes === undefined) return; // not a link between processes
+    if (comm.queuedBytes === undefined) return; // an in-process comm
     this.#comms.set(comm, undefined);
     this.#stop ??= this.#clock.every(this.#timeoutMs / LOOKS, () => this.look(this.#clock.now()));
   }
 
-  /** Stops watching a comm, which has ended. */
+  /** Stops watching a comm. */
   delete(comm: Comm): void {
     this.#comms.delete(comm);
     if (this.#comms.size > 0) return;

@@ -1,6 +1,7 @@
 /**
- * Dials a name that has several addresses. One of them may swallow all packets, as that of a lost machine or
- * of IPv6 without a route does, and the system would wait for it for minutes.
+ * Dials a host that has several IP addresses, with staggered parallel attempts ("Happy Eyeballs"). An address
+ * may silently drop all packets, such as that of a dead machine or an unrouted IPv6 address, and the OS would
+ * wait for it for minutes.
  *
  * @module
  */
@@ -11,13 +12,19 @@ import { TlsRefusedError } from "../../../security/verdict.ts";
 
 /** Milliseconds without a connection after which the next address is tried as well, as in Dask. */
 const HEAD_START_MS = 300;
-/** Milliseconds that silent addresses still have when all others failed: those may work at the next try. */
+/**
+ * Milliseconds to keep waiting for silent addresses once all others have failed, before the caller may retry.
+ */
 const LAST_CHANCE_MS = 2000;
 
-/** Dials one address. Calls `onConnect` when its machine has answered: then it may take its time. */
+/**
+ * Dials one address. Calls `onConnect` once TCP is connected, which stops further addresses from being tried.
+ */
 export type DialOne<T> = (address: string, signal: AbortSignal, onConnect: () => void) => Promise<T>;
 
-/** Returns the first link that comes about. The next address is not tried if a peer refuses us. */
+/**
+ * Returns the first connection that succeeds. A TLS refusal fails the dial without trying further addresses.
+ */
 export async function dialAny<T extends { abort(): void }>(
   addresses: readonly string[],
   dial: DialOne<T>,
@@ -59,7 +66,7 @@ export async function dialAny<T extends { abort(): void }>(
     } catch (error) {
       if (over.signal.aborted) return;
       if (error instanceof TlsRefusedError || given.aborted) return reject(error);
-      // For want of a permission nobody tries again, so that counts only if it is so for all addresses.
+      // A permission error is never retried, so report it only if all addresses fail that way.
       if (failure === undefined || runtime.faultOf(error) !== "unpermitted") failure = error;
       dialling--;
       if (isConnected) connected--;

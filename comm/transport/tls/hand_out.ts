@@ -1,10 +1,10 @@
 /**
- * Code that both ends of a link share: options for `node:tls`, and the only function that turns a socket into
- * a stream.
+ * Turns a TLS socket into a byte stream after checking the peer, and builds the options for `node:tls`. Both
+ * the dialling and the listening side use this module, and no other code creates TLS streams.
  *
- * Invariant: `rejectUnauthorized` is true on both sides, the CA list is ours alone, and a stream that has
- * `tls` is handed out only after `policy.ts` accepted the peer, before a byte was read or written. A stream
- * of a stranger has no `tls`, and comes from listeners for strangers alone.
+ * Invariant: `rejectUnauthorized` is true on both sides, only our own CAs are trusted, and a stream with
+ * `tls` is returned only after `policy.ts` accepted the peer, before any byte was read or written. The stream
+ * of an unauthenticated peer has no `tls`, and comes only from listeners for such peers.
  *
  * @module
  */
@@ -33,12 +33,12 @@ import { NodeStream } from "./node_stream.ts";
 import type { TlsDialOptions } from "./tls_transport.ts";
 
 /**
- * Bytes of certificates that are looked into for the reason of a refusal. A chain of four has 2 to 6 KiB. To
- * read 57 KiB of names took twice as long as the handshake.
+ * Maximum size in bytes of a refused certificate chain that is analysed for the reason. A chain of four has 2
+ * to 6 KiB; parsing 57 KiB of names takes twice as long as the handshake.
  */
 const DIAGNOSED_BYTES = 16 * 1024;
 
-/** Options of both ends. */
+/** Returns the `node:tls` options that dialling and listening share. */
 export function tlsOptions(context: TlsContext): ConnectionOptions & TlsOptions {
   const { ca, cert, key } = TlsContext.material(context);
   return {
@@ -53,24 +53,24 @@ export function tlsOptions(context: TlsContext): ConnectionOptions & TlsOptions 
 }
 
 /**
- * What Node and Bun must be told to do as Deno does, which does not know these options: the same suites, and
- * every certificate in "tlsCaFile" is trusted, also one that another CA signed.
+ * Returns the options that make Node and Bun behave like Deno, which does not support these options: the same
+ * cipher suites, and trust in every certificate in "tlsCaFile", including intermediate CAs.
  */
 function forOpenssl({ ciphers }: TlsContext) {
   return { ciphers: [...ciphers ?? DENO_SUITES].join(":"), allowPartialTrustChain: true };
 }
 
-/** Describes the own certificate, for "the peer refused …". */
+/** Returns the quoted name of our own certificate, for messages such as "the peer refused …". */
 export function own(context: TlsContext): string {
   return `"${certificateName(context.certificate)}"`;
 }
 
-/** `host:port`. */
+/** Formats `host:port`, with brackets around an IPv6 host. */
 export function hostPort(hostname: string, port: number): string {
   return hostname.includes(":") ? `[${hostname}]:${port}` : `${hostname}:${port}`;
 }
 
-/** Returns the stream of a peer that showed no certificate, and was not asked for one. */
+/** Returns the stream of an unauthenticated peer, which was not asked for a certificate. */
 export function handOutStranger(
   socket: TLSSocket,
   inbox: Inbox,
@@ -81,7 +81,8 @@ export function handOutStranger(
 }
 
 /**
- * Checks the peer's policy and returns the stream. No other function creates streams of members.
+ * Checks the peer against the TLS policy and returns its stream. No other function creates authenticated
+ * streams.
  *
  * @throws {TlsRefusedError} If the peer is refused.
  */
@@ -116,8 +117,9 @@ function streamOf(
   peer: TlsPeer,
 ): NodeStream {
   socket.setNoDelay(noDelay);
-  // Node and Bun end a link after ten probes, a second apart; Deno leaves 75 s between them. So on Node and
-  // Bun we ask for no probe, and the system begins after 20 s: with its ten, that is the default time-out.
+  // Node and Bun drop a connection after ten keep-alive probes one second apart; Deno leaves 75 s between
+  // probes. On Node and Bun we therefore trigger no probes ourselves, and let the system start after 20 s,
+  // which with its ten probes adds up to the default timeout of 30 s.
   const isDeno = runtime.name === "Deno";
   socket.setKeepAlive(keepAlive, isDeno ? 10_000 : 20_000);
   inbox.onFlow((on) => flow(socket, on));
@@ -125,8 +127,9 @@ function streamOf(
 }
 
 /**
- * Bun also says that a link is secure when its handshake failed, say because the peer did not prove that
- * it has the key of its certificate. Only a complete handshake has keys to derive others from.
+ * Throws unless the handshake really completed. Bun reports a connection as secure even if its handshake
+ * failed, for example because the peer did not prove that it has its certificate's key. Only a completed
+ * handshake can export keying material.
  */
 function checkCompleted(socket: TLSSocket, peer: TlsPeer): void {
   let key: unknown;
@@ -146,8 +149,8 @@ function checkCompleted(socket: TLSSocket, peer: TlsPeer): void {
 }
 
 /**
- * The certificates of a peer. Bun shows the first one alone. What may be between it and our CA are the
- * certificates behind our own: who they are does not matter, as the path is verified.
+ * Returns the certificates that a peer presented. Bun exposes only the leaf, so there our own intermediates
+ * are used as a guess for the rest of the chain. A wrong guess is harmless, because the path is verified.
  */
 export function shownBy(socket: TLSSocket, { chain: [, ...behind] }: TlsContext): ShownCertificates {
   const shown = shownCertificates(socket);
@@ -158,7 +161,7 @@ export function shownBy(socket: TLSSocket, { chain: [, ...behind] }: TlsContext)
 }
 
 /**
- * Returns the refusal of a peer with what is wrong with the certificate that it showed, if that can be told.
+ * Returns a refusal that explains what is wrong with the peer's certificate; undefined if that is unknown.
  */
 export function found(
   shown: ShownCertificates | undefined,
@@ -179,7 +182,7 @@ export function found(
   try {
     chain = peerChain(shown);
   } catch {
-    return undefined; // the verdict stands as it is
+    return undefined; // keep the TLS layer's original error
   }
   const why = diagnose(chain, cas, new Date(), peer.way === "dial" ? "server" : "client");
   const [leaf] = chain;
@@ -209,9 +212,9 @@ function facts(
 }
 
 /**
- * Lets bytes come in, or not. `socket.pause()` is no way: in Deno 2.9.6 it goes on receiving without a limit,
- * and may lose the end of the stream (decision 0001). What holds the peer back is to stop reading the TCP
- * socket below, for which there is no public name. Without that name nothing is held back, and
+ * Pauses or resumes reading, for back-pressure. `socket.pause()` does not work: in Deno 2.9.6 the socket
+ * keeps receiving without limit, and may lose the end of the stream. Instead this stops reading from the
+ * underlying TCP handle, which is a private API. If that API is missing, there is no back-pressure, and
  * `missing_internals.ts` warns.
  */
 function flow(socket: TLSSocket, on: boolean): void {

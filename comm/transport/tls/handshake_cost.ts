@@ -1,32 +1,32 @@
 /**
- * Measures how much of a listener's thread a peer takes with its handshake.
+ * Measures the CPU time that a peer's TLS handshake costs the listener.
  *
  * @module
  */
 
 import { cpuUsage } from "node:process";
 
-/** Milliseconds that a KiB of a handshake takes at the least. Reading it can't be timed. */
+/** Milliseconds charged per KiB of a handshake for reading it, which cannot be timed. */
 const LEAST_MS_PER_KIB = 0.02;
 /**
- * And at the most, with certificates that are made to be checked in vain. What takes longer is not the peer's
- * doing: others had the processor.
+ * Cap on the measured milliseconds per KiB, which even deliberately expensive certificates stay below. Any
+ * excess is not the peer's fault, but time in which other threads had the CPU.
  */
 const MOST_MS_PER_KIB = 10;
 
-/** A reading of both clocks, in milliseconds. */
+/** A reading of the wall clock and of the process's CPU time, in milliseconds. */
 interface Moment {
   readonly wall: number;
   readonly processor: number;
 }
 
-/** The time that one peer has taken. */
+/** Accumulates the CPU time of one peer's handshake. */
 export class HandshakeCost {
   #spentMs = 0;
-  /** When the work began that is being done now. */
+  /** Start of the work that is currently being measured, if any. */
   #since: Moment | undefined;
 
-  /** Runs a part of the work that the peer causes, and adds its duration. It may be a part of another. */
+  /** Runs `work`, and adds its duration to the cost. Calls may be nested. */
   spend<T>(work: () => T): T {
     if (this.#since !== undefined) return work();
     const since = this.#since = moment();
@@ -38,7 +38,10 @@ export class HandshakeCost {
     }
   }
 
-  /** Milliseconds until now, of a peer that has sent `bytes`; 0 if their number is unknown. */
+  /**
+   * Returns the cost so far in milliseconds. `bytes` is the number of bytes that the peer sent, or 0 if
+   * unknown.
+   */
   total(bytes: number): number {
     const kib = bytes / 1024;
     const spentMs = this.#spentMs + (this.#since === undefined ? 0 : msSince(this.#since));
@@ -51,7 +54,9 @@ function moment(): Moment {
   return { wall: performance.now(), processor: (user + system) / 1000 };
 }
 
-/** One clock also counts other processes, the other one other threads. So the smaller time is nearer. */
+/**
+ * Wall time includes other processes, and CPU time includes other threads, so the smaller is more accurate.
+ */
 function msSince(then: Moment): number {
   const now = moment();
   return Math.min(now.wall - then.wall, now.processor - then.processor);

@@ -1,34 +1,34 @@
 /**
- * Buffers chunks of a socket for a reader.
+ * Buffers the chunks that a TLS socket receives until they are read.
  *
- * A dialled socket writes into buffers of the inbox (the option `onread`), which are reused once the reader
- * is done with them. An accepted socket has no such option and allocates its own chunks (`data` events).
- * Either way the socket is told to stop when the reader is behind.
+ * A dialled socket writes into the inbox's buffers (the `onread` option), which are reused once the reader is
+ * done with them. An accepted socket has no such option, and allocates its own chunks (`data` events). Either
+ * way, the socket is paused when the reader falls behind.
  *
- * A socket never gets the reader's memory. That memory may be a `SharedArrayBuffer`, and with one of those
- * the `onread` of Deno 2.9.10 reports bytes that it has not written.
+ * A socket never writes directly into the reader's memory. That memory may be a `SharedArrayBuffer`, for
+ * which the `onread` of Deno 2.9.10 reports bytes that it has not written.
  *
  * @module
  */
 
-/** A socket's buffers. Larger ones gain nothing: a TLS record has at most 16 KiB. */
+/** Size of a receive buffer in bytes. A larger one gains nothing, because a TLS record has at most 16 KiB. */
 const BUFFER_BYTES = 64 * 1024;
 
-/** Number of waiting chunks from which on the socket has to stop. */
+/** Number of unread chunks at which the socket is paused. */
 const QUEUE_LIMIT = 2;
 
 /** The option `onread` of a socket of `node:net`. */
 export interface OnRead {
   /** Returns memory for the socket to fill from its beginning. */
   readonly buffer: () => Uint8Array;
-  /** Is told how many bytes were written there. */
+  /** Called with the number of bytes that the socket wrote into `buffer`. */
   readonly callback: (length: number, buffer: Uint8Array) => boolean;
 }
 
 /** Chunks between a socket and its one reader. */
 export class Inbox {
   readonly #free: ArrayBufferLike[] = [];
-  /** Our buffers that are not free. */
+  /** Our buffers that the socket or the reader is using. */
   readonly #used = new Set<ArrayBufferLike>();
   #chunks: Uint8Array[] = [];
   #waiting: PromiseWithResolvers<Uint8Array | null> | undefined;
@@ -47,7 +47,7 @@ export class Inbox {
     return new Uint8Array(own);
   };
 
-  /** What has a socket write into this inbox. */
+  /** The `onread` option that makes a socket write into this inbox. */
   readonly onRead: OnRead = {
     buffer: this.buffer,
     callback: (length, buffer) => {
@@ -61,7 +61,7 @@ export class Inbox {
     this.#flow = flow;
   }
 
-  /** Takes a chunk from the socket. Those that were under way when it was told to stop are taken as well. */
+  /** Adds a chunk from the socket. Chunks that were in flight when the socket was paused are accepted too. */
   push(chunk: Uint8Array): void {
     if (this.#discarding) return this.#reuse(chunk);
     const waiting = this.#waiting;
@@ -96,13 +96,13 @@ export class Inbox {
     return this.#waiting.promise;
   }
 
-  /** The peer ended its side. */
+  /** Marks the end of the stream: the peer closed its side. */
   end(): void {
     if (this.#error === undefined) this.#ended = true;
     this.#settle((waiting) => waiting.resolve(null));
   }
 
-  /** The link broke: what came before can still be read. The first reason stays. */
+  /** Marks the connection as broken. Earlier chunks can still be read. Only the first error is kept. */
   fail(error: Error): void {
     if (this.#ended || this.#error !== undefined) return;
     this.#error = error;

@@ -1,10 +1,11 @@
 /**
- * Link-local addresses of IPv6. They need their interface, which Deno's `node:net` and `node:tls` refuse.
+ * Recognizes IPv6 link-local addresses. They need an interface suffix (`%eth0`), which Deno's `node:net` and
+ * `node:tls` reject.
  *
  * @module
  */
 
-/** Why there is no TLS on such an address, and what to do. */
+/** Error message for TLS on a link-local address. */
 export const NO_LINK_LOCAL =
   "Deno has no TLS on a link-local address (fe80::…): use another address of the " +
   "machine, such as one of IPv4, or a unique local one (fd00::…)";

@@ -1,5 +1,6 @@
 /**
- * Listens on `node:tls`: accepts peers, or refuses them with the reason, and measures what refusals cost.
+ * The TLS listener, built on `node:tls`. It accepts peers or refuses them with a reason, and measures the CPU
+ * time that each refusal costs.
  *
  * @module
  */
@@ -33,16 +34,18 @@ import {
 import type { NodeStream } from "./node_stream.ts";
 import type { TlsListener, TlsListenOptions } from "./tls_transport.ts";
 
-/** Time a peer has for the TLS handshake unless the listener says otherwise. */
+/** Default timeout of the TLS handshake, in milliseconds. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 
-/** Milliseconds for which a listener may accept nobody after a failure; see `acceptAgain`. */
+/**
+ * Milliseconds between attempts to revive a listener that stopped after a failed accept; see `acceptAgain`.
+ */
 const ACCEPT_AGAIN_MS = 1000;
 
-/** Length of the queue of peers that are not accepted yet: the default of `node:net`. */
+/** Listen backlog: the default of `node:net`. */
 const BACKLOG = 511;
 
-/** Code of the alert of a peer that did not wait for the answer; see `cancelHandshake`. */
+/** Error code for the TLS alert of a peer that cancelled its handshake; see `cancelHandshake`. */
 const CANCELED = "ERR_SSL_TLSV1_ALERT_USER_CANCELLED";
 
 /** See `TlsTransport.listen`. */
@@ -61,19 +64,19 @@ export async function listenToStrangers(options: TlsListenOptions): Promise<TlsL
   return listener;
 }
 
-/** A peer in its handshake. A refused socket no longer has this data. */
+/** State of a handshake in progress. It is kept here because a refused socket no longer exposes it. */
 class Handshake {
   /** The TCP socket. */
   readonly raw: Socket;
   /** `host:port` of the peer. */
   readonly address: string;
-  /** What the peer showed; absent until its handshake is complete. */
+  /** The certificates that the peer presented; absent until the handshake is complete. */
   shown: ShownCertificates | undefined;
   /** Whether its handshake failed because the peer does not have its certificate's key. */
   isKeyWrong: (error: Error) => boolean = () => false;
-  /** Work that the peer causes is done by way of this. */
+  /** Accumulates the CPU time of all work that the peer causes. */
   readonly cost: HandshakeCost = new HandshakeCost();
-  /** Ends the timing of what TLS does with the peer's bytes. */
+  /** Stops timing the TLS layer's processing of the peer's bytes. */
   stopTiming: () => void = () => {};
 
   constructor(raw: Socket) {
@@ -81,7 +84,7 @@ class Handshake {
     this.address = hostPort(raw.remoteAddress ?? "unknown", raw.remotePort ?? 0);
   }
 
-  /** Milliseconds of this thread that the peer took until now. */
+  /** CPU time that the peer has cost so far, in milliseconds. */
   get costMs(): number {
     return this.cost.total(bytesRead(this.raw));
   }
@@ -93,7 +96,10 @@ class NodeListener implements TlsListener {
   readonly #isForStrangers: boolean;
   readonly #handshakes = new Map<unknown, Handshake>();
   readonly #tls: TlsServer;
-  /** Refusing a peer before TLS begins costs less than half. */
+  /**
+   * The TCP server in front of TLS. Rejecting a peer here costs less than half as much as after TLS has
+   * started.
+   */
   readonly #gate: Server;
   #addr: SocketAddress = { hostname: "", port: 0 };
   #unsubscribe: (() => void) | undefined;
@@ -118,7 +124,7 @@ class NodeListener implements TlsListener {
     await bound(this.#gate, this.#options);
     const { address, port } = this.#gate.address() as AddressInfo;
     this.#addr = { hostname: address, port };
-    this.#gate.on("error", (error: Error) => this.#refuse(error, "unknown")); // the listener goes on
+    this.#gate.on("error", (error: Error) => this.#refuse(error, "unknown")); // the listener keeps running
     checkServerInternals(this.#gate);
     this.#stopWaking = systemClock.every(ACCEPT_AGAIN_MS, () => acceptAgain(this.#gate, BACKLOG));
     const { context } = this.#options;
@@ -134,14 +140,14 @@ class NodeListener implements TlsListener {
     this.#closing = true;
     this.#unsubscribe?.();
     this.#stopWaking?.();
-    this.#gate.close(); // its callback waits for accepted links, which live on
+    this.#gate.close(); // not awaited: it would wait for accepted connections, which stay open
     for (const { raw } of this.#handshakes.values()) raw.destroy();
     this.#handshakes.clear();
     return Promise.resolve();
   }
 
   #arrived(raw: Socket): void {
-    raw.on("error", () => {}); // `tlsClientError` tells it
+    raw.on("error", () => {}); // reported by `tlsClientError`
     if (this.#options.admit?.(raw.remoteAddress ?? "unknown") === false) {
       this.#options.context.refusals.keptOut++;
       raw.destroy();
@@ -155,7 +161,7 @@ class NodeListener implements TlsListener {
     guardCertificates(socket);
     handshake.isKeyWrong = lacksKey(socket);
     handshake.stopTiming = aroundReceiving(socket, (receive) => handshake.cost.spend(receive));
-    // Before the verdict on it.
+    // Capture the certificates before `node:tls` verifies them and possibly destroys the socket.
     socket.prependOnceListener(
       "secure",
       () => handshake.cost.spend(() => handshake.shown = shownCertificates(socket)),
@@ -179,12 +185,12 @@ class NodeListener implements TlsListener {
     try {
       stream = handshake === undefined ? make() : handshake.cost.spend(make);
     } catch (error) {
-      socket.on("error", () => {}); // it is gone, whatever it still says
+      socket.on("error", () => {}); // ignore further errors of the refused socket
       socket.destroy();
       this.#refuse(error instanceof Error ? error : new Error(String(error)), address, handshake);
       return;
     }
-    // What came with the end of the handshake must not be overtaken.
+    // First drain the data that arrived with the end of the handshake, to keep the byte order.
     for (let early; (early = socket.read()) !== null;) inbox.push(early);
     socket.on("data", (chunk: Uint8Array) => inbox.push(chunk));
     onConnection(stream);
@@ -213,9 +219,9 @@ class NodeListener implements TlsListener {
   }
 
   /**
-   * Returns why a handshake failed, as exactly as can be told.
+   * Returns the most specific reason why a handshake failed.
    *
-   * @param refused The TLS layer's verdict on the peer's certificate, if that is the reason.
+   * @param refused The TLS layer's verification error for the peer's certificate, if that is the reason.
    */
   #reason(error: Error, refused: Error | undefined, handshake: Handshake | undefined, peer: TlsPeer): Error {
     if (refused !== undefined) {
@@ -238,8 +244,8 @@ class NodeListener implements TlsListener {
 }
 
 /**
- * Returns why our verification refused a client, which `node:tls` tells beside an error that says "socket
- * hang up".
+ * Returns why a client's certificate failed verification. `node:tls` stores this on the socket, while its
+ * error says only "socket hang up".
  */
 function verdict(socket: TLSSocket): Error | undefined {
   const code: unknown = socket.authorizationError;
@@ -252,7 +258,7 @@ function bound(
   { hostname, port }: Pick<TlsListenOptions, "hostname" | "port">,
 ): Promise<void> {
   const host = hostPort(hostname, port);
-  // `node:net` would throw where nobody can catch it, and end the program. Names are left to it.
+  // Check first: `node:net` would throw an uncatchable permission error. Host names are left to `node:net`.
   if (isIP(hostname) !== 0 && !runtime.may({ name: "net", host })) {
     return Promise.reject(runtime.notAllowed(`Cannot listen on "${host}": add --allow-net`));
   }

@@ -1,5 +1,5 @@
 /**
- * Warns when the running Deno lacks one of the private names that `node_internals.ts` uses. Each name is
+ * Warns when the running Deno lacks one of the private APIs that `node_internals.ts` uses. Each API is
  * reported once per thread. Node and Bun need none of them.
  *
  * @module
@@ -15,7 +15,7 @@ import { field, rawOf, tcpBelow, tlsAbove } from "./node_internals.ts";
 
 const logger = getLogger("distributed.security");
 
-/** What is lost without each private name. */
+/** The consequence of each private API being missing. */
 const CONSEQUENCES = {
   getPeerCertificateChain:
     "only the certificates that getPeerCertificate returns are checked for strict DER " +
@@ -37,7 +37,7 @@ type PrivateName = keyof typeof CONSEQUENCES;
 const reported = new Set<PrivateName>();
 
 /**
- * Warns about the private names that a socket lacks. Call it when the handshake has just completed: a closed
+ * Warns about the private APIs that a socket lacks. Call it right after the handshake, because a closed
  * socket has none of them.
  *
  * @param shown The peer's certificates.
@@ -58,7 +58,7 @@ export function checkSocketInternals(socket: TLSSocket, shown: ShownCertificates
   else if (tlsAbove(raw as Socket) !== socket) warnOnce("owner_symbol");
 }
 
-/** Warns about the private names that a listening server lacks. */
+/** Warns about the private APIs that a listening server lacks. */
 export function checkServerInternals(server: Server): void {
   if (runtime.name === "Deno") checkMethod(field(server, "_handle"), "listen");
 }

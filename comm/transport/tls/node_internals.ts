@@ -1,7 +1,8 @@
 /**
- * Private names of `node:tls`, used for certificate checks, back-pressure and the handling of failed
- * connections. Payload bytes must never pass through one: a private name can keep existing and change its
- * behaviour. Each function says what is lost without its name, and `missing_internals.ts` warns about that.
+ * Wrappers around private APIs of `node:tls`, used for certificate checks, back-pressure and the handling of
+ * failed connections. Payload bytes must never pass through a private API, because its behaviour can change
+ * silently. Each function documents what happens if its API is missing, and `missing_internals.ts` warns
+ * about that.
  *
  * @module
  */
@@ -15,32 +16,32 @@ export function field(value: unknown, name: string): unknown {
   return typeof value === "object" && value !== null ? Reflect.get(value, name) : undefined;
 }
 
-/** The TCP socket below; without it a refusal is told without an address. */
+/** Returns the underlying TCP socket. If this API is missing, refusals are logged without an address. */
 export function rawOf(socket: TLSSocket): unknown {
   return field(socket, "_parent");
 }
 
-/** Whether nothing came from the socket. If unknown, a peer that comes and goes counts as refused. */
+/**
+ * Whether the socket received no bytes. False if unknown, so that a mere port check then counts as refused.
+ */
 export function saidNothing(raw: unknown): boolean {
   return field(raw, "bytesRead") === 0;
 }
 
-/** Bytes that came from the socket; 0 if unknown. */
+/** Returns the number of bytes that the socket received; 0 if unknown. */
 export function bytesRead(raw: unknown): number {
   return Number(field(raw, "bytesRead") ?? 0);
 }
 
-/**
- * What reads the TCP socket below a TLS one. Without it nothing is held back (decision 0001).
- */
+/** Returns the TCP handle under a TLS socket. If this API is missing, there is no back-pressure. */
 export function tcpBelow(socket: TLSSocket): { readStart(): unknown; readStop(): unknown } | undefined {
   const tcp = field(field(socket, "_handle"), "_nativeTcpHandle");
   return isReader(tcp) ? tcp : undefined;
 }
 
 /**
- * Counts the bytes that came from below, also when `socket` is gone; without it a peer that says nothing may
- * refuse us.
+ * Returns a function that counts the bytes received over TCP, even after `socket` is destroyed. If this API
+ * is missing, a peer that disconnects without sending anything is reported as possibly refusing us.
  */
 export function bytesFrom(socket: TLSSocket): () => unknown {
   const handle = field(socket, "_handle");
@@ -52,8 +53,9 @@ export function bytesFrom(socket: TLSSocket): () => unknown {
 }
 
 /**
- * Has `around` call TLS with each piece that comes from below: there TLS does its part of a handshake.
- * Returns a function that ends this. Without it that work is not charged to a peer that is refused.
+ * Wraps in `around` each call that feeds received bytes to the TLS layer, which is where the handshake work
+ * is done. Returns a function that removes the wrapper. If this API is missing, refused peers are not charged
+ * for that work.
  */
 export function aroundReceiving(socket: TLSSocket, around: (receive: () => unknown) => unknown): () => void {
   const handle = field(socket, "_handle");
@@ -65,9 +67,9 @@ export function aroundReceiving(socket: TLSSocket, around: (receive: () => unkno
 }
 
 /**
- * Has a server look for peers that wait. After an accept that failed, as for want of file descriptors, Deno
- * tells nothing and never accepts again. A second `listen` of the handle wakes it, and leaves the socket as
- * it is. Without it such a server stays deaf.
+ * Makes a server resume accepting. After a failed accept, for example for lack of file descriptors, Deno
+ * reports nothing and never accepts again. Calling the handle's `listen` again revives it without affecting
+ * the socket. If this API is missing, such a server stays stuck.
  */
 export function acceptAgain(server: Server, backlog: number): void {
   const handle = field(server, "_handle");
@@ -75,12 +77,15 @@ export function acceptAgain(server: Server, backlog: number): void {
   if (typeof listen === "function") Reflect.apply(listen, handle, [backlog]);
 }
 
-/** The alert `user_canceled` (RFC 8446, 6.1) in a record of plain text; fatal, or the peer would read on. */
+/**
+ * An unencrypted `user_canceled` alert (RFC 8446, 6.1). It is marked fatal so that the peer stops reading.
+ */
 const CANCELED = Uint8Array.of(21, 3, 3, 0, 2, 2, 90);
 
 /**
- * Tells the peer that this end gives the handshake up and refuses nothing. Only before the peer has answered:
- * later records are encrypted. Without it the peer logs the end as a possible refusal.
+ * Sends an alert that says that we are abandoning the handshake, not refusing the peer. Valid only before the
+ * peer has responded, because later records are encrypted. If this API is missing, the peer logs a possible
+ * refusal.
  */
 export function cancelHandshake(socket: TLSSocket): void {
   const tcp = tcpBelow(socket);
@@ -89,9 +94,9 @@ export function cancelHandshake(socket: TLSSocket): void {
 }
 
 /**
- * Lets a dialled socket be collected if it ends without a connection. Deno's handle holds on to itself until
- * its TLS session ends, and then it never had one. Without this each such dial keeps about 100 kB for ever.
- * Returns whether it can.
+ * Lets a dialled socket be garbage-collected if it closes without ever connecting. Deno's handle references
+ * itself until its TLS session ends, so without a session each failed dial leaks about 100 kB. Returns false
+ * if the private API is missing.
  */
 export function freeIfNeverConnected(socket: TLSSocket): boolean {
   const handle = field(socket, "_handle");
@@ -107,8 +112,8 @@ function isReader(value: unknown): value is { readStart(): unknown; readStop(): 
 }
 
 /**
- * The TLS socket above a TCP one, which `node:tls` does not hand out before it is verified. Without it a
- * refusal is told without the peer's name.
+ * Returns the TLS socket that wraps a TCP socket, which `node:tls` exposes only after verification. If this
+ * API is missing, refusals are logged without the name in the peer's certificate.
  */
 export function tlsAbove(raw: Socket): TLSSocket | undefined {
   const handle = field(raw, "_handle");
@@ -117,7 +122,7 @@ export function tlsAbove(raw: Socket): TLSSocket | undefined {
     .find((value) => value instanceof TLSSocket);
 }
 
-/** Reads all certificates that the peer of `socket` sent, as they are; undefined if there is no such list. */
+/** Returns all certificates that the peer sent, unparsed; undefined if the private API is missing. */
 function sentCertificates(socket: TLSSocket): Uint8Array[] | undefined {
   const handle = field(socket, "_handle");
   const list = field(handle, "getPeerCertificateChain");
@@ -128,36 +133,36 @@ function sentCertificates(socket: TLSSocket): Uint8Array[] | undefined {
     : undefined;
 }
 
-/** The certificates that the peer of `socket` sent. Without the list of all, the public ones must do. */
+/** Returns the certificates that the peer sent. Falls back to the public `getPeerCertificate`. */
 export function shownCertificates(socket: TLSSocket): ShownCertificates {
   const sent = sentCertificates(socket);
-  // Deno parses them for the public form, and its CAs as well. That takes as long as all the rest.
+  // Avoid the public API if possible: it parses the chain and the CAs, which doubles the handshake's cost.
   return { sent, linked: sent === undefined ? socket.getPeerCertificate(true) : undefined };
 }
 
 /**
- * Keeps a peer from ending the process, and from costing it much: Deno reads the peer's certificates in a
- * callback of its own, and throws there if it can't. What it reads there is for comparing host names, which
- * this package does not do. To be called before the handshake.
+ * Keeps a peer's certificate from crashing the process or wasting CPU time. Deno parses the certificate in an
+ * internal callback, where a parse error is uncatchable, only to compare host names, which this package does
+ * not do. Call this before the handshake.
  */
 export function guardCertificates(socket: TLSSocket): void {
   const read = socket.getPeerCertificate;
   const guarded = (detailed?: boolean): unknown => {
-    if (sentCertificates(socket) !== undefined) return {}; // `shownCertificates` has them
+    if (sentCertificates(socket) !== undefined) return {}; // `shownCertificates` uses the raw list
     try {
       return Reflect.apply(read, socket, [detailed]);
     } catch {
-      return {}; // as if there were none, which is refused
+      return {}; // treated as having no certificate, and so refused
     }
   };
   Object.defineProperty(socket, "getPeerCertificate", { value: guarded });
 }
 
 /**
- * Returns a function that tells whether a handshake failed because the peer does not have the private key of
- * its certificate. Deno says then what it says of a bad chain; but it keeps what it found wrong with the
- * chain, also when `socket` is gone. Without that knowledge the answer is no. To be called before the
- * handshake.
+ * Returns a function that checks whether a handshake failed because the peer lacks the private key of its
+ * certificate. Deno reports this with the same error code as a bad chain, but only a bad chain sets
+ * `verifyError`, which outlives the socket. If this API is missing, the function returns false. Call this
+ * before the handshake.
  */
 export function lacksKey(socket: TLSSocket): (error: Error) => boolean {
   const handle = field(socket, "_handle");

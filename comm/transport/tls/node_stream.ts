@@ -1,5 +1,6 @@
 /**
- * A {@linkcode ByteStream} over a `node:tls` socket whose peer passed the policy, or is a stranger.
+ * A {@linkcode ByteStream} over a `node:tls` socket. The peer has passed the TLS policy, unless the listener
+ * accepts unauthenticated peers.
  *
  * @module
  */
@@ -12,8 +13,9 @@ import { Slices } from "../slices.ts";
 import { asRefusal, type TlsPeer } from "../../../security/verdict.ts";
 
 /**
- * How long a peer has to end its side after we ended ours. Dropping the socket at once could make the kernel
- * discard what the peer has not read yet; waiting for ever would let a hung peer hold `close`.
+ * Milliseconds that the peer has to close its side after we closed ours. Dropping the socket immediately
+ * could make the kernel discard data that the peer has not read; without a limit, a hung peer would block
+ * `close`.
  */
 const LINGER_MS = 1000;
 
@@ -27,17 +29,19 @@ export class NodeStream implements ByteStream {
   readonly #inbox: Inbox;
   readonly #closed: Promise<void>;
   readonly #slices = new Slices<PromiseWithResolvers<void>>();
-  /** The slice that the socket has. One at a time: for a second one, Deno would drop the rest of it. */
+  /**
+   * The slice being written. Only one at a time, because a second write would make Deno drop the rest of it.
+   */
   #sending: Uint8Array | undefined = undefined;
   #endsWhenSent = false;
   #error: Error | undefined;
-  /** Whether {@linkcode NodeStream.askMachine} may have the system send a probe. */
+  /** Whether {@linkcode NodeStream.askMachine} may trigger TCP keep-alive probes. */
   readonly #keepsAlive: boolean;
   /** Seconds of idleness before a keep-alive probe. */
   #idleSeconds = 10;
   #linger: ReturnType<typeof setTimeout> | undefined;
 
-  /** @param tls Facts about a peer that passed the policy; undefined for a stranger. */
+  /** @param tls Details of a peer that passed the policy; undefined for an unauthenticated peer. */
   constructor(
     socket: TLSSocket,
     inbox: Inbox,
@@ -46,7 +50,7 @@ export class NodeStream implements ByteStream {
     keepsAlive: boolean,
   ) {
     this.#socket = socket;
-    socket.allowHalfOpen = true; // else writes fail once the peer ends its side, and its last words are lost
+    socket.allowHalfOpen = true; // else writes fail when the peer closes, and its last messages are lost
     this.#keepsAlive = keepsAlive;
     this.#inbox = inbox;
     if (tls !== undefined) this.tls = tls;
@@ -55,10 +59,10 @@ export class NodeStream implements ByteStream {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#closed = promise;
     socket.on("end", () => inbox.end());
-    // TLS 1.3: a peer that refuses our certificate says so only now.
+    // With TLS 1.3, a peer that refuses our certificate reports that only after the handshake.
     socket.on("error", (error: Error) => {
       this.#fail(asRefusal(error, peer, "link"));
-      socket.destroy(); // a link that may be half open does not end by itself
+      socket.destroy(); // a socket with `allowHalfOpen` does not close by itself
     });
     socket.on("close", () => {
       clearTimeout(this.#linger);
@@ -81,7 +85,10 @@ export class NodeStream implements ByteStream {
     return waiter.promise;
   }
 
-  /** Linux sends a probe each time that the idle time is set to another one that is over. */
+  /**
+   * Triggers a keep-alive probe: Linux sends one whenever the idle time is changed to a value that has
+   * elapsed.
+   */
   askMachine(): void {
     if (!this.#keepsAlive) return;
     this.#idleSeconds = this.#idleSeconds === 1 ? 2 : 1;
@@ -92,14 +99,14 @@ export class NodeStream implements ByteStream {
     try {
       this.#sending = this.#slices.take();
     } catch (error) {
-      return this.abort(error as TypeError); // the peer can't find the next message
+      return this.abort(error as TypeError); // part of a message is lost, so the peer cannot resynchronize
     }
     if (this.#sending !== undefined) this.#socket.write(this.#sending, this.#written);
     else if (this.#endsWhenSent) this.#end();
   }
 
   readonly #written = (error: Error | null | undefined): void => { // hot: per batch
-    // `#sending` stays set, so nothing more is sent. The socket's error follows, and ends the link.
+    // `#sending` stays set, so nothing more is sent. The socket's error event follows, and closes the stream.
     if (error !== undefined && error !== null) return this.#failWrites(error);
     this.sentBytes += this.#sending?.length ?? 0;
     for (const { resolve } of this.#slices.sent()) resolve();
@@ -114,7 +121,7 @@ export class NodeStream implements ByteStream {
   close(): Promise<void> {
     if (this.#error === undefined) {
       this.#error = new Error("Link was closed by this side");
-      // Discarding what still comes in lets the peer's end be seen.
+      // Keep reading and discarding incoming data, so that we notice when the peer closes.
       this.#inbox.discard(this.#error);
       if (this.#sending === undefined) this.#end();
       else this.#endsWhenSent = true;
@@ -127,7 +134,7 @@ export class NodeStream implements ByteStream {
     this.#socket.destroy();
   }
 
-  /** Called when everything was sent; then it waits only for the peer to end its side. */
+  /** Called when everything is sent. Destroys the socket if the peer does not close its side in time. */
   #startLinger(): void {
     if (!this.#socket.destroyed) this.#linger = setTimeout(() => this.#socket.destroy(), LINGER_MS);
   }

@@ -1,6 +1,6 @@
 /**
- * Mutually authenticated links on `node:tls`, the one TLS of Deno that verifies client certificates and
- * trusts a single CA (docs/decisions/0001-tls-on-node-tls.md). Dialling is here, listening in `listener.ts`.
+ * Mutual TLS built on `node:tls`, the only TLS API in Deno that can verify client certificates and trust a
+ * single CA. This module dials; `listener.ts` listens.
  *
  * @module
  */
@@ -29,7 +29,7 @@ import {
 } from "./node_internals.ts";
 import type { TlsDialOptions, TlsTransport } from "./tls_transport.ts";
 
-/** The transport of every `tls://` link. */
+/** The transport of all `tls://` connections. */
 export const nodeTls: TlsTransport = { dial, listen: listenTls, listenToStrangers };
 
 async function dial(options: TlsDialOptions): Promise<ByteStream> {
@@ -48,7 +48,9 @@ async function dial(options: TlsDialOptions): Promise<ByteStream> {
   return await dialAny(await addressesOf(hostname, peer, signal), dialOne, signal);
 }
 
-/** IP addresses of a name. Dialling by address is what keeps the name out of the handshake (SNI). */
+/**
+ * Resolves a host name to IP addresses. Dialling an IP address keeps `node:tls` from sending the name as SNI.
+ */
 async function addressesOf(
   hostname: string,
   peer: TlsPeer,
@@ -77,20 +79,20 @@ async function dialAddress(
   freeIfNeverConnected(socket);
   const isKeyWrong = lacksKey(socket);
   let shown: ShownCertificates | undefined;
-  // Elsewhere than in Deno the peer's certificates are known before the verdict on them.
+  // Node and Bun expose the peer's certificates before verifying them; capture them to explain a refusal.
   if (runtime.name !== "Deno") {
     socket.prependOnceListener("secure", () => shown = shownBy(socket, context));
   }
   let received: (() => unknown) | undefined;
-  // A peer that ends the link before it sent anything has seen no certificate: it is busy, or speaks no TLS.
+  // A peer that disconnects before sending anything has not seen our certificate: it is busy, or has no TLS.
   const isUnheard = () => received?.() === 0;
   const abort = () => {
     reject(signal?.reason);
-    if (isUnheard()) cancelHandshake(socket); // a busy peer reads that later
+    if (isUnheard()) cancelHandshake(socket); // a busy peer reads the alert later
     socket.destroy();
   };
   const failed = (error: Error) => {
-    const isOfTls = error.message.includes("SSL routines"); // Bun refuses own certificates so
+    const isOfTls = error.message.includes("SSL routines"); // how Bun rejects our own certificate
     if (received === undefined && !isOfTls) reject(connectError(peer, error));
     else if (isUnheard() && codeOf(error) === "ECONNRESET") reject(connectError(peer, unheard(error)));
     else if (isKeyWrong(error)) reject(wrongKey(peer, error));
@@ -129,7 +131,7 @@ function dialOptions(host: string, { port, context, sni }: TlsDialOptions, inbox
     port,
     ...sni !== undefined && { servername: sni },
     onread: inbox.onRead,
-    // Dask's rule: the dedicated CA is the trust. Names and addresses are not compared.
+    // As in Dask, trust rests on the cluster's CA alone: host names and addresses are not checked.
     checkServerIdentity: () => undefined,
   };
   return options;
@@ -144,8 +146,8 @@ function unheard(cause?: Error): Error {
 }
 
 /**
- * Returns the error for a failed connection; `code` is that of the operating system. For want of a permission
- * it is Deno's own, so that nobody tries again.
+ * Returns the error for a failed connection, with the OS error code in `code`. A missing permission gives
+ * Deno's own error class, so that callers do not retry.
  */
 function connectError(peer: TlsPeer, cause: unknown): Error {
   const error = cause instanceof Error ? cause : new Error(String(cause));

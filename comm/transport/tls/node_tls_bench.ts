@@ -1,4 +1,4 @@
-/** Both ends of one link in this process: what TLS costs per byte and per small message. */
+/** Benchmarks the cost of TLS per byte and per small message, with both ends in this process. */
 
 import { StreamPair } from "../../../tests/support/tls_pair.ts";
 import { Security } from "../../../security/security.ts";

@@ -1,10 +1,10 @@
 /**
- * Reads the certificates of a server that can't complete a handshake, so that `client check` can name them:
- * TLS 1.2 sends them in clear, before anything is proved. Deno hands out none where the server's signature is
- * wrong.
+ * Fetches the certificates of a server whose handshake fails, so that `client check` can describe them. Deno
+ * exposes no certificates if the server's signature is wrong, but TLS 1.2 sends them unencrypted at the start
+ * of the handshake.
  *
- * It sends a hello, reads the answer, and ends the connection. The result is only for messages to users: it
- * is not proved that the certificates belong to the peer.
+ * This module sends a ClientHello, reads the response, and disconnects. The result is only for messages to
+ * users: nothing proves that the certificates belong to the peer.
  *
  * @module
  */
@@ -12,17 +12,14 @@
 import type { ByteStream } from "../byte_stream.ts";
 import { dialTcp } from "../tcp.ts";
 
-/** Kinds of records. */
+/** TLS record type of handshake messages. */
 const HANDSHAKE = 22;
-/** Kinds of messages. */
+/** Handshake message type of the certificate list. */
 const CERTIFICATE = 11;
-/** Maximum bytes of a server's first answer. */
+/** Maximum number of bytes read from the server. */
 const MOST_BYTES = 128 * 1024;
 
-/**
- * Returns the certificates that a server shows to everybody, DER, its own first; none if it does not speak
- * TLS 1.2.
- */
+/** Returns the DER certificates that a server presents, leaf first; none if it does not support TLS 1.2. */
 export async function lookPlainly(
   hostname: string,
   port: number,
@@ -44,7 +41,7 @@ export async function lookPlainly(
     }
     return [];
   } catch {
-    return []; // it hung up, or time is up
+    return []; // disconnected or timed out
   } finally {
     signal.removeEventListener("abort", onAbort);
     stream?.abort();
@@ -85,7 +82,7 @@ function messagesIn(records: Uint8Array): Uint8Array {
   return joined(...parts);
 }
 
-/** The certificates, once their message is whole. */
+/** Extracts the certificates from handshake messages; undefined until the certificate message is complete. */
 function certificatesIn(messages: Uint8Array): Uint8Array[] | undefined {
   for (let at = 0; at + 4 <= messages.length;) {
     const end = at + 4 + integer(messages.subarray(at + 1, at + 4));
@@ -114,7 +111,7 @@ function uint16(...numbers: readonly number[]): Uint8Array<ArrayBuffer> {
   return Uint8Array.from(numbers.flatMap((number) => [number >> 8, number & 0xff]));
 }
 
-/** Returns `content` after its length in `bytes` bytes. */
+/** Prefixes `content` with its length, as a big-endian integer of `bytes` bytes. */
 function sized(bytes: number, content: Uint8Array): Uint8Array<ArrayBuffer> {
   const length = Array.from({ length: bytes }, (_, at) => content.length >> 8 * (bytes - 1 - at) & 0xff);
   return joined(Uint8Array.from(length), content);

@@ -1,8 +1,7 @@
 /**
- * Looks at a TLS peer for people who want to know why a link fails. Nothing here makes a link: the peer's
- * certificates are read off its side of the handshake, and the socket is dropped; no byte of ours follows,
- * and nothing it could say is read. It is the one place where a peer is looked at before it is trusted, and
- * it is reached from the `check` command alone.
+ * Inspects a TLS peer's certificates, to diagnose why connecting fails. It never yields a usable connection:
+ * the socket is dropped after the handshake, and no application data is sent or read. This is the only code
+ * that connects without verifying the peer, and only the `check` command uses it.
  *
  * @module
  */
@@ -14,9 +13,9 @@ import { lookPlainly } from "./plain_look.ts";
 import { peerChain } from "../../../security/x509/peer_chain.ts";
 import type { Certificate } from "../../../security/x509/certificate.ts";
 
-/** Certificates that a TLS peer showed. */
+/** The certificates that a TLS peer presented. */
 export interface Probe {
-  /** Its certificate first, then those that it sent along; empty if it showed none. */
+  /** The peer's certificate, then its intermediates; empty if it presented none. */
   readonly chain: readonly Certificate[];
   /**
    * Why the handshake failed; absent if it succeeded. After a failure, it is not proved that `chain` belongs
@@ -25,7 +24,7 @@ export interface Probe {
   readonly failure?: string;
 }
 
-/** Dials `hostname:port` as `context` would, and returns what the peer showed. */
+/** Connects to `hostname:port` with the certificate of `context`, and returns the peer's certificates. */
 export async function probe(
   hostname: string,
   port: number,
@@ -55,7 +54,7 @@ async function handshake(
     port,
     cert,
     key,
-    rejectUnauthorized: false, // to look, not to link: see the module's comment
+    rejectUnauthorized: false, // for diagnosis only; see the module comment
     checkServerIdentity: () => undefined,
   });
   guardCertificates(socket);

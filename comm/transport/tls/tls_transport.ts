@@ -1,7 +1,6 @@
 /**
- * The seam between links and the TLS implementation. All that `comm/` knows of TLS is here; `node_tls.ts`
- * stands behind it until Deno's own TLS can demand client certificates and trust a single CA
- * (docs/decisions/0001-tls-on-node-tls.md).
+ * The interface between `comm/` and the TLS implementation. `node_tls.ts` implements it, because Deno's
+ * native TLS can neither require client certificates nor trust only a single CA.
  *
  * @module
  */
@@ -19,11 +18,11 @@ export interface TlsDialOptions {
   readonly port: number;
   /** Certificate of this end, and CAs that it trusts. */
   readonly context: TlsContext;
-  /** What the peer must be by `authorization`, if there is one. Default: scheduler or worker. */
+  /** Role that the peer must have under the `authorization` rules. Default: scheduler or worker. */
   readonly expect?: "scheduler" | "worker" | undefined;
-  /** Gives up; the promise rejects with its reason. */
+  /** Cancels the dial; the promise rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
-  /** If `hostname` is an IP address: called when its machine has answered, before the handshake. */
+  /** Called when TCP is connected, before the TLS handshake; only if `hostname` is an IP address. */
   readonly onConnect?: (() => void) | undefined;
 }
 
@@ -31,70 +30,67 @@ export interface TlsDialOptions {
 export interface TlsListenOptions {
   /** Address to bind; `0.0.0.0` or `::` for all. */
   readonly hostname: string;
-  /** TCP port; 0 for any. */
+  /** TCP port; 0 picks a free port. */
   readonly port: number;
   /** Certificate of this end, and CAs that it trusts. */
   readonly context: TlsContext;
   /** Time a peer has for the TLS handshake, in milliseconds. @default {10_000} */
   readonly handshakeTimeoutMs?: number | undefined;
   /**
-   * Whether `host` may begin a handshake; it is dropped if not. What is admitted ends as `onConnection`,
-   * `onRefused` or `onLeft`. Default: always.
+   * Whether `host` may start a handshake; if not, the connection is dropped. Each admitted connection leads
+   * to a call of `onConnection`, `onRefused` or `onLeft`. Default: all hosts may.
    */
   readonly admit?: ((host: string) => boolean) | undefined;
-  /** A peer that passed the policy. Must not throw. */
+  /** Called with the stream of a peer that passed the policy. Must not throw. */
   readonly onConnection: (stream: ByteStream) => void;
   /**
-   * A peer that was refused, or went away during the handshake; the listener goes on. Must not throw.
+   * Called for a peer that was refused, or disconnected during the handshake. Must not throw.
    *
    * @param reason A {@linkcode TlsRefusedError} in most cases.
    * @param peer `host:port` of the peer.
-   * @param costMs Milliseconds of this thread that the peer took, as far as they can be told.
+   * @param costMs Estimated CPU time that the peer cost, in milliseconds.
    */
   readonly onRefused: (reason: Error, peer: string, costMs: number) => void;
   /**
-   * A peer that came and went without a byte, as who looks whether a port is open, or said that it gives the
-   * handshake up. Must not throw. Default: as refused.
+   * Called for a peer that disconnected without sending anything, such as a port check, or that cancelled its
+   * handshake. Must not throw. Default: such peers are passed to `onRefused`.
    *
    * @param peer `host:port` of the peer.
-   * @param costMs As for `onRefused`; absent if the peer began no handshake.
+   * @param costMs As for `onRefused`; absent if the peer did not start a handshake.
    */
   readonly onLeft?: ((peer: string, costMs?: number) => void) | undefined;
 }
 
 /** A bound listener. */
 export interface TlsListener {
-  /** Address that it is bound to, with the real port. */
+  /** The bound address, with the actual port. */
   readonly addr: SocketAddress;
-  /**
-   * Stops accepting, and drops handshakes that are not complete; streams that were handed out live on.
-   * Idempotent.
-   */
+  /** Stops accepting, and drops incomplete handshakes. Accepted streams stay open. Idempotent. */
   close(): Promise<void>;
 }
 
-/** Opens and accepts mutually authenticated links. */
+/** Opens and accepts mutually authenticated connections. */
 export interface TlsTransport {
   /**
-   * Connects, verifies both ways, applies the policy.
+   * Connects, performs mutual TLS, and checks the peer against the policy.
    *
-   * With TLS 1.3 the peer may still refuse *us* after this resolved: its first message is the proof that it
-   * did not.
+   * With TLS 1.3 the peer may still refuse *us* after this resolves. Only its first message proves that it
+   * accepted our certificate.
    *
-   * @throws {TlsRefusedError} If TLS failed; `final` tells whether a retry makes sense.
+   * @throws {TlsRefusedError} If TLS failed; `final` says whether retrying is pointless.
    * @throws {Error} If there was no connection (`code` `ECONNREFUSED`, `ENOTFOUND`, …), or `signal`'s reason.
    */
   dial(options: TlsDialOptions): Promise<ByteStream>;
   /**
-   * Listens. Peers must show a certificate of our CA.
+   * Listens for peers, which must present a certificate from our CA.
    *
-   * @throws {SecurityError} If no peer could ever link, because of the suites that `context` allows.
+   * @throws {SecurityError} If no peer could ever connect with the cipher suites that `context` allows.
    * @throws {Error} If the address can't be bound.
    */
   listen(options: TlsListenOptions): Promise<TlsListener>;
   /**
-   * Listens for peers without certificates: strangers that may learn next to nothing, such as probes of
-   * health. Their streams have no `tls`, and are never links of a cluster.
+   * Listens for unauthenticated peers, such as health probes, which must be given almost no information.
+   * Their streams have no `tls`, and never become comms.
    *
    * @throws {Error} If the address can't be bound.
    */

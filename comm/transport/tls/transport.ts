@@ -1,5 +1,5 @@
 /**
- * The TLS transport that links use. Replacing it, the day Deno's own TLS can do it, is one line here.
+ * Selects the TLS implementation. This is the only line to change if Deno's native TLS becomes sufficient.
  *
  * @module
  */
@@ -7,5 +7,5 @@
 import { nodeTls } from "./node_tls.ts";
 import type { TlsTransport } from "./tls_transport.ts";
 
-/** Makes mutually authenticated links; nothing in `comm/` gets a TLS socket by another way. */
+/** The TLS transport that all comms use. */
 export const tlsTransport: TlsTransport = nodeTls;
