@@ -12,13 +12,13 @@ import type { Address, ClientId, Key } from "../../protocol/messages/types/commo
 import type { Versions } from "../../protocol/messages/types/facts.ts";
 import type { WaitingFacts } from "../../protocol/messages/types/facts.ts";
 import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
-import { clientsGone, letGo } from "./handlers/away.ts";
+import { expireClient, expiredClients } from "./handlers/away.ts";
 import { joinCancellations } from "./handlers/client_stimuli.ts";
 import { noteTime } from "./handlers/clock.ts";
 import { dump } from "./views/dump.ts";
 import { checkIdle, idleDeadline } from "./handlers/idle.ts";
 import type { Effects } from "./model/effects.ts";
-import { isEmptied } from "./handlers/emptied.ts";
+import { isDrained } from "./handlers/emptied.ts";
 import type { Extension } from "./model/extension.ts";
 import { type Afterwards, SchedulerMachine, type SchedulerStateOptions } from "./model/machine.ts";
 import { heartbeatInterval } from "./handlers/membership.ts";
@@ -26,15 +26,15 @@ import { totalOccupancy } from "./placement/placement.ts";
 import { sendFollowers } from "./placement/followers.ts";
 import { mayHaveFreed, willFree } from "./placement/replicas.ts";
 import { RequestError } from "./model/requests.ts";
-import { endPauses } from "./model/retries.ts";
+import { startDueRetries } from "./model/retries.ts";
 import { holders } from "./placement/reports.ts";
-import { emptiedWorkers, finishRetirement, retirementDeadline, workersToRetire } from "./handlers/retire.ts";
+import { drainedWorkers, finishRetirement, retirementDeadline, workersToRetire } from "./handlers/retire.ts";
 import type { RetireOptions } from "./model/retirement.ts";
 import { removeSilent, silenceDeadline, silentWorkers } from "./handlers/silence.ts";
 import { type SchedulerSnapshot, snapshot } from "./views/snapshot.ts";
 import { recallForFreedThreads } from "./placement/spreading.ts";
 import { stealTasks } from "./stealing/stealing.ts";
-import { strandedGroups, tellStranded } from "./model/stranded.ts";
+import { strandedGroups, warnOfUnrunnable } from "./model/stranded.ts";
 import { causeOf, handleClient, handleStimulus } from "./handlers/stimuli.ts";
 import type { SchedulerStimulus } from "./model/stimulus.ts";
 import { type SchedulerTally, tallyOf } from "./views/tally.ts";
@@ -47,7 +47,7 @@ import { answerWaits, waitDeadline } from "./handlers/waits.ts";
 import { handleWorker, isLate } from "./handlers/worker_stimuli.ts";
 import { factsOf, type WorkerFacts, type WorkerState } from "./model/worker_state.ts";
 
-/** Returns the machine of a {@linkcode SchedulerState}, for tests and checks that look inside. */
+/** Returns the internal state of a {@linkcode SchedulerState}, for tests and invariant checks. */
 export let machineOf: (state: SchedulerState) => SchedulerMachine;
 
 /**
@@ -78,22 +78,22 @@ export class SchedulerState {
     if (m.hasReplicaNews) m.extensions.copiesChanged(m);
     for (const ws of silentWorkers(m, now)) this.#settle(removeSilent(m, ws, now));
     if (m.retirements.size === 0) m.hasReplicaNews = false;
-    else for (const retired of emptiedWorkers(m, now)) this.#settle(finishRetirement(m, retired));
-    for (const cs of clientsGone(m, now)) this.#settle(letGo(m, cs, now));
-    if (now >= m.pauses.deadline) this.#settle(endPauses(m, now));
+    else for (const retired of drainedWorkers(m, now)) this.#settle(finishRetirement(m, retired));
+    for (const cs of expiredClients(m, now)) this.#settle(expireClient(m, cs, now));
+    if (now >= m.pauses.deadline) this.#settle(startDueRetries(m, now));
     answerWaits(m, now);
     this.#tickExtensions(now);
     if (m.freedThreads.length > 0) recallForFreedThreads(m);
     stealTasks(m, now);
-    tellStranded(m, now);
+    warnOfUnrunnable(m, now);
     checkIdle(m, now);
-    assert(m.recommendations.pop() === undefined, "Transitions are left when all is said");
+    assert(m.recommendations.pop() === undefined, "Recommendations are left at the end of a batch");
     const { toWorker, toClient } = m.outbox.take();
     const { answers, events } = m.takeAnswers();
     return { answers, toWorker, toClient, events, nextDeadline: this.#nextDeadline() };
   }
 
-  /** Answers requests whose time is over, and does what extensions left for later. */
+  /** Answers expired requests, and ticks the extensions whose deadline has passed. */
   #tickExtensions(now: number): void { // hot: per batch
     const m = this.#machine;
     if (now < m.requests.deadline && now < m.extensions.deadline) return;
@@ -121,10 +121,10 @@ export class SchedulerState {
       m.requests.deadline,
       m.extensions.deadline,
       idleDeadline(m),
-      m.stealAt,
-      m.stranded.lookAt,
+      m.nextStealAt,
+      m.stranded.checkAt,
     );
-    assert(!Number.isNaN(next), "A deadline is at no time");
+    assert(!Number.isNaN(next), "The next deadline is NaN");
     return next === Infinity ? null : next;
   }
 
@@ -138,17 +138,17 @@ export class SchedulerState {
         ws.lastSeen = now;
         m.begin(causeOf(message), now);
         handleWorker(m, ws, message);
-        // Further tasks are sent after a run of results. That takes less time than one for each result.
+        // Fill free slots once after consecutive results, which is faster than doing so after each result.
         if (message.op === "task-finished" && message !== last) runTransitions(m);
         else this.#settle(undefined);
       }
     } else if (stimulus.op === "client-messages") {
-      m.heard++;
+      m.clientBatches++;
       for (const message of joinCancellations(stimulus.messages)) {
         const cs = m.clients.get(stimulus.client);
         if (cs === undefined) return;
         cs.lastSeen = now;
-        m.begin(`${message.op}-${m.heard}`, now);
+        m.begin(`${message.op}-${m.clientBatches}`, now);
         this.#settle(handleClient(m, cs, message));
       }
     } else if (stimulus.op !== "tick") {
@@ -156,10 +156,7 @@ export class SchedulerState {
     }
   }
 
-  /**
-   * Makes the recommended transitions, sends tasks to free workers, and does the work that was left for
-   * afterwards.
-   */
+  /** Runs the recommended transitions, sends tasks to workers that have room, and calls `afterwards`. */
   #settle(afterwards: Afterwards): void { // hot: per task
     const m = this.#machine;
     if (m.appearedKeys.length > 0) {
@@ -169,10 +166,10 @@ export class SchedulerState {
     }
     runTransitions(m);
     fillSlots(m);
-    assert(m.appearedKeys.length === 0, "Tasks were made by transitions");
+    assert(m.appearedKeys.length === 0, "Transitions created awaited tasks");
     if (afterwards !== undefined) {
       afterwards();
-      runTransitions(m); // an extension may have let go of tasks for a client that left
+      runTransitions(m); // an extension may have released tasks of a client that left
       fillSlots(m);
     }
     if (m.placed.length > 0) sendFollowers(m);
@@ -207,7 +204,7 @@ export class SchedulerState {
     return this.#machine.queuedCount;
   }
 
-  /** Number of transitions so far. While it does not grow, nothing happens. */
+  /** Number of transitions so far. If it does not grow, no task is making progress. */
   get transitionCount(): number {
     return this.#machine.transitionCounter;
   }
@@ -227,7 +224,7 @@ export class SchedulerState {
     return this.#machine.workers.has(address);
   }
 
-  /** Whether the name of a worker is a number, which Python tells from its text. */
+  /** Whether a worker's name is a number. Python distinguishes the name 7 from "7". */
   isNumbered(address: Address): boolean {
     return this.#machine.workers.get(address)?.info.isNumbered === true;
   }
@@ -243,19 +240,19 @@ export class SchedulerState {
     return cs !== undefined && this.#machine.tasks.get(key)?.whoWants.has(cs) === true;
   }
 
-  /** Whether a worker is registered, and was not emptied: values that it is given count. */
+  /** Whether values may be scattered to a worker: it is registered, and has not been drained. */
   takesValues(worker: Address): boolean {
     const ws = this.#machine.workers.get(worker);
-    return ws !== undefined && !isEmptied(this.#machine, ws);
+    return ws !== undefined && !isDrained(this.#machine, ws);
   }
 
-  /** Whether a worker frees a value that it took after `frees` orders to free a key. */
+  /** Whether a `free-keys` may delete a value that was scattered to a worker after `frees` free orders. */
   willFree(worker: Address, key: Key, frees: number): boolean {
     const ws = this.#machine.workers.get(worker);
     return ws !== undefined && (willFree(ws, key, frees) || mayHaveFreed(ws, frees));
   }
 
-  /** Whether a worker was lately told to free a value. */
+  /** Whether a worker was recently told to free a value. */
   wasToldToFree(worker: Address, key: Key): boolean {
     return this.#machine.workers.get(worker)?.freeing.has(key) === true;
   }
@@ -265,23 +262,25 @@ export class SchedulerState {
     return this.#machine.workers.get(worker)?.frees ?? 0;
   }
 
-  /** A reader may not make a pool: a replay has no readers. */
+  /**
+   * Returns the workers of a runtime without creating its pool. Queries aren't replayed, so must not mutate.
+   */
   #workersOf(runtime: Runtime): readonly WorkerState[] {
     return this.#machine.pools.find((pool) => pool.runtime === runtime)?.workers ?? [];
   }
 
   /**
-   * Returns the address of the least busy worker of a runtime that is not among `others`. One that pauses or
-   * is about to leave is taken only if there is no other. Next to last come those that are late with their
-   * heartbeat at `now`: a task may hold Python's lock. Only the first four candidates are compared, because
-   * each worker that is chosen to read a graph starts a process for that.
+   * Returns the address of the least busy worker of a runtime that is not among `others`. Prefers running
+   * workers with a recent heartbeat at `now`, then late ones (a task may be holding Python's GIL), then
+   * paused or retiring ones. Only the first four candidates are compared, because each worker that is chosen
+   * to read a graph starts a process for that.
    */
   leastBusy(runtime: Runtime, others: ReadonlySet<Address>, now: number): Address | undefined {
     const left = this.#workersOf(runtime).filter(({ address }) => !others.has(address));
     const running = left.filter(({ status }) => status === "running");
-    const punctual = running.filter((ws) => !isLate(this.#machine, ws, now));
+    const onTime = running.filter((ws) => !isLate(this.#machine, ws, now));
     let found: WorkerState | undefined;
-    for (const ws of ([punctual, running].find(({ length }) => length > 0) ?? left).slice(0, 4)) {
+    for (const ws of ([onTime, running].find(({ length }) => length > 0) ?? left).slice(0, 4)) {
       if (found === undefined || ws.busy < found.busy) found = ws;
     }
     return found?.address;
@@ -311,21 +310,21 @@ export class SchedulerState {
     return strandedGroups(this.#machine);
   }
 
-  /** Returns the versions of software that the workers of a runtime told, in the order of their addresses. */
+  /** Returns the software versions that the workers of a runtime reported, ordered by worker address. */
   versionsOf(runtime: Runtime): Versions[] {
     return this.#workersOf(runtime).flatMap(({ info }) => info.versions ?? []);
   }
 
   /**
-   * Returns by worker the keys of the tasks that run now, and that the tasks with these keys wait for.
-   * Without keys: all workers, with null.
+   * Returns, by worker, the keys of the processing tasks that are among `keys` or that those tasks wait for.
+   * If `keys` is null, maps every worker to null.
    */
   runningFor(keys: readonly Key[] | null): Map<Address, Key[] | null> {
     const { workers, tasks } = this.#machine;
     if (keys === null) return new Map(Array.from(workers.keys(), (address) => [address, null]));
     const found = new TextMap<Address, Key[]>();
     const seen = new Set(keys.flatMap((key) => tasks.get(key) ?? []));
-    for (const ts of seen) { // grows
+    for (const ts of seen) { // also visits tasks added during the loop
       if (ts.state === State.WAITING) { for (const dts of ts.dependencies) seen.add(dts); }
       if (ts.processingOn === null) continue;
       const { address } = ts.processingOn;
@@ -336,7 +335,7 @@ export class SchedulerState {
     return found;
   }
 
-  /** Returns the address of the worker that a task was given to; undefined if it runs nowhere. */
+  /** Returns the address of the worker that a task is assigned to; undefined if there is none. */
   runnerOf(key: Key): Address | undefined {
     return this.#machine.tasks.get(key)?.processingOn?.address;
   }
@@ -348,11 +347,11 @@ export class SchedulerState {
     );
   }
 
-  /** Yields facts about the first `most` workers, in the order of their registration. */
+  /** Yields information about the first `most` workers, in the order of their registration. */
   *workerFacts(most = Infinity): IterableIterator<WorkerFacts> {
-    let told = 0;
+    let yielded = 0;
     for (const ws of this.#machine.workers.values()) {
-      if (told++ >= most) return;
+      if (yielded++ >= most) return;
       yield factsOf(ws);
     }
   }
@@ -405,7 +404,10 @@ export class SchedulerState {
     return ts === undefined ? [] : holders(ts);
   }
 
-  /** Yields what {@linkcode SchedulerState.whoHas} returns for all results. They can change meanwhile. */
+  /**
+   * Lazily yields the holders of every result, like {@linkcode SchedulerState.whoHas}. State may change
+   * between items.
+   */
   *allHolders(): Generator<readonly [Key, readonly Address[]], undefined> {
     for (const [key, ts] of this.#machine.tasks) yield [key, holders(ts)];
   }
@@ -435,37 +437,39 @@ export class SchedulerState {
   }
 
   /**
-   * Yields workers by their addresses: all, or those that have one of `names` as address, name or host. For
-   * an unknown name there is no worker (`Scheduler.coerce_address`). Each comes once, however often it is
-   * named, as callers list all that it has.
+   * Yields workers with their addresses: all, or those whose address, name or host is in `names`. An unknown
+   * name yields no worker (`Scheduler.coerce_address`). Each worker is yielded once however often it is
+   * named, because callers list all of its keys.
    */
   *#workers(names: readonly string[] | null = null): IterableIterator<[Address, WorkerState | undefined]> {
     const { workers, workersByName } = this.#machine;
     if (names === null) return yield* workers;
-    const told = new Set<WorkerState>();
+    const yielded = new Set<WorkerState>();
     for (const name of new TextSet(names)) {
       const exact = workers.get(name as Address);
       const found = exact === undefined ? workersByName.get(name) : [exact];
       if (found === undefined) yield [name as Address, undefined];
       for (const ws of found ?? []) {
-        if (told.has(ws)) continue;
-        told.add(ws);
+        if (yielded.has(ws)) continue;
+        yielded.add(ws);
         yield [ws.address, ws];
       }
     }
   }
 
-  /** Returns what monitors count, besides the tasks by state. It looks at each task. */
+  /** Returns the counts of workers and tasks for monitoring. */
   tally(): SchedulerTally {
     return tallyOf(this.#machine);
   }
 
-  /** Returns what there is to know about a task; undefined if it is not known. */
+  /** Returns information about a task; undefined if it is not known. */
   taskFacts(key: Key): TaskFacts | undefined {
     return taskFacts(this.#machine, key);
   }
 
-  /** Returns the latest errors of tasks, also of those that were forgotten since; the latest first. */
+  /**
+   * Returns the most recent task errors, newest first, including those of tasks that were since forgotten.
+   */
   latestFailures(): TaskFailure[] {
     return this.#machine.failures.list();
   }
@@ -481,7 +485,7 @@ export class SchedulerState {
   }
 
   /**
-   * Returns the addresses of the workers that {@linkcode Retire} would empty now.
+   * Returns the addresses of the workers that {@linkcode Retire} would drain now.
    *
    * @throws {TypeError} If the options contradict each other.
    */
@@ -497,7 +501,7 @@ export class SchedulerState {
     return this.#machine.story.of(keyOrStimulus);
   }
 
-  /** Returns what happened to tasks since the last call; see `Story.takeNews`. */
+  /** Returns the transitions since the last call; see `Story.takeNews`. */
   takeNews(): readonly StoryEntry<StateName>[] {
     return this.#machine.story.takeNews();
   }
@@ -507,7 +511,7 @@ export class SchedulerState {
     return snapshot(this.#machine);
   }
 
-  /** Returns the whole state as Dask dumps it, without the fields of the names in `exclude`. */
+  /** Returns the whole state in Dask's dump format, without the fields named in `exclude`. */
   dump(exclude: readonly string[] = []): Readonly<Record<string, unknown>> {
     return dump(this.#machine, new Set(exclude));
   }

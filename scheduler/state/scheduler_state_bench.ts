@@ -10,7 +10,7 @@ const CLIENT = "client" as ClientId;
 const ARGUMENTS = new Uint8Array(16);
 const TYPE = new Uint8Array(8);
 let graphs = 0;
-let now = 2000; // goes on from graph to graph, as a scheduler's clock does
+let now = 2000; // keeps advancing across graphs, like a real clock
 
 /** Returns a graph of `count` tasks. Each depends on the task `distance` before it, if there is one. */
 function graphOf(count: number, distance: number): UpdateGraph {

@@ -56,7 +56,7 @@ Deno.test("SchedulerState asks for the result only if a client wants it, and pas
   }]);
 });
 
-Deno.test("SchedulerState gives a task up when too many workers died running it, unless they said goodbye", () => {
+Deno.test("SchedulerState fails a task when too many workers died running it, unless they closed gracefully", () => {
   const encodeError = (error: Error) => `${error.name}: ${error.message}`;
   const fixture = new SchedulerFixture({ allowedFailures: 1, encodeError });
   const addresses = [1, 2, 3].map((i) => `tls://10.0.0.9:${i}` as Address);
@@ -72,7 +72,7 @@ Deno.test("SchedulerState gives a task up when too many workers died running it,
   assert(String(failure?.exception).startsWith(`KilledWorker: Attempted to run task "x" on 2 workers`));
 });
 
-Deno.test("SchedulerState gives a doomed task up even if its input is lost with the worker", () => {
+Deno.test("SchedulerState fails a task that killed too many workers even if its input is lost with the last", () => {
   const fixture = new SchedulerFixture({ allowedFailures: 0 });
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]]]));
@@ -107,7 +107,7 @@ Deno.test("SchedulerState ignores peers and messages that it does not know", () 
   assertEquals(fixture.state.removeWorker("tls://nobody:1" as Address, { now: 1 }), null);
 });
 
-Deno.test("SchedulerState cancels a key and what depends on it, and tells who wanted it", () => {
+Deno.test("SchedulerState cancels a key and its dependents, and notifies the clients that wanted them", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]], ["z", ["y"]]]));
@@ -137,7 +137,7 @@ Deno.test("SchedulerState goes on with a cancelled key for another client, unles
   assertEquals(fixture.stateOf("x"), "unknown");
 });
 
-Deno.test("SchedulerState.retry runs what failed again, from its cause on", () => {
+Deno.test("SchedulerState.retry reruns failed tasks, starting from the cause", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["a"], ["b", ["a"]], ["c", ["a", "b"]], ["ok"]]));
@@ -256,7 +256,7 @@ Deno.test("SchedulerState fails with the story of a task when there are too many
   assert(error.message.includes("released → waiting"), error.message);
 });
 
-Deno.test("SchedulerState.validateState finds what does not fit together", () => {
+Deno.test("SchedulerState.validateState finds inconsistent state", () => {
   const corruptions: ((fixture: SchedulerFixture) => void)[] = [
     (fixture) => {
       const processing = fixture.state.workers.get(A)?.processing;

@@ -129,7 +129,10 @@ Deno.test("Client.submit warns of restrictions and retries that the task of anot
   second.submit(inc, 1);
   await second.with({ retries: 5 }).submit(fail).exception();
   const [one = "", two = ""] = log.lines.filter((line) => line.includes("distributed.client - WARNING"));
-  assertMatch(one, /Task "inc-\w+" is known with other workers or resources/);
-  assertMatch(two, /Task "fail-\w+" has failed before, and other retries don't change that: .*retry\(\)/);
+  assertMatch(one, /Task "inc-\w+" already exists with different workers or resources/);
+  assertMatch(
+    two,
+    /Task "fail-\w+" has already failed, and a new retries option does not rerun it: .*retry\(\)/,
+  );
   await first.cancel(held);
 });

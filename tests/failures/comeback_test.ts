@@ -90,7 +90,7 @@ Deno.test("A client is not taken up with a wrong secret, nor with another certif
     const { comm, first } = await register(own, secret);
     assertMatch(
       first.error ?? "",
-      /^Cannot take up client "Client-victim": it is not known, or was given up/,
+      /^Cannot resume the session of client "Client-victim": it is unknown, or has expired/,
     );
     assertEquals(first.session, undefined);
     comm.abort();

@@ -459,7 +459,7 @@ Deno.test("authorization lets no client come back that was made an observer whil
   assertEquals((await register({ session }))?.error, "");
   const rules = [{ ou: "users", role: "client", access: "observe" } as const, ...RULES.rules];
   await scheduler.reloadSecurity({ ...security, authorization: { rules } });
-  assertMatch((await register({ session }))?.error ?? "", /Cannot take up client/);
+  assertMatch((await register({ session }))?.error ?? "", /Cannot resume the session of client/);
 });
 
 Deno.test("authorization lets a nanny log that its worker used too much memory, and nothing else", async () => {

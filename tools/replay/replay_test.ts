@@ -282,7 +282,7 @@ Deno.test("replay rejects a file that is not a recording, and names the line", a
       [[], /empty/],
       [["{}"], /Stimulus 0 \(line 1\).*no entry/],
       [[first, "nonsense"], /line 2.*SyntaxError/],
-      [[first.replace(`"journal":2`, `"journal":9`)], /version 9, and this reads 2/],
+      [[first.replace(`"journal":2`, `"journal":9`)], /version 9, but only 2 is supported/],
       [[`{"now":1,"stimuli":[]}`], /header line of the recording is missing/],
     ] as const
   ) {

@@ -158,7 +158,7 @@ export class Semaphores implements Extension {
         if (!semaphore.leases.has(id)) {
           if (ownerOf(id) !== undefined && !this.#takeExpired(m, id)) continue;
           if (semaphore.leases.size >= semaphore.most) {
-            m.tell({ event: "semaphore-overbooked", name, lease: id });
+            m.emit({ event: "semaphore-overbooked", name, lease: id });
           }
         }
         this.#renew(m, semaphore, id);

@@ -56,7 +56,7 @@ export class Topics implements Extension {
       const topics = this.#subscriptions.get(cs) ?? new Set();
       if (topics.size >= SUBSCRIPTIONS_MAX && !topics.has(topic)) {
         const event: TopicEvent = [m.now, `Not subscribed: a client can have ${SUBSCRIPTIONS_MAX} topics`];
-        m.outbox.tellClient(cs, { op: "event", topic, event });
+        m.outbox.sendToClient(cs, { op: "event", topic, event });
         return;
       }
       this.#subscriptions.set(cs, topics.add(topic));
@@ -68,7 +68,7 @@ export class Topics implements Extension {
       if (!isBack || heard === undefined || heard >= before.events) return;
       const missed = before.events - heard;
       for (const event of this.#log.of(topic).slice(-missed)) {
-        m.outbox.tellClient(cs, { op: "event", topic, event });
+        m.outbox.sendToClient(cs, { op: "event", topic, event });
       }
     },
     "unsubscribe-topic": (m, cs, { topic }) => this.#unsubscribe(m, topic, cs),
@@ -78,7 +78,7 @@ export class Topics implements Extension {
   #forwardConsole(m: SchedulerMachine, ws: WorkerState): void {
     if (ws.pool.runtime !== "deno" || this.#forwarding.has(ws)) return;
     this.#forwarding.add(ws);
-    m.outbox.tellWorker(ws, { op: "tell-console", wanted: true });
+    m.outbox.sendToWorker(ws, { op: "tell-console", wanted: true });
   }
 
   /** Enables console forwarding on a worker that joined after the subscription, before its first task. */
@@ -126,7 +126,7 @@ export class Topics implements Extension {
     for (const topic of topics) {
       for (const [cs, subscriber] of this.#subscribers.get(topic) ?? []) {
         subscriber.events++;
-        if (subscriber.returns === cs.returns) m.outbox.tellClient(cs, { op: "event", topic, event });
+        if (subscriber.returns === cs.returns) m.outbox.sendToClient(cs, { op: "event", topic, event });
       }
     }
   }
@@ -148,7 +148,7 @@ export class Topics implements Extension {
     if (subscribers?.size !== 0) return;
     this.#subscribers.delete(topic);
     if (topic !== CONSOLE_TOPIC) return;
-    for (const ws of this.#forwarding) m.outbox.tellWorker(ws, { op: "tell-console", wanted: false });
+    for (const ws of this.#forwarding) m.outbox.sendToWorker(ws, { op: "tell-console", wanted: false });
     this.#forwarding.clear();
   }
 }

@@ -89,7 +89,7 @@ export class FunctionBodies implements Extension {
     if (body.workers.has(ws)) return;
     body.workers.add(ws);
     addTo(this.#given, ws, body);
-    m.outbox.tellWorker(ws, { op: "register-functions", functions: [[hash, body.bytes]] });
+    m.outbox.sendToWorker(ws, { op: "register-functions", functions: [[hash, body.bytes]] });
   }
 
   /** Drops the body of a function that no task uses any more, unless a client still owns it. */
@@ -120,7 +120,7 @@ export class FunctionBodies implements Extension {
     this.#bodies.delete(body.hash);
     for (const ws of body.workers) {
       this.#given.get(ws)?.delete(body);
-      m.outbox.tellWorker(ws, { op: "free-functions", functions: [body.hash] });
+      m.outbox.sendToWorker(ws, { op: "free-functions", functions: [body.hash] });
     }
   }
 

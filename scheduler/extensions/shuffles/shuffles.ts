@@ -192,7 +192,7 @@ export class Shuffles implements Extension {
     m.unwatch(barrier);
     for (const ws of run.participants) {
       if (m.workers.get(ws.address) !== ws) continue;
-      m.outbox.tellWorker(ws, { op: "shuffle-fail", shuffle_id, run_id, message });
+      m.outbox.sendToWorker(ws, { op: "shuffle-fail", shuffle_id, run_id, message });
     }
     for (const [ts, original] of this.#originals) {
       if (!ts.dependencies.has(barrier)) continue;

@@ -1,6 +1,6 @@
 /**
- * Clients whose link broke. What they want is kept for a while. A client that is back proves that it is the
- * same one, and is told what it still wants (`docs/decisions/0062-clients-come-back.md`).
+ * Handles clients whose connection broke. The keys that such a client wants are kept for a grace period. A
+ * client that reconnects proves its identity, and is sent the status of each of these keys.
  *
  * @module
  */
@@ -14,63 +14,67 @@ import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
 import type { ClientAway, ResumeClient } from "../model/stimulus.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 
-/** Keys that are released or named in one go. */
-const KEYS_AT_ONCE = 1000;
+/** Maximum number of keys that are released in one step, or listed in one message. */
+const KEYS_PER_BATCH = 1000;
 
 const NONE: readonly never[] = [];
 
-/** The link of a client broke. One that can't come back is removed. */
+/** Handles a broken client connection. A client that has no session to resume is removed. */
 export function clientAway(m: SchedulerMachine, { client }: ClientAway): Afterwards {
   const cs = m.clients.get(client);
   if (cs === undefined) return;
   if (cs.session === null || cs.session.seconds <= 0) return removeClient(m, client);
-  assert(cs.awayUntil === null, "The link of a client breaks twice");
+  assert(cs.awayUntil === null, "A client that is already disconnected disconnected again");
   cs.awaySince = m.now;
   cs.awayUntil = m.now + cs.session.seconds;
-  m.tell({ event: "client-away", client, seconds: cs.session.seconds });
-  // A host that opens links and breaks them can't have more kept than it could have with all links open.
+  m.emit({ event: "client-away", client, seconds: cs.session.seconds });
+  // Limit disconnected clients per host, so that a host can't retain more state by breaking connections than
+  // by keeping them open.
   const ofHost = m.away.add(cs, cs.session.host);
   if (ofHost.size > m.awayPerHost) m.away.giveUp(ofHost.values().next().value as ClientState, m.now);
 }
 
 /**
- * A client is back, maybe before its old link was seen to break. The refusal is the same whatever is wrong:
- * it tells a stranger nothing.
+ * Resumes the session of a client that reconnects, possibly before its old connection was seen to break. The
+ * refusal is the same for every cause, so that an unauthenticated peer learns nothing from it.
  */
 export function resumeClient(m: SchedulerMachine, stimulus: ResumeClient): void {
   const { ask, client, proof, owner, mayOnlyLook = false } = stimulus;
   const cs = m.clients.get(client);
   const session = cs?.session ?? null;
-  // If the rules have changed meanwhile, it would still be sent the results and errors of what it wanted.
-  const isLowered = mayOnlyLook && cs?.mayOnlyLook === false;
-  if (cs === undefined || session?.proof !== proof || session.owner !== owner || isLowered) {
-    const refusal = `Cannot take up client "${client}": it is not known, or was given up meanwhile`;
+  // Refuse a client that was demoted to read-only meanwhile: it would still receive results and errors.
+  const isDemoted = mayOnlyLook && cs?.mayOnlyLook === false;
+  if (cs === undefined || session?.proof !== proof || session.owner !== owner || isDemoted) {
+    const refusal = `Cannot resume the session of client "${client}": it is unknown, or has expired`;
     return m.answer(ask, { op: "resume-client", heard: 0, refusal });
   }
-  assert(m.away.has(cs) === (cs.awayUntil !== null), "A client is back that was both away and there");
+  assert(
+    m.away.has(cs) === (cs.awayUntil !== null),
+    "A reconnecting client's `awayUntil` disagrees with the set of disconnected clients",
+  );
   m.away.delete(cs);
   cs.awayUntil = null;
   cs.lastSeen = m.now;
   cs.returns++;
   cs.mayOnlyLook = mayOnlyLook;
-  // What followed on the old link was lost, and is said again.
-  cs.heard = cs.told = cs.done;
-  m.answer(ask, { op: "resume-client", heard: cs.done });
-  m.tell({ event: "client-back", client });
-  tellWants(m, cs);
+  // Later messages on the old connection were lost, and the client sends them again.
+  cs.lastHandled = cs.lastAcknowledged = cs.lastComplete;
+  m.answer(ask, { op: "resume-client", heard: cs.lastComplete });
+  m.emit({ event: "client-back", client });
+  sendWantedKeys(m, cs);
 }
 
-/** Names all that a client wants, by how far it is: reports on the old link may have been lost. */
-function tellWants(m: SchedulerMachine, cs: ClientState): void {
-  assert(cs.awayUntil === null, "A client is told what it wants while it is away");
+/** Sends a client all keys that it wants, by status, because reports on the old connection may be lost. */
+function sendWantedKeys(m: SchedulerMachine, cs: ClientState): void {
+  assert(cs.awayUntil === null, "Cannot resynchronize a disconnected client");
   const byStatus = Map.groupBy(cs.wantsWhat, statusOf);
   for (const [status, tasks] of byStatus) {
-    for (let i = 0; i < tasks.length; i += KEYS_AT_ONCE) {
-      const keys = tasks.slice(i, i + KEYS_AT_ONCE).map(({ key }) => key);
-      m.outbox.tellClient(cs, { op: "still-wanted", status, keys });
+    for (let i = 0; i < tasks.length; i += KEYS_PER_BATCH) {
+      const keys = tasks.slice(i, i + KEYS_PER_BATCH).map(({ key }) => key);
+      m.outbox.sendToClient(cs, { op: "still-wanted", status, keys });
     }
   }
-  m.outbox.tellClient(cs, { op: "resumed" });
+  m.outbox.sendToClient(cs, { op: "resumed" });
 }
 
 function statusOf({ state }: TaskState): StillWanted["status"] {
@@ -78,24 +82,25 @@ function statusOf({ state }: TaskState): StillWanted["status"] {
   return state === State.ERRED ? "error" : "pending";
 }
 
-/** Returns the clients that have been away for too long. */
-export function clientsGone(m: SchedulerMachine, now: number): readonly ClientState[] { // hot: per batch
+/** Returns the disconnected clients whose grace period has expired. */
+export function expiredClients(m: SchedulerMachine, now: number): readonly ClientState[] { // hot: per batch
   return now < m.away.deadline ? NONE : m.away.due(now);
 }
 
 /**
- * Lets go of some of what a client wanted that is not waited for any more, and in the end of the client. Its
- * deadline stays in the past until then, so others have their turn in between.
+ * Releases one batch of the keys of a client whose grace period has expired, and removes the client with the
+ * last batch. Its deadline stays in the past until then, so other stimuli are handled between batches.
  */
-export function letGo(m: SchedulerMachine, cs: ClientState, now: number): Afterwards {
-  assert(cs.awayUntil !== null, "A client is given up whose link is up");
-  if (cs.hasLeft) return; // it had the name of a holder, which ended with a client that was due before it
+export function expireClient(m: SchedulerMachine, cs: ClientState, now: number): Afterwards {
+  assert(cs.awayUntil !== null, "The grace period of a connected client expired");
+  // It shared its name with an internal holder client, which was removed with an earlier expired client.
+  if (cs.hasLeft) return;
   m.begin(`client-gone-${now}`, now);
   m.away.giveUp(cs, now);
-  cs.session = null; // too late to come back
+  cs.session = null; // too late to reconnect
   const keys: Key[] = [];
   for (const { key } of cs.wantsWhat) {
-    if (keys.length === KEYS_AT_ONCE) return releaseKeys(m, cs, keys);
+    if (keys.length === KEYS_PER_BATCH) return releaseKeys(m, cs, keys);
     keys.push(key);
   }
   return removeClient(m, cs.id);

@@ -44,7 +44,7 @@ class Carol extends SchedulerFixture {
   }
 }
 
-Deno.test("A client that is back is told what it wants, also what ended meanwhile, and only that", () => {
+Deno.test("A reconnected client gets the status of exactly the keys that it wants, including new results", () => {
   const carol = new Carol();
   carol.submit(1, "done", "failed", "slow", "cancelled");
   carol.leave();
@@ -69,10 +69,10 @@ Deno.test("A client that is back is told what it wants, also what ended meanwhil
   assertEquals(carol.state.hasClient(CAROL), true);
 });
 
-Deno.test("A client is taken up only with its secret and its certificate, and nobody learns which is wrong", () => {
+Deno.test("Resuming a session needs its secret and certificate, and the refusal does not say which is wrong", () => {
   const carol = new Carol();
   carol.submit(1, "x");
-  const refusal = 'Cannot take up client "carol": it is not known, or was given up meanwhile';
+  const refusal = 'Cannot resume the session of client "carol": it is unknown, or has expired';
   const wrong = [{ ...SESSION, proof: "guessed" }, { ...SESSION, owner: "another" }, {
     ...SESSION,
     owner: null,
@@ -88,14 +88,14 @@ Deno.test("A client is taken up only with its secret and its certificate, and no
   assertEquals(plain?.session, null, "who registered without a secret can't be taken up");
 });
 
-Deno.test("A client can be back before its old link was seen to break", () => {
+Deno.test("A client can reconnect before its old connection was seen to break", () => {
   const carol = new Carol();
   carol.submit(1, "x");
   assertEquals(carol.back(), 1);
   assertEquals(carol.finish("x").at(-1), "carol key-in-memory x");
 });
 
-Deno.test("A client that does not come back in time is let go of, bit by bit", () => {
+Deno.test("The keys of a client that does not reconnect in time are released in batches", () => {
   const carol = new Carol();
   carol.submit(1, ...Array.from({ length: 2500 }, (_, i) => `x${i}`));
   carol.leave();
@@ -113,7 +113,7 @@ Deno.test("A client that does not come back in time is let go of, bit by bit", (
   assertEquals(typeof carol.back(), "string");
 });
 
-Deno.test("A client that is half let go of can't come back", () => {
+Deno.test("A client can't reconnect once some of its keys were released", () => {
   const carol = new Carol();
   carol.submit(1, ...Array.from({ length: 1500 }, (_, i) => `x${i}`));
   carol.leave();
@@ -121,7 +121,7 @@ Deno.test("A client that is half let go of can't come back", () => {
   assertEquals(typeof carol.back(), "string");
 });
 
-Deno.test("A host has no more clients kept than it may have links", () => {
+Deno.test("A host can have no more disconnected clients than its connection limit", () => {
   const carol = new Carol({ awayPerHost: 2 });
   const [dan, eve, far] = ["dan", "eve", "far"] as ClientId[] as [ClientId, ClientId, ClientId];
   for (const client of [dan, eve]) carol.join(client);
@@ -136,7 +136,7 @@ Deno.test("A host has no more clients kept than it may have links", () => {
   ]);
 });
 
-Deno.test("What a client said counts as handled when all parts of it were", () => {
+Deno.test("A client's message counts as handled only when all its parts were", () => {
   const carol = new Carol();
   carol.submit(1, "x");
   carol.client(CAROL, { ...updateGraph([["y"]]), number: 2, more: true });
@@ -149,7 +149,7 @@ Deno.test("What a client said counts as handled when all parts of it were", () =
   assertEquals(carol.back(), 3);
 });
 
-Deno.test("A client is waited for in time although the clock was set back", () => {
+Deno.test("A client's grace period ends on time although the clock was set back", () => {
   const carol = new Carol();
   carol.leave();
   const left = carol.now - 1 + SESSION.seconds - carol.now;
@@ -160,7 +160,7 @@ Deno.test("A client is waited for in time although the clock was set back", () =
   assertEquals(carol.state.hasClient(CAROL), false);
 });
 
-Deno.test("Clients that are away cost the others no time", () => {
+Deno.test("Disconnected clients don't slow down the others", () => {
   const carol = new Carol();
   carol.leave();
   const { away } = carol.state.machine;
@@ -173,7 +173,7 @@ Deno.test("Clients that are away cost the others no time", () => {
   assertEquals(carol.state.hasClient(CAROL), false);
 });
 
-Deno.test("A client goes away, comes back or is let go of without a look at all that are away", () => {
+Deno.test("A client disconnects, reconnects or expires without a scan of all disconnected clients", () => {
   const carol = new Carol({ workerTtl: Infinity }); // the worker sends no heartbeats for 1,500 s
   const others = Array.from({ length: 500 }, (_, i) => `client-${i}` as ClientId);
   let looks = 0;
@@ -197,7 +197,7 @@ Deno.test("A client goes away, comes back or is let go of without a look at all 
   assert(looks < 200 * others.length, `${looks} looks`);
 });
 
-Deno.test("Clients that are back, or were let go of, take no room of their host", () => {
+Deno.test("Reconnected and expired clients don't count towards their host's limit", () => {
   const carol = new Carol({ awayPerHost: 2 });
   const [dan, eve, fay] = ["dan", "eve", "fay"] as ClientId[] as [ClientId, ClientId, ClientId];
   for (const client of [dan, fay]) carol.join(client);
@@ -210,7 +210,7 @@ Deno.test("Clients that are back, or were let go of, take no room of their host"
   assertEquals([CAROL, dan, eve, fay].filter((client) => !carol.state.hasClient(client)), [eve]);
 });
 
-Deno.test("A client's returns are counted, by which extensions know that it may have missed something", () => {
+Deno.test("A client's reconnects are counted, so that extensions know it may have missed messages", () => {
   const carol = new Carol();
   const returns = [1, 2].map(() => {
     carol.leave();

@@ -1,5 +1,6 @@
 /**
- * Clients' messages, except graphs (`distributed/scheduler.py`, `client_desires_keys`, `stimulus_cancel`, …).
+ * Handles client messages other than graphs (`distributed/scheduler.py`, `client_desires_keys`,
+ * `stimulus_cancel`, …).
  *
  * @module
  */
@@ -30,11 +31,14 @@ export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
   if (parent !== undefined) m.turns.giveLead(cs, parent);
   m.clients.set(client, cs);
   m.answer(ask, { op: "add-client" });
-  m.tell({ event: "client-added", client });
+  m.emit({ event: "client-added", client });
   m.extensions.logEvent(m, topicsOf(cs), { action: "add-client", client });
 }
 
-/** An observer has no topic of its own: it chooses its name, which could be that of any topic. */
+/**
+ * Returns the topics for a client's events. A read-only client gets no topic of its own, because it chooses
+ * its name and could pick that of any existing topic.
+ */
 function topicsOf({ id, mayOnlyLook }: ClientState): readonly string[] {
   return mayOnlyLook ? ["all"] : ["all", id];
 }
@@ -43,25 +47,28 @@ function topicsOf({ id, mayOnlyLook }: ClientState): readonly string[] {
 export function removeClient(m: SchedulerMachine, id: ClientId, saidGoodbye = false): Afterwards {
   const cs = m.clients.get(id);
   if (cs === undefined) return;
-  assert(!cs.hasLeft, "A client has left, and is still registered");
-  assert(m.away.has(cs) === (cs.awayUntil !== null), "A client leaves that is both away and there");
+  assert(!cs.hasLeft, "A removed client is still registered");
+  assert(
+    m.away.has(cs) === (cs.awayUntil !== null),
+    "A leaving client's `awayUntil` disagrees with the set of disconnected clients",
+  );
   m.clients.delete(id);
   m.away.delete(cs);
   m.stranded.graphs.delete(cs);
   if (!cs.isHolder) {
-    m.tell({ event: "client-removed", client: id });
+    m.emit({ event: "client-removed", client: id });
     m.extensions.logEvent(m, topicsOf(cs), { action: "remove-client", client: id });
   }
   for (const ts of [...cs.wantsWhat]) releaseTask(m, cs, ts);
-  assert(cs.wantsWhat.size === 0, "A client leaves, and still wants something");
+  assert(cs.wantsWhat.size === 0, "A removed client still wants tasks");
   cs.hasLeft = true;
   cs.saidGoodbye = saidGoodbye;
   return cs.isHolder ? undefined : () => m.extensions.clientLeft(m, cs);
 }
 
 /**
- * A client wants keys that other clients submitted. An unknown key is reported as cancelled; with Dask, the
- * client would wait for ever.
+ * Registers a client's interest in keys that other clients submitted. An unknown key is reported as
+ * cancelled; with Dask, the client would wait forever.
  */
 export function desireKeys(m: SchedulerMachine, cs: ClientState, keys: readonly Key[]): void {
   for (const key of keys) {
@@ -76,7 +83,7 @@ export function desireKeys(m: SchedulerMachine, cs: ClientState, keys: readonly 
   }
 }
 
-/** A client no longer wants keys. */
+/** Releases keys that a client no longer wants. */
 export function releaseKeys(m: SchedulerMachine, cs: ClientState, keys: readonly Key[]): void {
   for (const key of keys) {
     const ts = m.find(key, cs.wantsWhat.first);
@@ -84,11 +91,11 @@ export function releaseKeys(m: SchedulerMachine, cs: ClientState, keys: readonly
   }
 }
 
-/** `_client_releases_keys` */
+/** Releases one task for a client (Dask's `_client_releases_keys`). */
 function releaseTask(m: SchedulerMachine, cs: ClientState, ts: TaskState): void {
   assert(!cs.hasLeft, "A client releases a task after it has left");
   assert(cs.wantsWhat.delete(ts), "A client releases a task that it does not want");
-  assert(ts.removeWanter(cs), "A client releases a task that does not know that it is wanted");
+  assert(ts.removeWanter(cs), "A released task does not list the client in `whoWants`");
   if (ts.whoWants.size > 0) return;
   if (ts.dependents.size === 0) {
     if (ts.state < State.MEMORY) m.turns.gaveUp(cs, ts);
@@ -96,7 +103,7 @@ function releaseTask(m: SchedulerMachine, cs: ClientState, ts: TaskState): void 
   } else if (ts.state !== State.ERRED && ts.waiters.size === 0) m.recommendations.add(ts, State.RELEASED);
 }
 
-/** A client asks what became of a key. */
+/** Reports the status of a key to the client that asked for it. */
 export function reportKey(m: SchedulerMachine, cs: ClientState, key: Key): void {
   const ts = m.tasks.get(key);
   if (ts !== undefined) reportTask(m, ts, cs);
@@ -104,8 +111,8 @@ export function reportKey(m: SchedulerMachine, cs: ClientState, key: Key): void 
 }
 
 /**
- * Returns the messages with one for each run of cancellations that are alike. Each walks all dependents, so
- * for the tasks of a chain that another client keeps, single ones would take quadratic time.
+ * Merges consecutive `cancel-keys` messages that have the same options. Each cancellation walks all
+ * dependents, so cancelling a chain key by key would take quadratic time if another client keeps the chain.
  */
 export function joinCancellations(messages: readonly ClientMessage[]): readonly ClientMessage[] {
   if (!messages.some(isCancellation)) return messages; // hot: per batch
@@ -117,7 +124,8 @@ export function joinCancellations(messages: readonly ClientMessage[]): readonly 
       joined.push(message);
     } else if (last?.op === "cancel-keys" && areAlike(last, message)) {
       for (const key of message.keys) keys.push(key);
-      joined[joined.length - 1] = { ...last, ...message, keys }; // the last number confirms those before it
+      // Keep the last sequence number: acknowledging it acknowledges the earlier ones.
+      joined[joined.length - 1] = { ...last, ...message, keys };
     } else {
       keys = [...message.keys];
       joined.push(message);
@@ -135,11 +143,12 @@ function areAlike(left: CancelKeys, right: CancelKeys): boolean {
 }
 
 /**
- * A client cancels keys: it no longer wants them, nor any task that depends on them. With `force`, no client
- * does. All clients that wanted a cancelled key are told, for dependent ones with the key that was named.
+ * Cancels keys: the client no longer wants them, nor any task that depends on them. With `force`, they are
+ * cancelled for all clients. Each affected client is notified; for a dependent task, the notice names the
+ * cancelled input.
  *
- * In Dask, without `force` a task that another client wants is not cancelled, and what depends on it is kept
- * for the sender, too. Here what a client gets does not depend on what others want.
+ * In Dask, without `force` a task that another client wants is not cancelled, and its dependents are kept for
+ * the sender, too. Here the outcome for one client does not depend on what other clients want.
  */
 export function cancelKeys(m: SchedulerMachine, cs: ClientState, message: CancelKeys): Afterwards {
   const { keys: { length: count }, force = false } = message;
@@ -160,26 +169,29 @@ export function cancelKeys(m: SchedulerMachine, cs: ClientState, message: Cancel
     for (const keys of byInput.values()) releaseKeys(m, wanter, keys);
   }
   return () => {
-    const { reason, msg, number = cs.heard } = message;
+    const { reason, msg, number = cs.lastHandled } = message;
     for (const [wanter, byInput] of cancelled) {
       for (const [input, keys] of byInput) {
         const why = input === undefined ? { reason, msg } : {
           reason: `its input "${keyText(input.key)}" was cancelled`,
           msg: [reason, msg].filter(Boolean).join(": ") || null,
         };
-        m.outbox.tellClient(wanter, { op: "cancelled-keys", keys, ...why });
+        m.outbox.sendToClient(wanter, { op: "cancelled-keys", keys, ...why });
       }
     }
-    cs.heard = cs.done = number; // only now: whoever hears it knows all that was cancelled
+    // Acknowledge last, so that the client has received all cancellations by then.
+    cs.lastHandled = cs.lastComplete = number;
     m.outbox.confirm(cs);
   };
 }
 
-/** Returns `tasks`, and all that depend on them with the one of `tasks` by which they do. */
+/**
+ * Returns `tasks` and their transitive dependents. Each dependent maps to the one of `tasks` that it needs.
+ */
 function withInputs(tasks: ReadonlySet<TaskState>): Map<TaskState, TaskState | undefined> {
   const inputs = new Map<TaskState, TaskState | undefined>();
   for (const ts of tasks) inputs.set(ts, undefined);
-  for (const [ts, input = ts] of inputs) { // also walks what is added
+  for (const [ts, input = ts] of inputs) { // also visits entries added during the loop
     for (const dts of ts.dependents) if (!inputs.has(dts)) inputs.set(dts, input);
   }
   return inputs;
@@ -192,13 +204,13 @@ function hasFailed({ state }: TaskState): boolean {
 /** Runs failed tasks again, beginning with the tasks that raised the errors. */
 export function retryKeys(m: SchedulerMachine, { ask, keys }: Retry): Afterwards {
   const failed = new Set(keys.flatMap((key) => m.tasks.get(key) ?? []).filter(hasFailed));
-  for (const ts of failed) { // grows
+  for (const ts of failed) { // also visits tasks added during the loop
     const causes = [...ts.dependencies].filter(hasFailed);
     if (causes.length === 0) m.recommendations.add(ts, State.WAITING);
     for (const cause of causes) failed.add(cause);
   }
-  // Leaves out tasks that failed again at once: the caller would wait for a report that never comes. Dask
-  // includes them.
+  // Leave out tasks that failed again immediately, or the caller would wait for a report that never comes.
+  // Dask includes them.
   return () => {
     const running = [...failed].filter((ts) => !hasFailed(ts));
     m.answer(ask, { op: "retry", keys: running.map((ts) => ts.key) });

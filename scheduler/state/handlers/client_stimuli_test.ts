@@ -21,7 +21,7 @@ function told(fixture: SchedulerFixture, client: ClientId): readonly ClientRepor
   return fixture.state.takeOutbox().toClient.get(client) ?? [];
 }
 
-Deno.test("A client that desires a key is told what became of it, or that it is unknown", () => {
+Deno.test("A client that desires a key is sent its status, or told that it is unknown", () => {
   const fixture = started();
   fixture.client(ALICE, updateGraph([["done"], ["failed"], ["running"]]));
   fixture.finish("done");
@@ -37,7 +37,7 @@ Deno.test("A client that desires a key is told what became of it, or that it is 
   ]);
 });
 
-Deno.test("A client that asks about a key wants it no more than before", () => {
+Deno.test("Asking for the status of a key does not make a client want it", () => {
   const fixture = started();
   fixture.client(ALICE, updateGraph([["x"]]));
   const ask = { op: "report-key", key: "x" as Key } as const;
@@ -63,7 +63,7 @@ Deno.test("A released key is kept as long as another client or a task needs it",
   assertEquals(fixture.state.tasks.size, 0);
 });
 
-Deno.test("A failed key that is released stays as long as what failed by it is wanted", () => {
+Deno.test("A released failed key is kept while its failed dependents are wanted", () => {
   const fixture = started();
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]]]));
   fixture.fail("x");
@@ -73,7 +73,7 @@ Deno.test("A failed key that is released stays as long as what failed by it is w
   assertEquals(fixture.state.tasks.size, 0);
 });
 
-Deno.test("A cancellation reaches what depends on its keys, and every client that wanted some of it", () => {
+Deno.test("A cancellation reaches the dependents of its keys, and every client that wanted one", () => {
   const fixture = started();
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]], ["other"]]));
   fixture.client(BOB, desire("y"));
@@ -99,7 +99,7 @@ Deno.test("A cancellation names an input as Python does", () => {
   );
 });
 
-Deno.test("A cancellation takes from its client what depends on it, and leaves other clients what they want", () => {
+Deno.test("A cancellation cancels the dependents for its own client, but not for other clients", () => {
   const fixture = started();
   fixture.client(ALICE, updateGraph([["x"], ["between", ["x"]], ["end", ["between"]]]));
   fixture.client(ALICE, release("between"));
@@ -123,14 +123,14 @@ Deno.test("A cancellation takes from its client what depends on it, and leaves o
   assertEquals(fixture.state.clients.get(ALICE)?.wantsWhat.size, 0);
 });
 
-Deno.test("A cancellation of keys that are unknown or wanted by others alone tells nothing", () => {
+Deno.test("Cancelling keys that are unknown, or wanted only by others, sends no report", () => {
   const fixture = started();
   fixture.client(ALICE, updateGraph([["x"]]));
   assertEquals(fixture.client(BOB, cancel(["x", "unknown"])), []);
   assertEquals(fixture.stateOf("x"), "processing");
 });
 
-Deno.test("A client is told which of its messages were handled before it is told what came of them", () => {
+Deno.test("A client's messages are acknowledged before their outcomes are reported", () => {
   const fixture = started();
   fixture.state.handle([{
     op: "client-messages",
@@ -156,7 +156,7 @@ Deno.test("A cancellation is confirmed even if there is nothing to cancel", () =
   assertEquals(told(fixture, ALICE), [{ op: "heard", number: 7 }]);
 });
 
-Deno.test("SchedulerState.retry begins with the failures that failed others", () => {
+Deno.test("SchedulerState.retry starts with the tasks that caused the failures", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.addWorker(B);
@@ -177,7 +177,7 @@ Deno.test("SchedulerState.retry begins with the failures that failed others", ()
   assertEquals(fixture.state.retry(keys("d"), fixture.now++), [], "it did not fail");
 });
 
-Deno.test("A client's message tells when it was seen, and messages behind its goodbye are not read", () => {
+Deno.test("A client's message updates its last-seen time, and messages after close-client are ignored", () => {
   const fixture = started();
   fixture.state.handle([{
     op: "client-messages",
@@ -191,7 +191,7 @@ Deno.test("A client's message tells when it was seen, and messages behind its go
   assertEquals(fixture.state.story("y")[0]?.stimulusId.startsWith("update-graph-"), true);
 });
 
-Deno.test("A cancellation is confirmed when its client was told all that came of it", () => {
+Deno.test("A cancellation is acknowledged after all cancelled keys were reported", () => {
   const fixture = started();
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]]]));
   fixture.state.handleClientMessage(ALICE, { ...cancel(["x"]), number: 7 }, fixture.now++);

@@ -1,5 +1,6 @@
 /**
- * A clock that was set: what is due, and what was heard, stays as long ago or as far ahead as it was.
+ * Shifts deadlines and last-seen times when the wall clock jumps, so that their distance from now is
+ * preserved.
  *
  * @module
  */
@@ -7,29 +8,31 @@
 import { assert } from "../../../internal/assert.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
 
-/** Notes the time, and moves all that is measured from a later one. */
+/** Records the current time. If the clock went backwards, shifts all stored times by the same amount. */
 export function noteTime(m: SchedulerMachine, now: number): void {
-  assert(Number.isFinite(now), "It is no time");
+  assert(Number.isFinite(now), "The current time is not a finite number");
   const back = m.latest - now;
   m.latest = now;
   if (back > 0) setBack(m, back);
-  assert(m.stoleAt <= now, "The last look for tasks to move is yet to come");
-  assert(m.generationTime <= now, "The last graph is yet to come");
+  assert(m.lastStealAt <= now, "The time of the last work-stealing scan is in the future");
+  assert(m.generationTime <= now, "The time of the last graph is in the future");
 }
 
-/** Moves all that is measured. The time alone does not show such a step, so the shell tells of it. */
+/**
+ * Shifts all stored times after a forward jump. The shell reports such a jump, as it looks like elapsed time.
+ */
 export function setAhead(m: SchedulerMachine, seconds: number): undefined {
-  assert(seconds > 0, "The clock is set ahead to an earlier time");
+  assert(seconds > 0, "A forward clock jump must be positive");
   setBack(m, -seconds);
 }
 
 function setBack(m: SchedulerMachine, seconds: number): void {
-  assert(Number.isFinite(seconds), "The clock is set to no time");
-  m.lastSilenceLook -= seconds;
-  m.generationTime = Math.min(m.generationTime - seconds, m.latest); // differences of times are rounded
-  m.stealAt -= seconds;
-  m.stranded.lookAt -= seconds;
-  m.stoleAt = Math.min(m.stoleAt - seconds, m.latest);
+  assert(Number.isFinite(seconds), "The clock jump is not a finite number");
+  m.lastTtlCheck -= seconds;
+  m.generationTime = Math.min(m.generationTime - seconds, m.latest); // the subtraction may round upwards
+  m.nextStealAt -= seconds;
+  m.stranded.checkAt -= seconds;
+  m.lastStealAt = Math.min(m.lastStealAt - seconds, m.latest);
   if (m.idleSince !== null) m.idleSince -= seconds;
   for (const ws of m.workers.values()) {
     ws.lastSeen -= seconds;
@@ -51,7 +54,7 @@ function setBack(m: SchedulerMachine, seconds: number): void {
   for (const wait of m.waits.values()) wait.deadline -= seconds;
   for (const wait of m.freeWaits.values()) wait.deadline -= seconds;
   for (const retirement of m.retirements.values()) {
-    retirement.lookAt -= seconds;
+    retirement.checkAt -= seconds;
     retirement.renewal.at -= seconds;
   }
 }

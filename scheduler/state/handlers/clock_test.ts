@@ -50,7 +50,7 @@ Deno.test("The idle time-out ends in time although the clock was set back", () =
   assertEquals(state.takeEvents().map(({ event }) => event), ["idle"]);
 });
 
-Deno.test("Graphs of before and after the clock was set back are not of one generation", () => {
+Deno.test("Graphs from before and after the clock was set back are in different generations", () => {
   const { state, now } = new SchedulerFixture();
   const submit = (key: string, at: number) => {
     state.handleClientMessage(ALICE, { ...updateGraph([[key]]), fifo_timeout: 1 }, at);
@@ -68,10 +68,13 @@ Deno.test("A failed transfer is forgotten in time although the clock was set bac
   const now = machine.latest;
   machine.reach.add(a, b, "no way", now);
   fixture.state.tick(now - 500);
-  assertEquals([machine.reach.isWhole(now - 200.1), machine.reach.isWhole(now - 200)], [false, true]);
+  assertEquals([machine.reach.isFullyConnected(now - 200.1), machine.reach.isFullyConnected(now - 200)], [
+    false,
+    true,
+  ]);
 });
 
-Deno.test("A graph is taken although the clock was set back by decades", () => {
+Deno.test("A graph is accepted although the clock was set back by decades", () => {
   for (let i = 0; i < 100; i++) {
     const fixture = new SchedulerFixture();
     fixture.now = 1_766_000_000 + i / 7;
@@ -81,7 +84,7 @@ Deno.test("A graph is taken although the clock was set back by decades", () => {
   }
 });
 
-Deno.test("An order to free a value is remembered as long as ever although the clock was set ahead", () => {
+Deno.test("A free order is remembered for the usual time although the clock jumped forward", () => {
   const fixture = new SchedulerFixture();
   const { state } = fixture;
   const keys = ["v" as Key];

@@ -1,5 +1,6 @@
 /**
- * Asks workers for copies of results. `receivers.ts` chooses the workers, `renewal.ts` when to ask again.
+ * Asks workers to fetch replicas of results. `receivers.ts` chooses the workers, and `renewal.ts` decides
+ * when to repeat a request.
  *
  * @module
  */
@@ -10,18 +11,18 @@ import { holders } from "../placement/reports.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
-/** Copies to ask for, with one message for each receiver. */
+/** Collects replica requests, so that each receiving worker gets one message. */
 export class CopyRequests {
   readonly #byReceiver = new Map<WorkerState, TaskState[]>();
 
-  /** Notes that a worker is to fetch a result. */
+  /** Adds a request for `receiver` to fetch the result of `ts`. */
   add(receiver: WorkerState, ts: TaskState): void {
     const tasks = this.#byReceiver.get(receiver);
     if (tasks === undefined) this.#byReceiver.set(receiver, [ts]);
     else tasks.push(ts);
   }
 
-  /** Tells the receivers. */
+  /** Sends one `acquire-replicas` message to each receiver. */
   send(m: SchedulerMachine, stimulusId: string): void {
     for (const [ws, tasks] of this.#byReceiver) {
       // Without a prototype, because a key can have any name.
@@ -31,7 +32,7 @@ export class CopyRequests {
         whoHas[ts.key] = holders(ts);
         nbytes[ts.key] = ts.nbytes;
       }
-      m.outbox.tellWorker(ws, { op: "acquire-replicas", who_has: whoHas, nbytes, stimulus_id: stimulusId });
+      m.outbox.sendToWorker(ws, { op: "acquire-replicas", who_has: whoHas, nbytes, stimulus_id: stimulusId });
     }
   }
 }

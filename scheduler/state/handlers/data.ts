@@ -1,6 +1,7 @@
 /**
- * Values that clients stored on workers (`distributed/scheduler.py`, `update_data`). They are tasks in memory
- * without a function: when the last copy is lost, the value and all tasks that depend on it are forgotten.
+ * Handles scattered values: data that clients stored on workers (`distributed/scheduler.py`, `update_data`).
+ * They are tasks in memory without a function. When the last replica is lost, the value and all tasks that
+ * depend on it are forgotten.
  *
  * @module
  */
@@ -10,7 +11,7 @@ import type { UpdateData } from "../../../protocol/messages/types/update_data.ts
 import type { Address, Key } from "../../../protocol/messages/types/common.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { wantTask } from "./graph.ts";
-import { isEmptied } from "./emptied.ts";
+import { isDrained } from "./emptied.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
 import {
   addReplica,
@@ -22,16 +23,16 @@ import {
   mayHaveFreed,
   willFree,
 } from "../placement/replicas.ts";
-import { inMemoryReport, reportTask, tellWanters } from "../placement/reports.ts";
+import { inMemoryReport, reportTask, reportToWanters } from "../placement/reports.ts";
 import type { UnwantedData } from "../model/stimulus.ts";
 import { NO_DETAILS } from "../model/task_details.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
-/** With this many remembered orders to free values, `check-data` frees no more: these stay for good. */
+/** Maximum number of free orders tracked per worker. Beyond it, `check-data` leaves stray values in place. */
 const FREEING_MAX = 100_000;
 
-/** Registers values that workers were given. The client wants them; a value without a holder is cancelled. */
+/** Registers scattered values as wanted by the client. A value that no worker holds is cancelled. */
 export function updateData(
   m: SchedulerMachine,
   cs: ClientState,
@@ -50,18 +51,18 @@ export function updateData(
       continue;
     }
     wantTask(cs, ts);
-    if (ts.state === State.MEMORY) keep(m, ts, workers, nbytes[key] ?? -1);
-    else keepNot(m, ts, workers);
+    if (ts.state === State.MEMORY) keepValue(m, ts, workers, nbytes[key] ?? -1);
+    else rejectValue(m, ts, workers);
     if (ts.state === State.RELEASED) m.recommendations.add(ts, State.WAITING);
     if (workers.length > 0 && ts.state === State.MEMORY) {
-      tellWanters(m, ts, inMemoryReport(ts));
+      reportToWanters(m, ts, inMemoryReport(ts));
     } else {
       reportTask(m, ts, cs);
     }
   }
 }
 
-/** Handles values that workers were given in vain. No client is told. */
+/** Handles values that workers received for a scatter that failed or was abandoned. No client is notified. */
 export function dropData(m: SchedulerMachine, { who_has, nbytes, frees = {} }: UnwantedData): void {
   for (const name in who_has) {
     const key = name as Key;
@@ -69,15 +70,15 @@ export function dropData(m: SchedulerMachine, { who_has, nbytes, frees = {} }: U
     if (workers.length === 0) continue;
     const known = m.tasks.get(key);
     const ts = known ?? newData(m, key);
-    if (ts.state === State.MEMORY) keep(m, ts, workers, nbytes[key] ?? -1);
-    else keepNot(m, ts, workers);
+    if (ts.state === State.MEMORY) keepValue(m, ts, workers, nbytes[key] ?? -1);
+    else rejectValue(m, ts, workers);
     if (known === undefined) m.recommendations.add(ts, State.FORGOTTEN);
   }
 }
 
 /**
- * Has a worker free those of its values that nobody has announced. A giver that is still to announce one is
- * refused then, and gives it again.
+ * Tells a worker to free those of its scattered values that no client has registered. If a client registers
+ * such a value later, it is refused and scatters the value again.
  */
 export function checkData(m: SchedulerMachine, ws: WorkerState, keys: readonly Key[]): void {
   forgetOldOrders(m, ws);
@@ -87,7 +88,7 @@ export function checkData(m: SchedulerMachine, ws: WorkerState, keys: readonly K
   }
 }
 
-/** Whether a worker has no reason to hold a value, and was not just told to free it. */
+/** Whether a worker has no reason to hold a value, and has no pending order to free it. */
 function isStray(m: SchedulerMachine, ws: WorkerState, key: Key): boolean {
   const ts = m.tasks.get(key);
   if (ts !== undefined && (!ts.isData || ts.whoHas.has(ws) || isToFetch(m, ts, ws))) return false;
@@ -95,9 +96,11 @@ function isStray(m: SchedulerMachine, ws: WorkerState, key: Key): boolean {
 }
 
 /**
- * Returns the workers that keep a value which they were given. The client gives it again if there is none.
- * Dask's workers don't say after how many orders they took it. If one is still to confirm an order to free
- * the key, the value counts as freed: tasks would wait for it without end.
+ * Returns the workers that will keep a newly scattered value. If there is none, the client scatters it again.
+ *
+ * Dask's workers don't report how many free orders they had processed when the value arrived. If such a
+ * worker has an unconfirmed order to free the key, the value counts as freed; otherwise tasks could wait for
+ * it forever.
  */
 function holdersOf(
   m: SchedulerMachine,
@@ -111,35 +114,40 @@ function holdersOf(
     if (ws === undefined) continue;
     const orders = frees[address];
     if (orders === undefined ? isFreeing(m, ws, key) : willFree(ws, key, orders)) continue;
-    if (!isEmptied(m, ws) && (orders === undefined || !mayHaveFreed(ws, orders))) found.push(ws);
-    else if (isStray(m, ws, key)) freeValue(m, key, ws); // it may still be there
+    if (!isDrained(m, ws) && (orders === undefined || !mayHaveFreed(ws, orders))) found.push(ws);
+    else if (isStray(m, ws, key)) freeValue(m, key, ws); // the worker may still have the value
   }
   return found;
 }
 
-/** Creates a task for a value, without holders. */
+/** Creates the task record of a scattered value, without holders. */
 function newData(m: SchedulerMachine, key: Key): TaskState {
   const ts = m.addTask(key, null, m.groups.ofName(key), [0, m.generation, 0], NO_DETAILS);
-  assert(ts.pool === null, "A value has a pool of workers that can run it");
+  assert(ts.pool === null, "A scattered value must not have a worker pool");
   ts.setState(State.MEMORY);
   if (m.validate) m.touched.add(ts);
   return ts;
 }
 
-function keep(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[], nbytes: number): void {
+function keepValue(
+  m: SchedulerMachine,
+  ts: TaskState,
+  workers: readonly WorkerState[],
+  nbytes: number,
+): void {
   if (nbytes >= 0) ts.setNbytes(nbytes);
-  ts.smallResult = null; // the workers may have another value now
+  ts.smallResult = null; // the new value may differ from the cached one
   for (const ws of workers) addReplica(m, ts, ws);
   m.hasReplicaNews = true;
-  assert(ts.whoHas.size > 0, "A value is kept, and nobody has it");
+  assert(ts.whoHas.size > 0, "A registered scattered value has no holder");
 }
 
 /**
- * Handles a value whose key belongs to a task with a function: the value is dropped. Dask would take it as
- * the task's result.
+ * Drops a scattered value whose key belongs to an unfinished task with a function. Dask would take the value
+ * as the task's result.
  */
-function keepNot(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[]): void {
-  assert(ts.whoHas.size === 0, "A task is not done, and a worker has its result");
+function rejectValue(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[]): void {
+  assert(ts.whoHas.size === 0, "An unfinished task has a holder");
   for (const ws of workers) {
     if (ts.processingOn !== ws) dropReplicas(m, ws, [ts.key]);
   }

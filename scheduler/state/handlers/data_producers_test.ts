@@ -28,7 +28,7 @@ Deno.test("isRootish holds for data producers, however few their siblings are", 
   assertEquals(placesOfReads(READS, 48), ["queued", A, B]);
 });
 
-Deno.test("isRootish leaves data producers with a large input, and to the usual rules without queuing", () => {
+Deno.test("isRootish applies the usual rules to data producers with a large input, or if queuing is off", () => {
   assertEquals(placesOfReads(READS, 1e6), [A, A, A]);
   assertEquals(placesOfReads(READS, 48, Infinity), [A, A, A]);
 });

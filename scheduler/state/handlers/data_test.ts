@@ -18,7 +18,7 @@ function started(): SchedulerFixture {
   return s;
 }
 
-Deno.test("updateData takes a value for a task in memory, and tells those who want it", () => {
+Deno.test("updateData registers a value as a task in memory, and notifies the clients that want it", () => {
   const s = started();
   assertEquals(s.client(ALICE, given("x", [A])), ["alice key-in-memory x"]);
   assertEquals([s.stateOf("x"), s.state.workers.get(A)?.nbytes], ["memory", 100]);
@@ -41,7 +41,7 @@ Deno.test("updateData: tasks run on a value, which is freed when nobody needs it
   ]);
 });
 
-Deno.test("updateData: a value that is lost is cancelled, with all that waits for it", () => {
+Deno.test("updateData: a lost value is cancelled, with all tasks that wait for it", () => {
   const s = started();
   s.client(ALICE, given("x", [A]));
   s.client(ALICE, updateGraph([["y", ["x"]], ["z", ["y"]]]));
@@ -56,7 +56,7 @@ Deno.test("updateData: a value that is lost is cancelled, with all that waits fo
   ]);
 });
 
-Deno.test("updateData: a result survives the loss of the value it was made of, until it is lost itself", () => {
+Deno.test("updateData: a result survives the loss of its input value, until it is lost itself", () => {
   const s = started();
   s.client(ALICE, given("x", [A]));
   s.client(ALICE, updateGraph([["y", ["x"]]]));
@@ -70,7 +70,7 @@ Deno.test("updateData: a result survives the loss of the value it was made of, u
   ]);
 });
 
-Deno.test("updateData of workers that have left cancels the key, or leaves it to those that stay", () => {
+Deno.test("updateData ignores holders that have left, and cancels the key if none remains", () => {
   const s = started();
   const gone = "tls://10.0.0.9:9" as Address;
   assertEquals(s.client(ALICE, given("x", [gone])), [
@@ -80,7 +80,7 @@ Deno.test("updateData of workers that have left cancels the key, or leaves it to
   assertEquals(s.client(BOB, given("x", [gone], BOB)), ["bob key-in-memory x"]);
 });
 
-Deno.test("updateData believes a worker that does not tell how many orders to free it had, if none is unconfirmed", () => {
+Deno.test("updateData trusts a worker that reports no count of free orders, if none is unconfirmed", () => {
   const s = started();
   s.client(ALICE, given("x", [A]));
   s.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
@@ -91,7 +91,7 @@ Deno.test("updateData believes a worker that does not tell how many orders to fr
   assertEquals(s.client(ALICE, given("x", [A])), ["alice key-in-memory x"]);
 });
 
-Deno.test("updateData does not replace a task that makes its result itself", () => {
+Deno.test("updateData does not replace a task that computes its own result", () => {
   const s = started();
   s.client(ALICE, updateGraph([["x"]]));
   const on = s.state.tasks.get("x" as Key)?.processingOn?.address;
@@ -101,7 +101,7 @@ Deno.test("updateData does not replace a task that makes its result itself", () 
   assertEquals(s.finish("x").filter((line) => line.startsWith("bob")), ["bob key-in-memory x"]);
 });
 
-Deno.test("updateData: a value that was given before an order to free it is cancelled, and given again", () => {
+Deno.test("updateData: a value that arrived before a free order is cancelled, and scattered again", () => {
   const s = started();
   const give = (frees: number) =>
     s.client(ALICE, { ...given("x", [A]), frees: { [A]: frees } } as ClientStreamMessage);
@@ -113,7 +113,7 @@ Deno.test("updateData: a value that was given before an order to free it is canc
   assertEquals(give(1), ["alice key-in-memory x"]);
 });
 
-Deno.test("updateData counts a value of unknown size for a kilobyte, and a worker's orders to free one by one", () => {
+Deno.test("updateData assumes a kilobyte for a value of unknown size, and counts free orders per key", () => {
   const s = started();
   const give = (frees: number) => {
     const message = { ...given("x", [A]), nbytes: {}, frees: { [A]: frees } };
@@ -131,7 +131,7 @@ Deno.test("updateData counts a value of unknown size for a kilobyte, and a worke
   assertEquals(s.stateOf("x"), "memory");
 });
 
-Deno.test("updateData has a released task computed, and refuses a value in its place", () => {
+Deno.test("updateData computes a released task, and refuses a value in its place", () => {
   const s = started();
   s.client(ALICE, updateGraph([["x"], ["y", ["x"]]], { workers: [A] }));
   s.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
@@ -143,7 +143,7 @@ Deno.test("updateData has a released task computed, and refuses a value in its p
   ]);
 });
 
-Deno.test("updateData: a worker's word that it freed a value does not count for the one that it was given since", () => {
+Deno.test("updateData: a worker's report of freeing a value does not apply to one scattered to it since", () => {
   const s = started();
   s.client(ALICE, given("x", [A]));
   s.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
@@ -162,7 +162,7 @@ Deno.test("updateData: a worker's word that it freed a value does not count for 
   assertEquals([waiting, unconfirmed()?.length], [1, 1], "it is still to be confirmed");
 });
 
-Deno.test("updateData refuses a value that is freed because its worker still looked for an earlier one", () => {
+Deno.test("updateData refuses a value that is freed because its worker was still fetching an earlier one", () => {
   const s = started();
   const give = (frees: number) =>
     s.client(ALICE, { ...given("x", [A]), frees: { [A]: frees } } as ClientStreamMessage);
@@ -173,7 +173,7 @@ Deno.test("updateData refuses a value that is freed because its worker still loo
   assertEquals(give(1), ["alice key-in-memory x"]);
 });
 
-Deno.test("A worker's word that it fetched a value does not count while it is to free that", () => {
+Deno.test("A worker's report of fetching a value is ignored while a free order for it is pending", () => {
   const s = started();
   const holders = () => s.state.whoHas(keys("x")).get("x" as Key);
   const fetched = (id: string) => s.worker(B, { op: "add-keys", keys: keys("x"), stimulus_id: id });
@@ -195,7 +195,7 @@ Deno.test("A worker's word that it fetched a value does not count while it is to
   assertEquals(holders(), [A, B], "an order that found nothing to free is not waited for");
 });
 
-Deno.test("A worker whose copy is doubted is asked for its count of orders, so that its next copy counts", () => {
+Deno.test("A worker with a doubtful replica is asked for its count of free orders, so that its next one counts", () => {
   const s = started();
   s.client(ALICE, given("x", [B]));
   s.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
@@ -210,7 +210,7 @@ Deno.test("A worker whose copy is doubted is asked for its count of orders, so t
   assertEquals(s.state.whoHas(keys("x")).get("x" as Key), [A, B]);
 });
 
-Deno.test("A computed result is gone from a worker that confirms an order of the time when its key was unknown", () => {
+Deno.test("A worker loses a computed result when it confirms a free order from when the key was unknown", () => {
   const s = started();
   s.worker(B, { op: "request-refresh-who-has", keys: keys("x"), stimulus_id: "r" });
   const [order = ""] = s.state.workers.get(B)?.freeing.get("x" as Key)?.unconfirmed ?? [];
@@ -222,7 +222,7 @@ Deno.test("A computed result is gone from a worker that confirms an order of the
   assertEquals(s.state.whoHas(keys("x")).get("x" as Key), [A]);
 });
 
-Deno.test("checkData has a worker free the values that nobody announced, and believes it nothing", () => {
+Deno.test("checkData has a worker free unregistered values, and registers none of them", () => {
   const s = started();
   s.client(ALICE, given("own", [A]));
   s.client(ALICE, given("other", [B]));
@@ -234,7 +234,7 @@ Deno.test("checkData has a worker free the values that nobody announced, and bel
   assertEquals([...s.state.whoHas(keys("own", "other")).values()], [[A], [B]]);
 });
 
-Deno.test("updateData refuses a value that was freed for lack of its announcement, however late that comes", () => {
+Deno.test("updateData refuses a value that was freed as unregistered, however late it is registered", () => {
   const s = started();
   const give = (frees: number) =>
     s.client(ALICE, { ...given("x", [A]), frees: { [A]: frees } } as ClientStreamMessage);
@@ -249,7 +249,7 @@ Deno.test("updateData refuses a value that was freed for lack of its announcemen
   assertEquals(give(2), ["alice key-in-memory x"]);
 });
 
-Deno.test("updateData: results are linked to a value that is given again, without a walk over what follows", () => {
+Deno.test("updateData relinks results to a value that is scattered again, without walking their dependents", () => {
   const s = started();
   const chain = updateGraph([["y", ["x"]], ["z", ["x", "y"]]]);
   s.client(ALICE, given("x", [A]));
@@ -284,7 +284,7 @@ function heldByPython(): SchedulerFixture {
   return s;
 }
 
-Deno.test("An order that a worker of Python has carried out is not waited for, though it found nothing to free", () => {
+Deno.test("A free order that a Python worker has processed is not awaited, though it found nothing to free", () => {
   const s = heldByPython();
   const release = { op: "client-releases-keys", keys: keys("x") } as const;
   const { toWorker } = s.state.handle([{ op: "client-messages", client: ALICE, messages: [release] }], s.now);
@@ -296,7 +296,7 @@ Deno.test("An order that a worker of Python has carried out is not waited for, t
   assertEquals(s.client(ALICE, given("x", [A])), ["alice key-in-memory x"]);
 });
 
-Deno.test("A worker of Python does not count as a holder of a value until it has dropped its earlier copy", () => {
+Deno.test("A Python worker does not count as a holder of a value until it has dropped its earlier replica", () => {
   const s = heldByPython();
   const holders = () => s.state.whoHas(keys("x")).get("x" as Key);
   const [order] = s.worker(B, { op: "add-keys", keys: keys("x"), stimulus_id: "late" });
@@ -308,7 +308,7 @@ Deno.test("A worker of Python does not count as a holder of a value until it has
   assertEquals(holders(), [A, B]);
 });
 
-Deno.test("A worker of Python that fetched a value before an order to free it is not believed, nor told again", () => {
+Deno.test("A Python worker's report of a fetch before a free order is ignored, and the order is not repeated", () => {
   for (const tasks of [[], ["y"]]) {
     const s = heldByPython();
     const holders = () => s.state.whoHas(keys("x")).get("x" as Key);
@@ -327,14 +327,14 @@ Deno.test("A worker of Python that fetched a value before an order to free it is
   }
 });
 
-Deno.test("A worker of Python is waited for that was told to free a key which it looked for in vain", () => {
+Deno.test("A free order is awaited from a Python worker that failed to find the key", () => {
   const s = heldByPython();
   s.worker(B, { op: "request-refresh-who-has", keys: keys("y"), stimulus_id: "r" });
   s.client(ALICE, given("y", [B]));
   assertEquals(s.stateOf("y"), "unknown");
 });
 
-Deno.test("A worker of Python that is given a value while it fetches it is not told to drop it", () => {
+Deno.test("A Python worker that receives a value while it fetches it is not told to drop it", () => {
   for (const key of ["x", "unknown"]) {
     for (const id of ["update-data-1.5", "gather-1.5"]) {
       const s = heldByPython();

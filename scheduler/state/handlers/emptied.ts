@@ -1,5 +1,6 @@
 /**
- * Workers that were emptied (`retire.ts`), and are still registered. Nobody moves what they get from then on.
+ * Handles workers that were drained (`retire.ts`) but are still registered. Results that they get from then
+ * on are not moved to other workers.
  *
  * @module
  */
@@ -10,27 +11,26 @@ import type { WorkerState } from "../model/worker_state.ts";
 import { poolOf } from "../model/task_traits.ts";
 import { isPossibleWorker, possibleWorkers } from "../placement/constraints.ts";
 
-/** Inputs, direct or not, that are searched for a scattered value. A task with more is taken to have one. */
+/** Maximum number of transitive inputs searched for a scattered value. Beyond it, one is assumed to exist. */
 const SEARCHED_MAX = 1000;
 
-/** Whether a worker is to leave, and is not being emptied any more. */
-export function isEmptied(m: SchedulerMachine, ws: WorkerState): boolean { // hot: per task
+/** Whether a worker is about to leave, and its draining has finished. */
+export function isDrained(m: SchedulerMachine, ws: WorkerState): boolean { // hot: per task
   return ws.status === "closing_gracefully" && !m.retirements.has(ws);
 }
 
 /**
- * Whether the result of a task must not be taken from an emptied worker. It would be lost with that worker,
- * and the scattered values that it was made of would have been released by then. An actor would lose
- * its state.
+ * Whether a task that finished on a drained worker must run again elsewhere. Its result would be lost with
+ * the worker, after the scattered values needed to recompute it were released. An actor would lose its state.
  */
 export function mustRunElsewhere(m: SchedulerMachine, ts: TaskState): boolean {
-  return (ts.isActor || restsOnData(ts)) && hasOtherWorker(m, ts);
+  return (ts.isActor || dependsOnScatteredValue(ts)) && hasOtherWorker(m, ts);
 }
 
 /** Whether a task depends on a scattered value, directly or not. */
-function restsOnData(ts: TaskState): boolean {
+function dependsOnScatteredValue(ts: TaskState): boolean {
   const found = new Set([ts]);
-  for (const task of found) { // also walks what is added
+  for (const task of found) { // also visits tasks added during the loop
     if (task.isData || found.size > SEARCHED_MAX) return true;
     for (const input of task.dependencies) found.add(input);
   }
@@ -38,8 +38,8 @@ function restsOnData(ts: TaskState): boolean {
 }
 
 /**
- * Whether a worker that stays may run a task. A paused one counts, as it may have paused because of the
- * copies that it took.
+ * Whether a worker that is not retiring may run a task. A paused worker counts, because the replicas that it
+ * took over may have caused the pause.
  */
 function hasOtherWorker(m: SchedulerMachine, ts: TaskState): boolean {
   const { running, workers } = poolOf(ts);

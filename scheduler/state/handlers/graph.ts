@@ -1,8 +1,8 @@
 /**
  * Registers a client's graph (`distributed/scheduler.py`, `update_graph`).
  *
- * A message contains all tasks that the program submitted in one turn. So if a task can't run, only this task
- * and those that depend on it are refused. Dask refuses the whole message.
+ * A message contains all tasks that the client submitted in one event-loop turn. So if a task can't run, only
+ * that task and its dependents are refused. Dask refuses the whole message.
  *
  * @module
  */
@@ -21,7 +21,7 @@ import { EMPTY, type Key } from "../../../protocol/messages/types/common.ts";
 import type { RunSpec } from "../../../protocol/messages/types/run_spec.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { ClientState } from "../model/client_state.ts";
-import { tellIgnoredOptions, tellRedefined } from "./known_tasks.ts";
+import { warnOfIgnoredOptions, warnOfRedefinition } from "./known_tasks.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
 import { GraphRow, orderRows } from "./order.ts";
 import { joinSpans } from "../model/spans.ts";
@@ -49,9 +49,9 @@ export function updateGraph(m: SchedulerMachine, cs: ClientState, message: Updat
   startTasks(m, cs, tasks);
 }
 
-/** Notes that a client wants a task. */
+/** Records that a client wants the result of a task. */
 export function wantTask(cs: ClientState, ts: TaskState): void {
-  assert(!cs.hasLeft, "A client wants something after it has left");
+  assert(!cs.hasLeft, "A removed client wants a task");
   ts.addWanter(cs);
   cs.wantsWhat.add(ts);
 }
@@ -59,38 +59,38 @@ export function wantTask(cs: ClientState, ts: TaskState): void {
 /** Creates the tasks of a graph, in the state `released`. No client wants them yet. */
 export function addTasks(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): GraphTasks {
   m.extensions.graphArrived(m, cs, message);
-  const tasks = takesResults(message) ? addLinked(m, cs, message) : addAlone(m, cs, message);
+  const tasks = takesResults(message) ? addLinked(m, cs, message) : addIndependent(m, cs, message);
   if (tasks.known.length > 0) {
     beginGeneration(m, message.fifo_timeout);
-    tellIgnoredOptions(m, cs, message, tasks.known);
+    warnOfIgnoredOptions(m, cs, message, tasks.known);
   }
-  for (const ts of tasks.known) if (ts.hasLostDependencies) linkAgain(m, ts);
+  for (const ts of tasks.known) if (ts.hasLostDependencies) relinkInputs(m, ts);
   return tasks;
 }
 
 /**
- * Creates the tasks of a graph in which none takes a result, as of one function for many values. There is
- * nothing to link, and the order is that of the message.
+ * Creates the tasks of a graph without dependencies, such as those of a `map`. They need no linking, and keep
+ * the order of the message.
  */
-function addAlone(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): GraphTasks {
+function addIndependent(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): GraphTasks {
   const [created, known]: [TaskState[], TaskState[]] = [[], []];
   const { sequence } = m;
-  let maker: TaskMaker | undefined; // a graph of which nothing is taken begins no generation
+  let factory: TaskFactory | undefined; // lazy: a graph without new tasks starts no generation
   for (const group of message.groups) {
     const refusal = m.extensions.refusal(group.function);
     for (const row of group.tasks) { // hot: per task
       const ts = m.tasks.get(row[0]);
       if (ts === undefined && refusal === "") {
-        maker ??= new TaskMaker(m, cs, message);
-        created.push(maker.make(group, row, created.length));
+        factory ??= new TaskFactory(m, cs, message);
+        created.push(factory.make(group, row, created.length));
       } else if (ts === undefined) m.outbox.cancelKey(cs, row[0], refusal);
-      else if (ts.sequence < sequence) known.push(ts); // else it is twice in this message
+      else if (ts.sequence < sequence) known.push(ts); // otherwise a duplicate within this message
     }
   }
-  maker?.end(created);
+  factory?.end(created);
   const first = created[0];
   if (first !== undefined && message.more === true && message.groups.length === 1) first.group.isLarge = true;
-  tellRedefined(m, cs, message, known);
+  warnOfRedefinition(m, cs, message, known);
   return { created, known };
 }
 
@@ -105,7 +105,7 @@ function addLinked(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): 
     for (const row of ordered) row.order = order++;
   }
   const accepted = ordered.filter((row) => accept(m, cs, row));
-  tellRedefined(m, cs, message, known);
+  warnOfRedefinition(m, cs, message, known);
   return { created: accepted.length > 0 ? createTasks(m, cs, accepted, message) : [], known };
 }
 
@@ -167,19 +167,19 @@ export function beginGeneration(m: SchedulerMachine, timeout: number): number {
   return m.generation;
 }
 
-/** Makes the tasks of one graph. */
-class TaskMaker {
+/** Creates the task records of one graph. */
+class TaskFactory {
   readonly #m: SchedulerMachine;
   readonly #place: Place;
   readonly #details: TaskDetails;
   readonly #variants: readonly TaskDetails[] | undefined;
-  /** Number of places that the tasks take up; refused ones can leave gaps between them. */
+  /** Number of positions that the tasks occupy in the order; refused tasks can leave gaps. */
   #count = 0;
 
   constructor(m: SchedulerMachine, cs: ClientState, message: UpdateGraph) {
     const { annotations, variants, fifo_timeout: timeout } = message;
     const { priority } = annotations;
-    // No negative zero, which takes more memory.
+    // Avoid negative zero, which V8 stores as a heap number.
     const urgency = priority === undefined ? m.turns.urgencyOf(cs) : priority === 0 ? 0 : -priority;
     const generation = beginGeneration(m, timeout);
     this.#m = m;
@@ -188,12 +188,12 @@ class TaskMaker {
     this.#variants = variants?.map((variant) => detailsOf(cs, variant));
   }
 
-  /** Makes the task with the number `order` in the graph. */
+  /** Creates the task at position `order` in the graph. */
   make(rows: TaskGroupRows, [key, args, references]: TaskRow, order: number): TaskState { // hot: per task
     const { function: hash, variant } = rows;
     const details = variant === undefined ? this.#details : this.#variants?.[variant];
-    assert(details !== undefined, "A task names options that its graph lacks");
-    assert(order >= 0, "A task is made that has no place in the order");
+    assert(details !== undefined, "A task refers to an options variant that its graph lacks");
+    assert(order >= 0, "A new task has no position in the order");
     if (order >= this.#count) this.#count = order + 1;
     const { groups } = this.#m;
     const isPython = args instanceof Pickled;
@@ -202,7 +202,7 @@ class TaskMaker {
     return this.#m.addTask(key, spec, group, this.#place.priority(order), details);
   }
 
-  /** These are all. */
+  /** Finishes the graph: reserves its positions in the order, and adds its tasks to their spans. */
   end(created: readonly TaskState[]): void {
     this.#place.occupy(this.#count);
     const mayHaveSpans = this.#variants !== undefined || this.#details.annotations["span"] !== undefined;
@@ -216,41 +216,40 @@ function createTasks(
   rows: readonly GraphRow[],
   message: UpdateGraph,
 ): TaskState[] {
-  const maker = new TaskMaker(m, cs, message);
+  const factory = new TaskFactory(m, cs, message);
   const created: TaskState[] = [];
   for (const row of rows) {
-    assert(row.refusal === "", "A task is made that was refused");
-    created.push(row.task = maker.make(row.group, row.row, row.order));
+    assert(row.refusal === "", "A refused task is being created");
+    created.push(row.task = factory.make(row.group, row.row, row.order));
   }
-  maker.end(created);
+  factory.end(created);
   for (const { task, dependencies, row: [, , references] } of rows) {
     const isWithin = dependencies.length === references.length;
     for (let i = 0; i < references.length; i++) {
       const reference = references[i] as unknown as [Key];
       const key = reference[0];
       const dts = isWithin ? dependencies[i]?.task : m.tasks.get(key);
-      assert(dts, "A task is made without one of its inputs");
+      assert(dts, "An input of a new task does not exist");
       task?.addDependency(dts);
-      reference[0] = dts.key; // the same text, which then is in memory once
+      reference[0] = dts.key; // share one string for the key, to save memory
     }
   }
   return created;
 }
 
 /**
- * Links a finished task to its inputs. They were forgotten meanwhile, because a scattered value is kept only
- * as long as somebody needs it. If all are known again, the task can be computed again, and cancelled with
- * them.
+ * Relinks a finished task to inputs that were forgotten and are now known again. (A scattered value is kept
+ * only while it is needed.) Once relinked, the task can be recomputed, and is cancelled with its inputs.
  */
-function linkAgain(m: SchedulerMachine, ts: TaskState): void {
-  assert(ts.lost !== null, "A task is linked again to inputs that it still has");
+function relinkInputs(m: SchedulerMachine, ts: TaskState): void {
+  assert(ts.lost !== null, "Cannot relink a task that has lost no inputs");
   if (ts.group.function === null) return;
   const inputs: TaskState[] = [];
   let dependents: ReadonlySet<TaskState> | undefined;
   for (const [key] of ts.references) {
     const dts = m.tasks.get(key);
     if (dts === undefined || dts === ts) return;
-    // Only a new input with inputs of its own can close a cycle. Looking for one takes long in a chain.
+    // Only a new input that has inputs itself can close a cycle. The search for one is slow in a long chain.
     const mayFollow = dts.dependencies.size > 0 && !ts.dependencies.has(dts);
     if (mayFollow && (dependents ??= withDependents([ts])).has(dts)) return;
     inputs.push(dts);
@@ -278,7 +277,7 @@ function isEmpty(record: object): boolean {
   return true;
 }
 
-/** Returns the details that all tasks of a graph begin with. */
+/** Returns the initial details that all tasks of a graph share. */
 function detailsOf(cs: ClientState, annotations: GraphAnnotations): TaskDetails { // hot: per batch
   if (isEmpty(annotations)) return cs.plainDetails;
   const details = new TaskDetails(cs.id, annotationsToSend(annotations));
@@ -292,11 +291,11 @@ function detailsOf(cs: ClientState, annotations: GraphAnnotations): TaskDetails 
   return details;
 }
 
-/** Starts the wanted tasks, and reports tasks that have already ended. */
+/** Starts the wanted tasks, and reports those that have already finished or failed. */
 export function startTasks(m: SchedulerMachine, cs: ClientState, { created, known }: GraphTasks): void {
   const wanted: TaskState[] = [];
   for (const ts of created) {
-    assert(ts.state === State.RELEASED, "A new task began before its graph was complete");
+    assert(ts.state === State.RELEASED, "A new task started before its graph was complete");
     if (ts.whoWants.size > 0) wanted.push(ts);
   }
   for (const ts of known) if (ts.state === State.RELEASED && ts.whoWants.size > 0) wanted.push(ts);

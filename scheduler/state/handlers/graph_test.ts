@@ -13,7 +13,7 @@ import {
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 import { comparePriority } from "../model/task_state.ts";
 
-Deno.test("SchedulerState refuses tasks whose function nobody sent, and what depends on them", () => {
+Deno.test("SchedulerState refuses tasks whose function was never sent, and their dependents", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   const graph = updateGraph([["x", [], "f"], ["y", ["x"], "g"], ["z", [], "g"]], {}, { g: new Uint8Array() });
@@ -34,7 +34,7 @@ Deno.test("SchedulerState refuses only those tasks of a graph that depend on som
   assertEquals([...fixture.state.tasks.keys()], keys("z"));
 });
 
-Deno.test("SchedulerState keeps what a program notes about its tasks, and tells workers and readers", () => {
+Deno.test("SchedulerState keeps the annotations of tasks, and passes them to workers and queries", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   const own = { team: "risk", cost: [1, 2] };
@@ -60,7 +60,7 @@ Deno.test("SchedulerState refuses tasks that depend on themselves", () => {
   assertEquals([...fixture.state.tasks.keys()], keys("z"));
 });
 
-Deno.test("SchedulerState lets the first definition of a key stand", () => {
+Deno.test("SchedulerState keeps the first definition of a key", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"], ["x", ["x"]]]));
@@ -74,7 +74,7 @@ Deno.test("SchedulerState lets the first definition of a key stand", () => {
   assertEquals(fixture.finish("x"), ["alice key-in-memory x", "bob key-in-memory x"]);
 });
 
-Deno.test("SchedulerState tells a client whose task has a key that another client gave another function", () => {
+Deno.test("SchedulerState warns a client whose key another client defined with a different function", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"], ["y"], ["z"]]));
@@ -83,7 +83,7 @@ Deno.test("SchedulerState tells a client whose task has a key that another clien
   const [told, ...more] = submit(BOB, "x", [], "another");
   assertMatch(
     told ?? "",
-    /^bob event Task "x" is known with another function or other arguments, which count/,
+    /^bob event Task "x" already exists with a different function or arguments/,
   );
   assertEquals(more, []);
   assertEquals(submit(BOB, "y", [], "another"), [], "told of this function");
@@ -96,12 +96,12 @@ Deno.test("SchedulerState tells a client whose task has a key that another clien
   });
   assertMatch(
     line ?? "",
-    /^bob event Task "z" is known with another function or other arguments, which count/,
+    /^bob event Task "z" already exists with a different function or arguments/,
   );
   assertEquals(submit(ALICE, "x", [], "another"), [], "its client knows that");
 });
 
-Deno.test("SchedulerState tells a client once whose restrictions have no effect, as another one came first", () => {
+Deno.test("SchedulerState warns a client once if its restrictions are ignored because the task exists", () => {
   const told = (first: GraphAnnotations, second: GraphAnnotations, client = BOB) => {
     const fixture = new SchedulerFixture();
     fixture.addWorker(A);
@@ -119,7 +119,10 @@ Deno.test("SchedulerState tells a client once whose restrictions have no effect,
   ];
   for (const [first, second] of different) {
     const [line = "", ...more] = told(first, second);
-    assertMatch(line, /^bob event Task "x" is known with other workers or resources, .* pure: false/);
+    assertMatch(
+      line,
+      /^bob event Task "x" already exists with different workers or resources, .* pure: false/,
+    );
     assertEquals(more, []);
     assertEquals(told(first, second, ALICE), [], "its client knows that");
   }
@@ -129,13 +132,13 @@ Deno.test("SchedulerState tells a client once whose restrictions have no effect,
   for (const first of [{}, { permissions: { read: true as const } }]) {
     assertMatch(
       told(first, { permissions: {} }).join(),
-      /^bob event Task "x" is known with other permissions/,
+      /^bob event Task "x" already exists with different permissions/,
     );
   }
   assertEquals(told({ permissions: {} }, { permissions: {} }), []);
 });
 
-Deno.test("SchedulerState tells a client whose retries have no effect on a task that has not ended", () => {
+Deno.test("SchedulerState warns a client whose retries have no effect on an unfinished task", () => {
   const told = (first: GraphAnnotations, second: GraphAnnotations, isFinished = false) => {
     const fixture = new SchedulerFixture();
     fixture.addWorker(A);
@@ -144,14 +147,17 @@ Deno.test("SchedulerState tells a client whose retries have no effect on a task 
     return fixture.client(BOB, updateGraph([["x"]], second)).filter((line) => line.includes(" event "));
   };
   for (const first of [{}, { retries: 1 }]) {
-    assertMatch(told(first, { retries: 5 }).join(), /^bob event Task "x" is known with other retries, /);
+    assertMatch(
+      told(first, { retries: 5 }).join(),
+      /^bob event Task "x" already exists with different retries, /,
+    );
   }
   assertEquals(told({ retries: 5 }, { retries: 5 }), []);
   assertEquals(told({ retries: 5 }, {}), []);
   assertEquals(told({}, { retries: 5 }, true), []);
 });
 
-Deno.test("SchedulerState does not tell of restrictions to a client that has none, if the result is there", () => {
+Deno.test("SchedulerState does not warn a client without restrictions if the result is in memory", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"]], { workers: [A] }));
@@ -171,7 +177,7 @@ Deno.test("SchedulerState runs tasks as submitted, and uses results before it co
   assertEquals(order.map((ts) => ts.key), keys("f1", "g1", "f2", "g2", "sum", "f3"));
 });
 
-Deno.test("SchedulerState gives tasks a place in the order whatever order the message has", () => {
+Deno.test("SchedulerState orders tasks after their inputs, whatever their order in the message", () => {
   const fixture = new SchedulerFixture();
   fixture.client(ALICE, updateGraph([["sum", ["g", "f2"]], ["g", ["f1"]], ["f1"], ["f2"], ["f3"]]));
   const order = [...fixture.state.tasks.values()].toSorted(comparePriority);

@@ -1,17 +1,17 @@
 /**
- * Ends a scheduler that has no work (`distributed/scheduler.py`, `check_idle`).
+ * Detects that the scheduler has had no work for the idle timeout (`distributed/scheduler.py`, `check_idle`).
  *
  * @module
  */
 
 import type { SchedulerMachine } from "../model/machine.ts";
 
-/** Time at which the scheduler will have been idle for too long; `Infinity` if never. */
+/** Time at which the idle timeout expires; `Infinity` if it is not running. */
 export function idleDeadline(m: SchedulerMachine): number {
   return m.idleSince === null ? Infinity : m.idleSince + m.idleTimeout;
 }
 
-/** Notes since when no task waits or runs. After the idle time-out it emits one event. */
+/** Tracks since when no task is waiting or running, and emits one `idle` event when the timeout expires. */
 export function checkIdle(m: SchedulerMachine, now: number): void {
   if (m.idleTimeout === Infinity) return;
   if (!m.isIdle) {
@@ -20,6 +20,6 @@ export function checkIdle(m: SchedulerMachine, now: number): void {
   }
   m.idleSince ??= now;
   if (now < idleDeadline(m)) return;
-  m.tell({ event: "idle", seconds: m.idleTimeout });
-  m.idleSince = Infinity; // reported; starts again with new work
+  m.emit({ event: "idle", seconds: m.idleTimeout });
+  m.idleSince = Infinity; // reported once; new work resets it
 }

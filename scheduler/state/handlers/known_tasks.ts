@@ -1,7 +1,7 @@
 /**
- * Tells a client that its function, arguments or options have no effect, because their task is known with
- * others. A client compares the tasks of which it holds Futures itself (`client/submit/known_tasks.ts`); only
- * the scheduler knows the rest. Dask says nothing of options.
+ * Warns a client that the function, arguments or options that it submitted are ignored, because the key
+ * already exists with different ones. A client itself checks the tasks for which it holds Futures
+ * (`client/submit/known_tasks.ts`); only the scheduler knows the rest. Dask does not warn about options.
  *
  * @module
  */
@@ -13,17 +13,20 @@ import type { ClientState } from "../model/client_state.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 
-/** Maximum number of functions of which a client is told: for definitions, and again for options. */
+/**
+ * Maximum number of functions per client that get a warning, counted separately for definitions and options.
+ */
 const WARNINGS_MAX = 100;
 
-const REDEFINED = "is known with another function or other arguments, which count as long as somebody " +
-  "needs that task: use another key";
+const REDEFINED =
+  "already exists with a different function or arguments, which stay in effect while that task is " +
+  "needed: use another key";
 
 type Workers = readonly string[] | null | undefined;
 type Resources = Readonly<Record<string, number>> | null | undefined;
 
-/** Tells of tasks that are known with another function or other arguments, once per client and function. */
-export function tellRedefined(
+/** Warns of keys that exist with a different function or arguments, once per client and function. */
+export function warnOfRedefinition(
   m: SchedulerMachine,
   cs: ClientState,
   { groups }: UpdateGraph,
@@ -35,18 +38,18 @@ export function tellRedefined(
       const [key] = row;
       const ts = m.tasks.get(key);
       if (ts === undefined || ts.isDefinedAs(hash, row)) continue;
-      if (cs.redefined.size === WARNINGS_MAX) return;
-      if (cs.redefined.has(hash)) break;
-      cs.redefined.add(hash);
-      m.tell({ event: "task-redefined", client: cs.id, key });
-      if (!cs.wantsWhat.has(ts)) warn(m, cs, key, REDEFINED); // else it knows that itself
+      if (cs.warnedOfDefinition.size === WARNINGS_MAX) return;
+      if (cs.warnedOfDefinition.has(hash)) break;
+      cs.warnedOfDefinition.add(hash);
+      m.emit({ event: "task-redefined", client: cs.id, key });
+      if (!cs.wantsWhat.has(ts)) warn(m, cs, key, REDEFINED); // otherwise the client warns by itself
       return;
     }
   }
 }
 
-/** Compares the known tasks of a graph with its options. Tells once per client and function. */
-export function tellIgnoredOptions(
+/** Warns if existing tasks differ from the options that a graph asks for, once per client and function. */
+export function warnOfIgnoredOptions(
   m: SchedulerMachine,
   cs: ClientState,
   { groups, annotations, variants }: UpdateGraph,
@@ -69,55 +72,59 @@ function compareOptions(
   asked: GraphAnnotations,
   known: readonly TaskState[],
 ): void {
-  const place = new AskedPlace(asked);
+  const place = new RequestedConstraints(asked);
   for (const ts of known) { // hot: per task that is submitted again
-    if (cs.overruled.size === WARNINGS_MAX) return;
-    if (cs.wantsWhat.has(ts) || cs.overruled.has(ts.group.function)) continue;
-    const text = ignored(ts, asked, place);
+    if (cs.warnedOfOptions.size === WARNINGS_MAX) return;
+    if (cs.wantsWhat.has(ts) || cs.warnedOfOptions.has(ts.group.function)) continue;
+    const text = ignoredOptionWarning(ts, asked, place);
     if (text === undefined) continue;
-    cs.overruled.add(ts.group.function);
+    cs.warnedOfOptions.add(ts.group.function);
     warn(m, cs, ts.key, text);
   }
 }
 
 function warn(m: SchedulerMachine, cs: ClientState, key: Key, text: string): void {
-  m.outbox.tellClient(cs, { op: "event", topic: "warn", event: [m.now, `Task "${keyText(key)}" ${text}`] });
+  m.outbox.sendToClient(cs, { op: "event", topic: "warn", event: [m.now, `Task "${keyText(key)}" ${text}`] });
 }
 
-function ignored(ts: TaskState, asked: GraphAnnotations, place: AskedPlace): string | undefined {
+function ignoredOptionWarning(
+  ts: TaskState,
+  asked: GraphAnnotations,
+  place: RequestedConstraints,
+): string | undefined {
   const { retries = 0, permissions } = asked;
   if (
     permissions !== undefined && JSON.stringify(permissions) !== JSON.stringify(ts.annotations["permissions"])
   ) {
-    return "is known with other permissions, which count as long as somebody needs that task, also for the " +
-      "calls of an actor: use another key";
+    return "already exists with different permissions, which stay in effect while that task is needed, " +
+      "also for the calls of an actor: use another key";
   }
   const hasOtherRetries = retries > 0 && retries !== ts.annotations["retries"] && ts.state !== State.MEMORY;
   if (hasOtherRetries && ts.state === State.ERRED) {
-    return "has failed before, and other retries don't change that: run it again by retry(), or use " +
+    return "has already failed, and a new retries option does not rerun it: call retry(), or use " +
       "client.with({ pure: false }) for a task of its own";
   }
   const fits = place.fits(ts);
   if (fits && !hasOtherRetries) return undefined;
-  return `is known with other ${fits ? "retries" : "workers or resources"}, which count as long as ` +
-    "somebody needs that task: use another key, or client.with({ pure: false }), for a task of its own";
+  return `already exists with different ${fits ? "retries" : "workers or resources"}, which stay in effect ` +
+    "while that task is needed: use another key, or client.with({ pure: false }), for a task of its own";
 }
 
-/** Where the tasks of a graph are to run. */
-class AskedPlace {
+/** The workers and resources that a graph asks for. */
+class RequestedConstraints {
   readonly #asked: GraphAnnotations;
   readonly #workers: string;
   readonly #resources: string;
-  /** Texts of the lists and records of tasks. These can be long, and the tasks of a graph share them. */
-  readonly #texts = new Map<Workers | Resources, string>();
+  /** Cached canonical strings of tasks' worker lists and resources, which can be long and are shared. */
+  readonly #strings = new Map<Workers | Resources, string>();
 
   constructor(asked: GraphAnnotations) {
     this.#asked = asked;
-    this.#workers = textOf(asked.workers);
-    this.#resources = textOf(asked.resources);
+    this.#workers = canonicalString(asked.workers);
+    this.#resources = canonicalString(asked.resources);
   }
 
-  /** Whether a task has this place, or its place does not matter any more. */
+  /** Whether a task has the requested constraints, or has finished and none were requested. */
   fits({ state, restrictions, looseRestrictions, resources }: TaskState): boolean {
     const { workers, allow_other_workers: isLoose = false } = this.#asked;
     if (this.#workers === "" && this.#resources === "" && state === State.MEMORY) return true;
@@ -131,14 +138,14 @@ class AskedPlace {
   }
 
   #text(value: Workers | Resources): string {
-    let text = this.#texts.get(value);
-    if (text === undefined) this.#texts.set(value, text = textOf(value));
+    let text = this.#strings.get(value);
+    if (text === undefined) this.#strings.set(value, text = canonicalString(value));
     return text;
   }
 }
 
-/** Returns a text that is the same whatever the order; an empty one for no restriction. */
-function textOf(value: Workers | Resources): string {
+/** Returns a canonical string that does not depend on the order of items; empty for no constraint. */
+function canonicalString(value: Workers | Resources): string {
   const items: unknown[] = Array.isArray(value) ? value : Object.entries(value ?? {});
   return items.map((item) => JSON.stringify(item)).sort().join();
 }

@@ -1,6 +1,6 @@
 /**
- * Workers that join and leave (`distributed/scheduler.py`, `add_worker`, `remove_worker`,
- * `heartbeat_worker`).
+ * Handles workers that join, leave and send heartbeats (`distributed/scheduler.py`, `add_worker`,
+ * `remove_worker`, `heartbeat_worker`).
  *
  * @module
  */
@@ -11,7 +11,7 @@ import type { Key } from "../../../protocol/messages/types/common.ts";
 import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/membership.ts";
 import { NO_DIGESTS } from "../../../protocol/messages/types/performance.ts";
 import { MARK } from "../../../protocol/msgpack/keys.ts";
-import { handOverCarried } from "../placement/carried_inputs.ts";
+import { handOverInlined } from "../placement/carried_inputs.ts";
 import { KilledWorker } from "../model/errors.ts";
 import { EVENT_KEYS_MAX } from "../model/extension.ts";
 import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
@@ -23,7 +23,9 @@ import type { AddWorker, Heartbeat, RemoveWorker } from "../model/stimulus.ts";
 import { type WorkerInfo, WorkerState } from "../model/worker_state.ts";
 import { haveSameConstraints, isPossibleWorker } from "../placement/constraints.ts";
 
-/** Limits for reported bytes per second. With less, a transfer would take for ever. */
+/**
+ * Range of accepted bandwidth reports, in bytes per second. Near zero, estimated transfers would never end.
+ */
 const BANDWIDTH_MIN = 1;
 const BANDWIDTH_MAX = 1e15;
 
@@ -36,21 +38,21 @@ export function addWorker(m: SchedulerMachine, { ask, worker }: AddWorker): void
   if (ws.metrics !== null) noteMemory(m, ws);
   m.workers.set(ws.address, ws);
   ws.pool.add(ws);
-  assert(ws.pool.nthreads >= ws.nthreads, "A worker joined a pool with fewer threads than it has");
+  assert(ws.pool.nthreads >= ws.nthreads, "A pool has fewer threads than the worker that just joined it");
   assert(ws.pool.workers.length <= m.workers.size, "A pool has more workers than are registered");
   m.workersByName.add(ws);
   m.hasReplicaNews = true;
-  m.tell({ event: "worker-added", worker: ws.address, name: ws.name });
+  m.emit({ event: "worker-added", worker: ws.address, name: ws.name });
   m.extensions.logEvent(m, [ws.address], { action: "add-worker" });
   m.extensions.logEvent(m, ["all"], { action: "add-worker", worker: ws.address });
   if (ws.status !== "running") return;
-  m.hasWorkerNews = true;
+  m.hasNewRunningWorker = true;
   ws.pool.running.add(ws);
   checkIdleSaturated(m, ws);
   scheduleUnrunnable(m, ws);
 }
 
-/** Notes the memory that a worker has just reported. */
+/** Records the unmanaged memory from a worker's latest metrics. */
 function noteMemory(m: SchedulerMachine, { metrics, nbytes, unmanaged }: WorkerState): void {
   const managed = nbytes - (metrics?.spilled_bytes?.memory ?? 0);
   unmanaged.add(m.now, Math.max((metrics?.memory ?? 0) - managed, 0), m.recentToOldTime);
@@ -59,21 +61,22 @@ function noteMemory(m: SchedulerMachine, { metrics, nbytes, unmanaged }: WorkerS
 function refusalOf(m: SchedulerMachine, worker: WorkerInfo): string | undefined {
   const { address, name } = worker;
   if (m.workers.has(address)) return `Worker already exists ${address}`;
-  // It would be found by the rest of its name, as a numbered worker is, and the rest could be an address.
+  // `MARK` prefixes numeric names. The worker would be found by the rest of its name, which could be an
+  // address.
   if (name.startsWith(MARK)) return "its name begins with the character U+0001";
   if (looksLikeAddress(name) && !isAddressOf(name, address)) {
     return `its name "${name}" is an address, and not its own, which is "${address}": tasks that are meant for a ` +
-      "worker there would run here. Leave the name out, or choose one that is no address";
+      "worker there would run here. Leave the name out, or choose one that is not an address";
   }
   if (!m.workersByName.isTaken(worker)) return undefined;
-  return `name taken, ${name}: choose another, or, if that worker is gone, wait until it is given up`;
+  return `name taken, ${name}: choose another, or, if that worker is gone, wait until it is removed`;
 }
 
-/** Places tasks that waited for a worker like this one. */
+/** Places the `no-worker` tasks that this worker may run. */
 export function scheduleUnrunnable(m: SchedulerMachine, ws: WorkerState): void {
-  assert(ws.pool.running.has(ws), "Tasks are to begin on a worker that takes none");
+  assert(ws.pool.running.has(ws), "Cannot schedule tasks on a worker that is not running");
   const runnable: TaskState[] = [];
-  let last: TaskState | undefined; // tasks of a graph share their restrictions
+  let last: TaskState | undefined; // tasks of a graph share their constraints, so reuse the answer
   let isPossible = false;
   for (const ts of ws.pool.unrunnable) {
     if (last === undefined || !haveSameConstraints(ts, last)) isPossible = isPossibleWorker(m, ts, ws);
@@ -89,25 +92,25 @@ export function removeWorker(
   ws: WorkerState,
   options: Pick<RemoveWorker, "expected" | "close" | "announce">,
 ): Afterwards {
-  assert(m.workers.get(ws.address) === ws, "A worker is removed that is not the one at its address");
+  assert(m.workers.get(ws.address) === ws, "The worker to remove is not the one registered at its address");
   const { stimulusId } = m;
   const { expected = false } = options;
   const givenUp: { key: Key; deaths: number }[] = [];
   const unique: TaskState[] = [];
-  if (options.close ?? true) m.outbox.tellWorker(ws, { op: "close", reason: "scheduler-remove-worker" });
+  if (options.close ?? true) m.outbox.sendToWorker(ws, { op: "close", reason: "scheduler-remove-worker" });
   unregister(m, ws);
   const processing = [...ws.processing];
   for (const ts of processing) {
     if (!expected) m.groups.noteDeath(ts.group);
     if (!expected && ++ts.suspicious > m.allowedFailures) {
       givenUp.push({ key: ts.key, deaths: ts.suspicious });
-      giveUp(m, ts, ws);
+      failWithKilledWorker(m, ts, ws);
     } else {
       m.recommendations.add(ts, State.RELEASED);
     }
   }
   const held = [...ws.hasWhat];
-  handOverCarried(m, held.filter((ts) => ts.whoHas.size === 1));
+  handOverInlined(m, held.filter((ts) => ts.whoHas.size === 1));
   for (const ts of held) {
     const isActorLost = isActorOf(ts, ws);
     removeReplica(ts, ws);
@@ -116,14 +119,14 @@ export function removeWorker(
     m.recommendations.add(ts, ts.isData ? State.FORGOTTEN : State.RELEASED);
   }
   const loss = { recomputed: [] as Key[], lost: [] as Key[], cancelled: [] as Key[], givenUp };
-  m.tell({ event: "worker-removed", worker: ws.address, name: ws.name, expected, stimulusId, loss });
+  m.emit({ event: "worker-removed", worker: ws.address, name: ws.name, expected, stimulusId, loss });
   return () => {
-    assert(ws.processing.size === 0, "A worker left, and tasks are still with it");
-    assert(ws.longRunning.size === 0, "A worker left, and still runs tasks beside its threads");
-    assert(ws.recalled.size === 0, "A worker left, and is still to give tasks back");
-    assert(ws.hasWhat.size === 0, "A worker left, and still has results");
-    assert(ws.networkBytes === 0, "A worker left, and still fetches results");
-    sortLosses(unique, loss); // not before the transitions have shown what can be computed again
+    assert(ws.processing.size === 0, "A removed worker still has assigned tasks");
+    assert(ws.longRunning.size === 0, "A removed worker still has long-running tasks");
+    assert(ws.recalled.size === 0, "A removed worker still has recalled tasks");
+    assert(ws.hasWhat.size === 0, "A removed worker still holds results");
+    assert(ws.networkBytes === 0, "A removed worker still has bytes to fetch");
+    sortLosses(unique, loss); // only now have the transitions shown which results can be recomputed
     m.extensions.logEvent(m, [ws.address, "all"], {
       "action": "remove-worker",
       "worker": ws.address,
@@ -138,25 +141,25 @@ export function removeWorker(
 }
 
 /**
- * Tells the other workers to fetch nothing from one that has left. Those that leave too, and have no tasks,
- * need not know. Else workers that leave together would cost the square of their number in messages.
+ * Tells the other workers to stop fetching from a worker that has left. Workers that are leaving too and have
+ * no tasks are skipped; otherwise removing n workers together would cost n² messages.
  */
 function announceRemoval(m: SchedulerMachine, { address }: WorkerState, stimulusId: string): void {
   const command = { op: "remove-worker", worker: address, stimulus_id: stimulusId } as const;
   for (const ws of m.workers.values()) {
     const isLeaving = ws.status === "closing_gracefully" || ws.status === "closing";
-    if (!isLeaving || ws.processing.size > 0) m.outbox.tellWorker(ws, command);
+    if (!isLeaving || ws.processing.size > 0) m.outbox.sendToWorker(ws, command);
   }
 }
 
-/** Whether a result is an actor that lives on this worker: others have only its address. */
+/** Whether a result is an actor that lives on this worker. Other holders have only a handle to it. */
 export function isActorOf(ts: TaskState, ws: WorkerState): boolean {
   if (!ts.isActor) return false;
   const [maker] = ts.whoHas;
   return maker === ws;
 }
 
-/** Adds the results that only one worker held to the lists that tell what became of them. */
+/** Sorts the results that only the removed worker held into recomputed, lost and cancelled. */
 function sortLosses(
   unique: readonly TaskState[],
   { recomputed, lost, cancelled }: Readonly<Record<"recomputed" | "lost" | "cancelled", Key[]>>,
@@ -169,7 +172,7 @@ function sortLosses(
 }
 
 function unregister(m: SchedulerMachine, ws: WorkerState): void {
-  assert(m.workers.delete(ws.address), () => `Worker ${ws.address} is removed, and not known`);
+  assert(m.workers.delete(ws.address), () => `Cannot remove worker ${ws.address}: it is not registered`);
   m.workersByName.remove(ws);
   ws.status = "closed";
   ws.hasLeft = true;
@@ -177,24 +180,24 @@ function unregister(m: SchedulerMachine, ws: WorkerState): void {
   ws.pool.running.delete(ws);
   ws.pool.remove(ws);
   checkIdleSaturated(m, ws);
-  if (ws.pool.workers.length === 0 && ws.pool.queued.size > 0) m.stranded.isNews = true;
-  assert(!ws.pool.idle.has(ws), "A worker that left is idle");
-  assert(!ws.pool.saturated.has(ws), "A worker that left has more than its share");
-  assert(!ws.pool.notFull.has(ws), "A worker that left takes tasks");
-  assert(!ws.pool.crowded.has(ws), "A worker that left is asked for tasks");
+  if (ws.pool.workers.length === 0 && ws.pool.queued.size > 0) m.stranded.hasChanged = true;
+  assert(!ws.pool.idle.has(ws), "A removed worker is still in the idle set");
+  assert(!ws.pool.saturated.has(ws), "A removed worker is still in the saturated set");
+  assert(!ws.pool.notFull.has(ws), "A removed worker is still in the `notFull` set");
+  assert(!ws.pool.crowded.has(ws), "A removed worker is still in the crowded set");
   m.reach.forget(ws);
   m.extensions.workerLeft(m, ws);
 }
 
-function giveUp(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
-  assert(ts.processingOn === ws, () => `Task "${ts.key}" is given up, and runs elsewhere`);
+function failWithKilledWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
+  assert(ts.processingOn === ws, () => `Task "${ts.key}" is not assigned to the worker that died`);
   const error = new KilledWorker(ts.key, ws.info, ts.suspicious);
   ts.failure = { culprit: ts.key, exception: m.encodeError(error), traceback: null };
-  transition(m, ts, State.ERRED); // made now: a recommendation could be replaced
-  assert(ts.state === State.ERRED, "A task is given up, and goes on");
+  transition(m, ts, State.ERRED); // immediately, because a recommendation could be replaced
+  assert(ts.state === State.ERRED, "A task that killed too many workers did not fail");
 }
 
-/** Handles a worker's heartbeat. An unknown worker is told to end. */
+/** Handles a worker's heartbeat. An unknown worker gets the status `missing`. */
 export function heartbeatWorker(
   m: SchedulerMachine,
   { worker, metrics, executing, digests = NO_DIGESTS }: Heartbeat,
@@ -202,11 +205,11 @@ export function heartbeatWorker(
   const ws = m.workers.get(worker);
   if (ws === undefined) return { status: "missing" };
   const share = 1 / m.workers.size;
-  const bandwidth: unknown = metrics.bandwidth.total; // unchecked
+  const bandwidth: unknown = metrics.bandwidth.total; // not validated by the parser
   if (typeof bandwidth === "number" && bandwidth >= BANDWIDTH_MIN && bandwidth < BANDWIDTH_MAX) {
     m.bandwidth = m.bandwidth * (1 - share) + bandwidth * share;
   }
-  assert(m.bandwidth > 0, "Transfers take for ever");
+  assert(m.bandwidth > 0, "The estimated bandwidth must be positive");
   ws.lastSeen = m.now;
   ws.metrics = metrics;
   ws.executing = executing;

@@ -18,7 +18,7 @@ function bandwidth(total: number): typeof METRICS {
   return { ...METRICS, bandwidth: { ...METRICS.bandwidth, total } };
 }
 
-Deno.test("A worker that joins is told of, and found by address, name and host until it leaves", () => {
+Deno.test("A worker that joins is announced, and found by address, name and host until it leaves", () => {
   const fixture = new SchedulerFixture();
   fixture.state.takeEvents();
   fixture.addWorker(B, 2, "running", "bee");
@@ -48,7 +48,7 @@ Deno.test("A worker that joins is told of, and found by address, name and host u
   assertEquals([pool?.nthreads, pool?.running.size, pool?.idle.size, pool?.notFull.size], [3, 0, 0, 0]);
 });
 
-Deno.test("A worker that leaves is told to close unless it is known to, and others are told that it left", () => {
+Deno.test("A removed worker is told to close unless it is already closing, and the others are notified", () => {
   for (const close of [true, false]) {
     const fixture = new SchedulerFixture();
     fixture.addWorker(A);
@@ -74,7 +74,7 @@ Deno.test("Workers that leave together are not told of each other, unless they s
   assertEquals(told, [A, C].flatMap((to) => idle.map((gone) => `${to} remove-worker ${gone}`)));
 });
 
-Deno.test("A worker that leaves takes results, values and tasks with it, and it is told which", () => {
+Deno.test("Removing a worker reports the results, values and tasks that were lost with it", () => {
   const fixture = new SchedulerFixture({ allowedFailures: 1 });
   fixture.addWorker(A, 4, "running", "ay");
   fixture.client(ALICE, updateGraph([["x"], ["kept"], ["busy", [], "g"]]));
@@ -108,7 +108,7 @@ Deno.test("A worker that leaves takes results, values and tasks with it, and it 
   assertEquals(givenUp.filter(({ key }) => key === "busy"), [{ key: "busy" as Key, deaths: 2 }]);
 });
 
-Deno.test("A worker that leaves takes results with it that can't be computed again, if an input is lost", () => {
+Deno.test("Results on a removed worker are cancelled if a lost input prevents recomputing them", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A, 4);
   const value = { who_has: { v: [A] }, nbytes: { v: 8 }, client: ALICE } as const;
@@ -123,7 +123,7 @@ Deno.test("A worker that leaves takes results with it that can't be computed aga
   });
 });
 
-Deno.test("A worker is refused whose name is an address of others, now or later, however it is written", () => {
+Deno.test("A worker is refused if its name could be another worker's address, in any spelling", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   const other = "10.0.0.1";
@@ -155,7 +155,7 @@ Deno.test("A worker is refused whose name is an address of others, now or later,
   assertEquals([...fixture.state.workers.keys()], [A]);
 });
 
-Deno.test("A worker may be named by its own address, by a number, and by what only resembles an address", () => {
+Deno.test("A worker may be named by its own address, a number, or a string that only resembles an address", () => {
   const own = [B, "10.0.0.2:1002", "10.0.0.2", B.toUpperCase()];
   const others = ["0", "7", "-1", "1.5", "gpu:0", "worker-1", "a:b:c", "node7", "localhost", "v1.2.3", ""];
   for (const name of [...own, ...others]) {
@@ -165,7 +165,7 @@ Deno.test("A worker may be named by its own address, by a number, and by what on
   }
 });
 
-Deno.test("Heartbeats teach the bandwidth, each worker's as one among all", () => {
+Deno.test("Heartbeats update the bandwidth estimate, weighted by the number of workers", () => {
   const fixture = new SchedulerFixture({ bandwidth: 100 });
   const { machine } = fixture.state;
   fixture.addWorker(A);
@@ -179,7 +179,7 @@ Deno.test("Heartbeats teach the bandwidth, each worker's as one among all", () =
   assertEquals(new SchedulerFixture().state.machine.bandwidth, 100e6);
 });
 
-Deno.test("Heartbeats of a worker tell when it was seen, and how long its tasks run", () => {
+Deno.test("Heartbeats update a worker's last-seen time, and the run times of its tasks", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"]]));
@@ -196,7 +196,7 @@ Deno.test("Heartbeats of a worker tell when it was seen, and how long its tasks 
   assertEquals(fixture.state.totalOccupancy, 4);
 });
 
-Deno.test("A worker that joins gets the tasks that waited for one such as it, the most urgent first", () => {
+Deno.test("A worker that joins gets the waiting tasks that it may run, the most urgent first", () => {
   const fixture = new SchedulerFixture();
   const only = (name: string) => ({ workers: [name] });
   fixture.client(ALICE, updateGraph([["late"]], only("bee")));
@@ -212,7 +212,7 @@ Deno.test("A worker that joins gets the tasks that waited for one such as it, th
   assertEquals(states(), ["processing", "processing", "no-worker", "processing"]);
 });
 
-Deno.test("A worker that changes its status to the one that it has changes nothing", () => {
+Deno.test("A status change to a worker's current status has no effect", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"]], { workers: ["nobody"] }));

@@ -1,6 +1,6 @@
 /**
- * Orders the tasks of a graph as they were submitted, except that a result is used before the next one is
- * computed (the idea of `dask.order`). It also finds tasks that can't run.
+ * Orders the tasks of a graph as they were submitted, except that a result is consumed before the next one is
+ * computed (the idea of `dask.order`). Also finds cycles, and tasks that depend on refused ones.
  *
  * @module
  */
@@ -12,32 +12,32 @@ import type { Key } from "../../../protocol/messages/types/common.ts";
 import type { TaskGroupRows, TaskRow } from "../../../protocol/messages/streams/client_scheduler.ts";
 import type { TaskState } from "../model/task_state.ts";
 
-/** Shared by rows that depend on no other. */
+/** Shared empty list for rows without dependencies. */
 const NO_ROWS: readonly GraphRow[] = [];
 
 /** A new task of a graph. */
 export class GraphRow {
-  /** Its key. */
+  /** Key of the task. */
   readonly key: Key;
-  /** Its function and its options. */
+  /** Function and options of the task. */
   readonly group: TaskGroupRows;
-  /** As it was sent. */
+  /** The row as the client sent it. */
   readonly row: TaskRow;
   /** Dependencies that are new tasks of the graph, too. */
   dependencies: readonly GraphRow[] = NO_ROWS;
   /** Position in the order, -1 until it is known. */
   order: number = -1;
-  /** Index of the last row that it needs and that needs no other; its own if it takes no results. */
+  /** Index of the last root row that this row depends on; its own index if it is a root. */
   last = 0;
-  /** Whether a walk has reached it. */
+  /** Whether the depth-first search has reached this row. */
   isVisited = false;
-  /** Number of its dependencies that the walk has seen. */
+  /** Number of this row's dependencies that the search has visited. */
   seen = 0;
-  /** Whether it is on the path of the current walk. */
+  /** Whether this row is on the current path of the search. */
   onPath = false;
-  /** Why it can't run; empty if it can. */
+  /** Why the task is refused; empty if it can run. */
   refusal: string;
-  /** What was made of it; null if nothing was. */
+  /** The task created from this row; null if there is none. */
   task: TaskState | null = null;
 
   constructor(group: TaskGroupRows, row: TaskRow, refusal: string) {
@@ -47,7 +47,7 @@ export class GraphRow {
     this.refusal = refusal;
   }
 
-  /** Notes that it depends on another row. */
+  /** Adds a dependency on another row. */
   addDependency(other: GraphRow): void {
     if (this.dependencies === NO_ROWS) this.dependencies = [other];
     else (this.dependencies as GraphRow[]).push(other);
@@ -55,17 +55,17 @@ export class GraphRow {
 }
 
 /**
- * Sets the position of each row, and refuses rows that depend on themselves or on refused rows.
+ * Sets the position of each row, and refuses rows that are in a cycle or depend on refused rows.
  *
- * Rows keep the order of the message. Only a row that takes results of others moves forward, behind the last
- * of them. If many results would have to be held then, and far fewer in another order, that one counts.
+ * Rows keep the order of the message, except that a row with inputs moves up to just after its last input. If
+ * another order would keep far fewer results in memory, that order is used instead.
  */
 export function orderRows(rows: readonly GraphRow[]): void {
-  const sorted: GraphRow[] = []; // each row after those that it depends on
+  const sorted: GraphRow[] = []; // in topological order
   for (let i = 0; i < rows.length; i++) (rows[i] as GraphRow).last = i;
   for (const row of rows) if (!row.isVisited) walk(row, sorted);
-  assert(sorted.length === rows.length, "A graph has rows that no walk reaches");
-  // Rows with the same last input follow each other, so the place of the first of them is a sum.
+  assert(sorted.length === rows.length, "The topological sort missed rows of the graph");
+  // Counting sort by last input: prefix sums give the first position for each value of `last`.
   const places = new Uint32Array(rows.length);
   for (const row of sorted) places[row.last] = (places[row.last] ?? 0) + 1;
   let sum = 0;
@@ -81,7 +81,7 @@ export function orderRows(rows: readonly GraphRow[]): void {
   if (sorted.every(({ refusal }) => refusal === "")) saveMemory(rows);
 }
 
-/** Gives rows other positions, if far fewer results are held then. */
+/** Reorders the rows if that keeps far fewer results in memory at a time. */
 function saveMemory(rows: readonly GraphRow[]): void {
   const byOrder = new Array<GraphRow>(rows.length);
   const submitted = new Uint32Array(rows.length);
@@ -102,7 +102,7 @@ function saveMemory(rows: readonly GraphRow[]): void {
 
 /** Adds a row to `sorted`, after the rows that it depends on. */
 function walk(start: GraphRow, sorted: GraphRow[]): void {
-  assert(!start.isVisited, "A row is put into order twice");
+  assert(!start.isVisited, "The topological sort visited a row twice");
   const path: GraphRow[] = [start];
   start.isVisited = start.onPath = true;
   for (let row = path.at(-1); row !== undefined; row = path.at(-1)) {
@@ -121,9 +121,9 @@ function walk(start: GraphRow, sorted: GraphRow[]): void {
   }
 }
 
-/** Takes over what follows from the dependencies. */
+/** Derives a row's `last` and `refusal` from its dependencies. */
 function inherit(row: GraphRow): void {
-  assert(!row.onPath, "A row follows from others that follow from it");
+  assert(!row.onPath, "A row is still on the search path when it is finished");
   const { dependencies } = row;
   if (dependencies.length > 0) row.last = 0;
   for (const { last, refusal } of dependencies) {

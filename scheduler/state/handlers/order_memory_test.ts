@@ -28,7 +28,7 @@ function columns(size: number): GraphRowSpec[] {
   ];
 }
 
-Deno.test("orderRows puts each task behind those whose results it takes", () => {
+Deno.test("orderRows puts each task after its dependencies", () => {
   fc.assert(fc.property(GRAPH_SHAPES, (graph) => {
     const rows = rowsOf(graph);
     orderRows(rows);
@@ -37,7 +37,7 @@ Deno.test("orderRows puts each task behind those whose results it takes", () => 
   }));
 });
 
-Deno.test("SchedulerState holds few results of a graph whose inputs come in another order than they are used", () => {
+Deno.test("SchedulerState keeps few results in memory if inputs are submitted in another order than they are used", () => {
   const size = 20;
   const fixture = new SchedulerFixture({ validate: false, workerQueueTime: 0 });
   for (const worker of [A, B]) fixture.addWorker(worker);

@@ -1,5 +1,5 @@
 /**
- * Registers the graph of a Python client (`distributed/scheduler.py`, `update_graph`, from where it looks at
+ * Registers the graph of a Python client (`distributed/scheduler.py`, the part of `update_graph` that reads
  * the scheduler's state).
  *
  * @module
@@ -20,16 +20,16 @@ import { TaskDetails } from "../model/task_details.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { Place } from "../model/turns.ts";
 
-/** Registers the tasks that the client asked for, and those that they need. */
+/** Registers the tasks that the client asked for, and their dependencies. */
 export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: PythonGraph): void {
   const rows = new TextMap(graph.rows.map((row) => [row.key, row]));
   const found = neededKeys(m, graph.keys, rows);
   if (typeof found === "string") {
-    m.outbox.tellClient(cs, { op: "cancelled-keys", keys: graph.keys, reason: found });
+    m.outbox.sendToClient(cs, { op: "cancelled-keys", keys: graph.keys, reason: found });
     logGraph(m, cs, { status: "cancelled" });
     return;
   }
-  // Python's clients never say that they need a function no longer: the tasks alone keep it.
+  // Python clients never release functions, so only the tasks keep a function alive.
   m.extensions.graphArrived(m, null, { functions: newFunctions(m, graph, found) });
   const placeOf = placesOf(m, cs, graph);
   const details = new Map<PythonRow["annotations"], TaskDetails>();
@@ -44,7 +44,10 @@ export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: P
     const row = rowOf(rows, key);
     created.push(createTask(m, row, placeOf, detailsOf(cs, row.annotations, details)));
   }
-  assert(created.length + known.length === found.size, "A graph has other tasks than it needs");
+  assert(
+    created.length + known.length === found.size,
+    "The created and known tasks don't add up to the graph's needed keys",
+  );
   for (const ts of created) {
     for (const key of rowOf(rows, ts.key).dependencies) ts.addDependency(taskOf(m, key));
   }
@@ -59,7 +62,7 @@ export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: P
   logGraph(m, cs, { status: "OK", metrics: { tasks: found.size, new_tasks: created.length } });
 }
 
-/** Notes what became of a graph, where Dask's scheduler does. */
+/** Logs the outcome of a graph under the same topics as Dask's scheduler. */
 function logGraph(
   m: SchedulerMachine,
   { id }: ClientState,
@@ -74,18 +77,18 @@ function logGraph(
 
 function rowOf(rows: ReadonlyMap<Key, PythonRow>, key: Key): PythonRow {
   const row = rows.get(key);
-  assert(row !== undefined, () => `Task "${key}" is to be made of nothing`);
+  assert(row !== undefined, () => `The graph has no row for task "${key}"`);
   return row;
 }
 
-/** Returns a task that a graph needs, which is known by now. */
+/** Returns a task that the graph needs; it must exist by now. */
 function taskOf(m: SchedulerMachine, key: Key): TaskState {
   const ts = m.tasks.get(key);
-  assert(ts !== undefined, () => `A graph needs task "${key}", which was not made`);
+  assert(ts !== undefined, () => `A graph needs task "${key}", which was not created`);
   return ts;
 }
 
-/** Notes which tasks make actors. A client may name keys that are unknown. */
+/** Marks the tasks that create actors. Unknown keys are ignored. */
 function markActors(m: SchedulerMachine, keys: readonly Key[]): void {
   for (const key of keys) {
     const ts = m.tasks.get(key);
@@ -108,16 +111,16 @@ function newFunctions(
   return [...needed];
 }
 
-/** Tells a client that none of the tasks of a graph can be made. */
+/** Reports an error for all keys of a graph that could not be turned into tasks. */
 export function failGraph(m: SchedulerMachine, cs: ClientState, graph: FailedGraph): void {
   const { exception, traceback } = graph;
-  for (const key of graph.keys) m.outbox.tellClient(cs, { op: "task-erred", key, exception, traceback });
+  for (const key of graph.keys) m.outbox.sendToClient(cs, { op: "task-erred", key, exception, traceback });
   logGraph(m, cs, { status: "error" });
 }
 
 /**
- * Returns `keys`, and all that they depend on. If one of these is neither in the graph nor known, or depends
- * on itself, returns that as a reason: nobody has checked it before.
+ * Returns `keys` and their transitive dependencies. If a key is unknown or in a cycle, returns the reason for
+ * refusing the graph instead; no earlier step has checked this.
  */
 function neededKeys(
   m: SchedulerMachine,
@@ -125,7 +128,7 @@ function neededKeys(
   rows: ReadonlyMap<Key, PythonRow>,
 ): Set<Key> | string {
   const found = new TextSet<Key>();
-  const path = new TextSet<Key>(); // those that need the last key of the stack
+  const path = new TextSet<Key>(); // the keys on the current path of the depth-first search
   const stack = [...keys];
   for (let key = stack.at(-1); key !== undefined; key = stack.at(-1)) {
     if (found.has(key)) {
@@ -134,7 +137,7 @@ function neededKeys(
       continue;
     }
     found.add(key);
-    if (m.tasks.has(key)) continue; // it keeps its definition
+    if (m.tasks.has(key)) continue; // an existing task keeps its definition
     const row = rows.get(key);
     if (row === undefined) return "lost dependencies";
     path.add(key);
@@ -146,14 +149,17 @@ function neededKeys(
   return found;
 }
 
-/** Returns the place of the tasks of a graph that have the same first number in their priority. */
+/**
+ * Returns a function that gives the graph's position in the task order for each user priority (`urgency`).
+ */
 function placesOf(
   m: SchedulerMachine,
   cs: ClientState,
   { submittingTask, fifoTimeout, rows }: PythonGraph,
 ): (urgency: number) => Pick<Place, "priority"> {
   if (submittingTask !== null) {
-    // What a task submits runs before the others of its time: the task may wait for it.
+    // Subtasks run before other tasks of their parent's generation, because the parent may be waiting for
+    // them.
     const parent = m.tasks.get(submittingTask);
     const generation = parent === undefined ? m.generation : parent.urgency - 0.01;
     return (urgency) => ({ priority: (order) => [urgency, generation, order] });
@@ -175,17 +181,19 @@ function isFinite(value: unknown): value is number {
   return Number.isFinite(value);
 }
 
-/** Returns the name of a worker. Names in Python can be numbers; no worker has anything else. */
+/** Converts a worker name from Python, which can be a number. Other types match no worker. */
 function nameOf(name: unknown): string {
   return canonicalForm(name) ?? "an object";
 }
 
-/** Returns the amount of a resource. Python's integers can be large; no worker has what is no number. */
+/**
+ * Converts a resource amount, which can be a bigint. A non-number becomes `Infinity`, which no worker has.
+ */
 function amountOf(value: unknown): number {
   return typeof value === "number" || typeof value === "bigint" ? Number(value) : Infinity;
 }
 
-/** Returns what all tasks with these annotations begin with. Tasks of a graph share them. */
+/** Returns the initial details for tasks with these annotations. The tasks of a graph share them. */
 function detailsOf(
   cs: ClientState,
   annotations: PythonRow["annotations"],
@@ -220,7 +228,7 @@ function createTask(
   const spec = isPickle ? pickledTask(row.task, row.buffers) : row.task;
   const group = isPickle ? m.groups.ofName(row.key) : m.groups.ofFunction(row.task[0], row.key);
   const ts = m.addTask(row.key, spec, group, rank, details);
-  // Without a queue, the mark would only part it from its inputs.
+  // Without queuing, this flag would only separate the task from its inputs.
   ts.producesData = row.isDataProducer === true && m.workerSaturation !== Infinity;
   return ts;
 }

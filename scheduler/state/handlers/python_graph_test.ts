@@ -19,7 +19,7 @@ class Fixture extends SchedulerFixture {
   }
 }
 
-Deno.test("SchedulerState makes of a Python graph what is wanted, and what that needs", () => {
+Deno.test("SchedulerState creates only the wanted tasks of a Python graph, and their dependencies", () => {
   const fixture = new Fixture();
   fixture.submit(graph([["a"], ["b", ["a"]], ["c", ["b", "a"]], ["other", ["a"]]], ["c"]));
   assertEquals([...fixture.state.tasks.keys()].sort(), keys("a", "b", "c"));
@@ -38,7 +38,7 @@ Deno.test("SchedulerState refuses a Python graph that needs something unknown", 
   assertEquals(fixture.state.tasks.size, 0);
 });
 
-Deno.test("SchedulerState refuses a Python graph whose tasks depend on themselves, by whatever way", () => {
+Deno.test("SchedulerState refuses a Python graph with a direct or indirect cycle", () => {
   const refused = "alice cancelled-keys a: cyclic dependencies";
   const graphs = [
     [[["a", ["a"]]], refused],
@@ -102,7 +102,7 @@ Deno.test("Python tasks with the same annotations share their restrictions", () 
   assertEquals(a.resources === b.resources, true);
 });
 
-Deno.test("SchedulerState takes no priority of Python that spoils the order of other tasks", () => {
+Deno.test("SchedulerState ignores Python priorities that would break the order of other tasks", () => {
   const fixture = new Fixture();
   const odd = [NaN, Infinity, -Infinity, "1", null].map((priority, i) =>
     [`t${i}`, [], { priority }] as const
@@ -113,7 +113,7 @@ Deno.test("SchedulerState takes no priority of Python that spoils the order of o
   assertEquals(Object.is(fixture.task("zero").priority[0], 0), true, "and not -0");
 });
 
-Deno.test("SchedulerState runs what a Python task submits before others of its time, and knows actors", () => {
+Deno.test("SchedulerState runs a Python task's subtasks before others of its generation, and marks actors", () => {
   const fixture = new Fixture();
   fixture.submit(graph([["parent"]], ["parent"]));
   fixture.submit(graph([["late"]], ["late"], { actors: true }));
@@ -127,7 +127,7 @@ Deno.test("SchedulerState runs what a Python task submits before others of its t
   assertEquals(names.map((key) => fixture.task(key).isActor), [false, true, false, true, false]);
 });
 
-Deno.test("SchedulerState tells a client why its Python graph could not be made", () => {
+Deno.test("SchedulerState tells a client why its Python graph could not be turned into tasks", () => {
   const fixture = new Fixture();
   fixture.addWorker(A);
   const failure = { op: "failed-graph", keys: keys("a", "b"), exception: "no", traceback: null } as const;
@@ -139,7 +139,7 @@ Deno.test("SchedulerState tells a client why its Python graph could not be made"
   ]]] as never);
 });
 
-Deno.test("SchedulerState tells of tasks that wait for large or odd amounts of resources", () => {
+Deno.test("SchedulerState reports tasks that wait for large or invalid amounts of resources", () => {
   const fixture = new Fixture();
   const odd = { toString: 1, valueOf: 1 };
   const annotations = { resources: { MEMORY: 2n ** 60n, ODD: odd }, workers: [odd, "w"] };
@@ -154,7 +154,7 @@ Deno.test("SchedulerState tells of tasks that wait for large or odd amounts of r
   ]]);
 });
 
-Deno.test("Python graphs of one generation lie side by side, as in Dask", () => {
+Deno.test("Python graphs of one generation overlap in the order, as in Dask", () => {
   const fixture = new Fixture();
   for (const [a, b] of [["a", "b"], ["c", "d"]] as const) {
     fixture.submit(graph([[a], [b]], [a, b], { fifoTimeout: 60 }));

@@ -1,5 +1,5 @@
 /**
- * Chooses workers for copies of results.
+ * Chooses the workers that receive replicas of results.
  *
  * @module
  */
@@ -9,25 +9,25 @@ import type { WorkerState } from "../model/worker_state.ts";
 
 interface Receiver extends HeapItem {
   readonly worker: WorkerState;
-  /** Of equal ones, the first is chosen. */
+  /** Tie-breaker: the earlier worker is chosen. */
   readonly position: number;
   bytes: number;
 }
 
-/** Workers in a heap, by the bytes that they hold and are to get, so that a choice need not compare all. */
+/** A heap of workers, ordered by the bytes that they hold or will receive. */
 export class Receivers {
   readonly #byBytes = new Heap<Receiver>((left, right) =>
     (left.bytes - right.bytes || left.position - right.position) < 0
   );
 
-  /** @param bytesOf What a worker counts for at first. */
+  /** @param bytesOf Returns the initial byte count of a worker. */
   constructor(workers: Iterable<WorkerState>, bytesOf: (ws: WorkerState) => number) {
     for (const worker of workers) {
       this.#byBytes.push({ heapIndex: -1, worker, position: this.#byBytes.size, bytes: bytesOf(worker) });
     }
   }
 
-  /** Returns up to `count` workers that fit and have least. Each counts for `bytes` more from now on. */
+  /** Returns up to `count` workers that pass `fits` and have the fewest bytes, and adds `bytes` to each. */
   choose(count: number, bytes: number, fits: (ws: WorkerState) => boolean): WorkerState[] {
     const chosen: WorkerState[] = [];
     const seen: Receiver[] = [];

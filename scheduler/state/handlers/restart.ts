@@ -13,7 +13,7 @@ import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
 
 const REASON = "the cluster was restarted";
 
-/** Releases everything that clients want, and tells them. */
+/** Releases all keys that clients want, and notifies the clients. */
 export function cancelAll(m: SchedulerMachine): Afterwards {
   const wanted = new Map<ClientState, readonly Key[]>();
   for (const cs of m.clients.values()) {
@@ -24,9 +24,9 @@ export function cancelAll(m: SchedulerMachine): Afterwards {
   m.extensions.logEvent(m, ["all"], { action: "restart" });
   return () => {
     for (const [cs, keys] of wanted) {
-      assert(cs.wantsWhat.size === 0, "A client wants something after a restart");
+      assert(cs.wantsWhat.size === 0, "A client still wants tasks after a restart");
       for (const key of keys) m.outbox.cancelKey(cs, key, REASON);
-      m.outbox.tellClient(cs, { op: "restart" });
+      m.outbox.sendToClient(cs, { op: "restart" });
     }
   };
 }

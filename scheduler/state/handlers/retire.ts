@@ -1,10 +1,10 @@
 /**
- * Empties workers before they leave (`distributed/active_memory_manager.py`, `RetireWorker`, and
+ * Drains workers before they leave (`distributed/active_memory_manager.py`, `RetireWorker`, and
  * `distributed/scheduler.py`, `retire_workers`, `workers_to_close`).
  *
- * A worker that is being emptied gets no more tasks, and its results are copied to other workers. Missing
- * copies are requested again from time to time, from the same receiver while it runs: it may have dropped a
- * copy together with a task that needed it.
+ * A draining worker gets no more tasks, and its results are replicated to other workers. Missing replicas are
+ * requested again periodically, from the same receiver while that one is running: the receiver may have
+ * dropped a replica together with a task that needed it.
  *
  * @module
  */
@@ -14,7 +14,7 @@ import { sum } from "../../../internal/sum.ts";
 import { TextSet } from "../../../internal/collections/text_map.ts";
 import type { Address, WorkerStatus } from "../../../protocol/messages/types/common.ts";
 import { CLOSES_ANYWAY } from "../../../protocol/messages/requests/membership.ts";
-import { AskedCopies } from "../model/asked_copies.ts";
+import { ReplicaRequests } from "../model/asked_copies.ts";
 import { CopyRequests } from "./copy_requests.ts";
 import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
 import { isActorOf, removeWorker } from "./membership.ts";
@@ -28,33 +28,33 @@ import type { TaskState } from "../model/task_state.ts";
 import { changeStatus } from "./worker_stimuli.ts";
 import { factsOf, type WorkerState } from "../model/worker_state.ts";
 
-/** Seconds between two checks of the copies: seconds per result, minimum and maximum. */
-const LOOK = { perResult: 0.0025, least: 0.01, most: 0.5 };
+/** Interval between checks of a draining worker, in seconds: per remaining result, minimum and maximum. */
+const CHECK_INTERVAL = { perResult: 0.0025, least: 0.01, most: 0.5 };
 
-/** A worker pauses while it writes to disk. Seconds between looks whether it goes on, and how many. */
-const PAUSED = { seconds: 0.1, looks: 100 };
+/** Polling for a receiver that paused while it spills to disk: interval, and maximum number of checks. */
+const PAUSED = { seconds: 0.1, checks: 100 };
 
-/** A worker that is empty or can't be emptied. */
+/** The outcome of draining a worker: it is drained, or it can't be. */
 export interface Outcome {
   /** The retirement. */
   readonly retirement: Retirement;
-  /** Number of results that no other worker can hold; 0 if it is empty or has left. */
+  /** Number of results that no other worker can take; 0 if the worker is drained or has left. */
   readonly stuck: number;
 }
 
-/** Begins to empty workers. All of them stop taking tasks and copies before the first one is checked. */
+/** Starts to drain workers. All of them stop taking tasks and replicas before the first one is checked. */
 export function retire(m: SchedulerMachine, { ask, options, stimulusId }: Retire): void {
   const chosen = workersToRetire(m, options);
-  m.tell({ event: "retire-begun", workers: chosen.map(({ address }) => address), stimulusId });
+  m.emit({ event: "retire-begun", workers: chosen.map(({ address }) => address), stimulusId });
   if (chosen.length === 0) return m.answer(ask, { op: "retire", workers: {} });
-  assert(!m.retireRequests.has(ask), () => `Two requests to retire workers have the number ${ask}`);
+  assert(!m.retireRequests.has(ask), () => `Two retire requests have the id ${ask}`);
   m.retireRequests.set(ask, { options, stimulusId, waiting: new Set(chosen), retired: {} });
   for (const ws of chosen) emptyWorker(m, ws, stimulusId);
 }
 
-/** Lets a worker take no more tasks, and others copy its results. */
+/** Starts to drain one worker: it gets no more tasks, and other workers replicate its results. */
 export function emptyWorker(m: SchedulerMachine, ws: WorkerState, stimulusId: string): void {
-  assert(m.workers.get(ws.address) === ws, "A worker is to be emptied that is not registered");
+  assert(m.workers.get(ws.address) === ws, "Cannot drain a worker that is not registered");
   const isThorough = stimulusId.startsWith(CLOSES_ANYWAY);
   const known = m.retirements.get(ws);
   if (known !== undefined) {
@@ -65,43 +65,41 @@ export function emptyWorker(m: SchedulerMachine, ws: WorkerState, stimulusId: st
     worker: ws,
     previous: ws.status === "paused" ? "paused" : "running",
     stimulusId,
-    asked: new AskedCopies(),
+    asked: new ReplicaRequests(),
     isThorough,
-    pausedLooks: 0,
-    isTold: false,
-    lookAt: 0,
+    pausedChecks: 0,
+    isLogged: false,
+    checkAt: 0,
     renewal: new Renewal(),
   });
   changeStatus(m, ws, "closing_gracefully");
-  assert(!ws.pool.running.has(ws), "A worker is to be emptied, and goes on taking tasks");
-  tellStatus(m, ws, "closing_gracefully", stimulusId);
+  assert(!ws.pool.running.has(ws), "A draining worker is still in the running set");
+  sendStatus(m, ws, "closing_gracefully", stimulusId);
 }
 
-function tellStatus(m: SchedulerMachine, ws: WorkerState, status: WorkerStatus, stimulusId: string): void {
-  m.outbox.tellWorker(ws, { op: "worker-status-change", status, stimulus_id: stimulusId });
+function sendStatus(m: SchedulerMachine, ws: WorkerState, status: WorkerStatus, stimulusId: string): void {
+  m.outbox.sendToWorker(ws, { op: "worker-status-change", status, stimulus_id: stimulusId });
 }
 
-/**
- * Time of the next check of workers that are being emptied, in seconds since the epoch; `Infinity` if never.
- */
+/** Time of the next check of draining workers, in seconds since the epoch; `Infinity` if none is due. */
 export function retirementDeadline(m: SchedulerMachine): number { // hot: per batch
   if (m.retirements.size === 0) return Infinity;
   let next = Infinity;
-  for (const { lookAt, renewal } of m.retirements.values()) {
-    next = Math.min(next, renewal.at, m.hasReplicaNews ? lookAt : Infinity);
+  for (const { checkAt, renewal } of m.retirements.values()) {
+    next = Math.min(next, renewal.at, m.hasReplicaNews ? checkAt : Infinity);
   }
   return next;
 }
 
-/** Requests missing copies. Yields workers that are empty, and workers that can't be emptied. */
-export function* emptiedWorkers(m: SchedulerMachine, now: number): IterableIterator<Outcome> {
+/** Requests missing replicas. Yields the workers that are drained, and those that can't be drained. */
+export function* drainedWorkers(m: SchedulerMachine, now: number): IterableIterator<Outcome> {
   let isLate = false;
-  const receivers = new Map<Pool, Receivers>(); // made when a result needs one, which most looks don't find
+  const receivers = new Map<Pool, Receivers>(); // filled lazily, as most checks need no new receiver
   for (const retirement of [...m.retirements.values()]) {
     if (retirement.worker.hasLeft) {
       yield { retirement, stuck: 0 };
-    } else if (now >= retirement.renewal.at || (m.hasReplicaNews && now >= retirement.lookAt)) {
-      const stuck = look(m, retirement, receivers, now);
+    } else if (now >= retirement.renewal.at || (m.hasReplicaNews && now >= retirement.checkAt)) {
+      const stuck = checkDraining(m, retirement, receivers, now);
       if (stuck !== null) yield { retirement, stuck };
     } else {
       isLate = true;
@@ -110,35 +108,41 @@ export function* emptiedWorkers(m: SchedulerMachine, now: number): IterableItera
   m.hasReplicaNews &&= isLate;
 }
 
-/** Returns null while copies are being made, else the number of results that no other worker can hold. */
-function look(
+/**
+ * Checks a draining worker. Returns null while replication is in progress, else the number of results that no
+ * other worker can take.
+ */
+function checkDraining(
   m: SchedulerMachine,
   retirement: Retirement,
   receivers: Map<Pool, Receivers>,
   now: number,
 ): number | null {
   const { worker, asked, renewal, stimulusId } = retirement;
-  assert(!worker.hasLeft, () => `Worker ${worker.address} has left, and is to be emptied`);
-  assert(m.retirements.get(worker) === retirement, "A worker is emptied after its retirement has ended");
-  assert(!worker.pool.running.has(worker), "A worker takes tasks again while it is being emptied");
+  assert(!worker.hasLeft, () => `Cannot drain worker ${worker.address}: it has left`);
+  assert(
+    m.retirements.get(worker) === retirement,
+    "A worker is being drained after its retirement has ended",
+  );
+  assert(!worker.pool.running.has(worker), "A draining worker is back in the running set");
   const isRenewal = now >= renewal.at;
-  // Results that were released meanwhile would count as missing, and put off the next request.
+  // Results that were released meanwhile would count as missing, and delay the next request.
   if (isRenewal) { for (const [ts] of asked) if (!ts.whoHas.has(worker)) asked.delete(ts); }
   const asksAgain = isRenewal && renewal.renew(now, asked.size);
-  m.reach.isWhole(now); // forgets what has ended
+  m.reach.isFullyConnected(now); // expires old reachability failures
   const requests = new CopyRequests();
   let unsafe = 0;
   let stuck = 0;
-  let isHomeless = false;
+  let lacksReceiver = false;
   for (const ts of worker.hasWhat) {
-    assert(ts.whoHas.has(worker), "A worker is to hand over a copy that the task does not know of");
+    assert(ts.whoHas.has(worker), "A draining worker holds a result that does not list it as a holder");
     if (isActorOf(ts, worker)) {
       unsafe++;
       stuck++;
       continue;
     }
     if (isSafe(ts)) {
-      if (asked.receiverOf(ts) !== undefined) retirement.pausedLooks = 0;
+      if (asked.receiverOf(ts) !== undefined) retirement.pausedChecks = 0;
       asked.delete(ts);
       continue;
     }
@@ -147,48 +151,52 @@ function look(
     const isAsked = before !== undefined && canTake(m, before, ts);
     const receiver = isAsked ? before : chooseReceiver(m, retirement, ts, receivers);
     if (receiver === undefined) {
-      isHomeless = true;
+      lacksReceiver = true;
       stuck++;
       continue;
     }
     if (!isAsked || asksAgain) requests.add(receiver, ts);
   }
-  assert(stuck <= unsafe, "A result has no place to go, and needs none");
-  // The copies themselves can have their receiver pause for a moment.
-  const isPatient = retirement.isThorough || asked.size > 0;
-  const waits = isPatient && isHomeless && retirement.pausedLooks < PAUSED.looks &&
+  assert(stuck <= unsafe, "More results are stuck than need replication");
+  // Receiving the replicas can itself make a worker pause briefly.
+  const mayWait = retirement.isThorough || asked.size > 0;
+  const waits = mayWait && lacksReceiver && retirement.pausedChecks < PAUSED.checks &&
     m.workers.values().some(({ pool, status }) => pool === worker.pool && status === "paused");
-  if (isHomeless && isRenewal) retirement.pausedLooks++;
-  if (!isHomeless && retirement.isThorough) retirement.pausedLooks = 0;
+  if (lacksReceiver && isRenewal) retirement.pausedChecks++;
+  if (!lacksReceiver && retirement.isThorough) retirement.pausedChecks = 0;
   if (stuck > 0 && !waits && (!retirement.isThorough || stuck === unsafe)) return stuck;
   requests.send(m, stimulusId);
-  if (!retirement.isTold || unsafe === 0) {
-    m.tell({ event: "worker-retiring", worker: worker.address, unsafe });
+  if (!retirement.isLogged || unsafe === 0) {
+    m.emit({ event: "worker-retiring", worker: worker.address, unsafe });
   }
-  retirement.isTold = true;
+  retirement.isLogged = true;
   if (unsafe === 0) return 0;
   if (waits) renewal.at = Math.min(renewal.at, now + PAUSED.seconds);
-  retirement.lookAt = now + Math.min(Math.max(unsafe * LOOK.perResult, LOOK.least), LOOK.most);
+  retirement.checkAt = now +
+    Math.min(Math.max(unsafe * CHECK_INTERVAL.perResult, CHECK_INTERVAL.least), CHECK_INTERVAL.most);
   return null;
 }
 
 /**
- * Removes an empty worker in the same turn; tasks that finish on it later run again on other workers. A
- * worker that can't be emptied keeps running.
+ * Removes a drained worker immediately; tasks that finish on it later run again on other workers. A worker
+ * that can't be drained keeps running.
  */
 export function finishRetirement(m: SchedulerMachine, { retirement, stuck }: Outcome): Afterwards {
   const { worker, stimulusId, previous } = retirement;
-  assert(m.retirements.delete(worker), () => `Worker ${worker.address} is empty, and was not to be emptied`);
+  assert(
+    m.retirements.delete(worker),
+    () => `Worker ${worker.address} finished draining, but was not retiring`,
+  );
   retirement.asked.clear();
   m.begin(stimulusId, m.now);
   if (stuck > 0) {
-    assert(!worker.hasLeft, () => `Worker ${worker.address} can't be emptied, for it has left`);
+    assert(!worker.hasLeft, () => `Worker ${worker.address} has left, but still has stuck results`);
     const reason = hostsActors(worker) ? "actors can't be moved" : m.reach.reason(worker);
     const event = { event: "retire-refused", worker: worker.address, stuck, stimulusId } as const;
-    m.tell(reason === undefined ? event : { ...event, reason });
+    m.emit(reason === undefined ? event : { ...event, reason });
     m.extensions.logEvent(m, [worker.address], { action: "could-not-retire", stimulus_id: stimulusId });
-    // The scheduler's own view changes when the worker confirms.
-    tellStatus(m, worker, previous, stimulusId);
+    // The scheduler updates its own record of the status when the worker confirms.
+    sendStatus(m, worker, previous, stimulusId);
   }
   let afterwards: Afterwards = undefined;
   for (const [ask, request] of [...m.retireRequests]) {
@@ -216,15 +224,15 @@ function release(m: SchedulerMachine, ws: WorkerState, request: RetireRequest): 
     m.begin(stimulusId, m.now);
     afterwards = removeWorker(m, ws, { expected: true, close: closeWorkers });
   } else if (isMember && closeWorkers) {
-    m.outbox.tellWorker(ws, { op: "close", reason: "scheduler-close-worker" });
+    m.outbox.sendToWorker(ws, { op: "close", reason: "scheduler-close-worker" });
   }
   const close = isMember && !remove && closeWorkers;
-  m.tell({ event: "worker-retired", worker: ws.address, close, stimulusId });
+  m.emit({ event: "worker-retired", worker: ws.address, close, stimulusId });
   m.extensions.logEvent(m, [ws.address], { action: "retired", stimulus_id: stimulusId });
   return afterwards;
 }
 
-/** Whether an actor lives on a worker. It keeps its state there, so the worker has to stay. */
+/** Whether an actor lives on a worker. Its state can't be moved, so the worker has to stay. */
 function hostsActors(ws: WorkerState): boolean {
   for (const ts of ws.hasWhat) if (isActorOf(ts, ws)) return true;
   return false;
@@ -235,20 +243,21 @@ export function stays({ status }: WorkerState): boolean {
   return status === "running" || status === "paused";
 }
 
-/** Whether a worker that stays holds a copy. */
+/** Whether a worker that is not leaving holds a replica. */
 function isSafe(ts: TaskState): boolean {
   for (const ws of ts.whoHas) if (stays(ws)) return true;
   return false;
 }
 
-/** Whether a worker can be asked for a copy. */
+/** Whether a worker is running, and can fetch a replica of the result. */
 function canTake(m: SchedulerMachine, ws: WorkerState, ts: TaskState): boolean {
   return ws.pool.running.has(ws) && m.reach.canHave(ws, ts);
 }
 
 /**
- * Notes and returns the worker that gets a result anyway, or the one that uses least memory
- * (`_find_recipient`). What is on its way counts: else all workers that leave would choose the same.
+ * Chooses and records the receiver of a result: a worker that is already fetching it, or else the one that
+ * uses the least memory (`_find_recipient`). Bytes in flight count, or all draining workers would choose the
+ * same one.
  */
 function chooseReceiver(
   m: SchedulerMachine,
@@ -265,12 +274,12 @@ function chooseReceiver(
   }
   let receivers = byPool.get(pool);
   if (receivers === undefined) {
-    receivers = new Receivers(pool.running, (ws) => memoryUsed(ws, m.memoryMeasure) + ws.comingBytes);
+    receivers = new Receivers(pool.running, (ws) => memoryUsed(ws, m.memoryMeasure) + ws.incomingBytes);
     byPool.set(pool, receivers);
   }
   const [found] = receivers.choose(1, ts.size, fits);
   if (found === undefined) return undefined;
-  assert(!found.hasLeft, "A worker is to take results after it has left");
+  assert(!found.hasLeft, "A removed worker was chosen to receive a replica");
   asked.set(ts, found, ts.size);
   return found;
 }
@@ -291,23 +300,25 @@ export function workersToRetire(m: SchedulerMachine, options: RetireOptions): Wo
 }
 
 /**
- * @throws {TypeError} If the options contradict each other, or name workers by something else than a list.
+ * Validates the options for retiring workers.
+ *
+ * @throws {TypeError} If the options contradict each other, or `workers` or `names` is not an array.
  */
 export function checkRetireOptions({ workers, names, n, target, minimum, memoryRatio }: RetireOptions): void {
   for (const list of [workers, names]) {
     if (list !== undefined && !Array.isArray(list)) {
-      throw new TypeError("Cannot retire workers: they are named by a list of texts");
+      throw new TypeError("Cannot retire workers: workers and names must be arrays of strings");
     }
   }
   if (workers !== undefined && names !== undefined) {
     throw new TypeError("Cannot retire workers by address and by name at once: give one of them");
   }
   if ((workers ?? names) !== undefined && (n ?? target ?? minimum ?? memoryRatio) !== undefined) {
-    throw new TypeError("Cannot retire workers: those that are named can't be chosen by number, too");
+    throw new TypeError("Cannot retire workers: name the workers or give a number, but not both");
   }
 }
 
-/** Returns the workers that are cheapest to close: idle ones first, then those that hold least. */
+/** Returns the workers that are cheapest to close: idle ones first, then those that hold the fewest bytes. */
 export function workersToClose(m: SchedulerMachine, options: DownscaleOptions): Address[] {
   const { minimum = 0 } = options;
   const total = m.workers.size;
@@ -317,7 +328,7 @@ export function workersToClose(m: SchedulerMachine, options: DownscaleOptions): 
     .filter((ws) => ws.longRunning.size === 0 && !m.extensions.needsWorker(ws))
     .sort(byCost);
   let limit = sum(candidates, (ws) => ws.memoryLimit);
-  // One without a limit can take all results; in Dask it counts as one that can take none.
+  // A worker without a memory limit can take all results; Dask counts it as able to take none.
   let unlimited = candidates.filter((ws) => ws.memoryLimit === 0).length;
   const mayGoByMemory = n === undefined || options.memoryRatio !== undefined;
   const needed = (options.memoryRatio ?? 2) * sum(candidates, (ws) => ws.nbytes);

@@ -97,7 +97,7 @@ Deno.test("retire waits a while for a receiver that pauses, if the worker closes
   }
 });
 
-Deno.test("retire waits a while for a receiver that pauses as the copies come, not for one that paused before", () => {
+Deno.test("retire waits a while for a receiver that pauses during replication, not for one that paused before", () => {
   for (const goesOn of [true, false]) {
     const [fixture, ask] = retiringA(B);
     fixture.worker(B, status("paused"));
@@ -108,7 +108,7 @@ Deno.test("retire waits a while for a receiver that pauses as the copies come, n
   assertEquals(retired(fixture, fixture.state.retire({ workers: [A] }, fixture.now++)), []);
 });
 
-Deno.test("A worker that was emptied, and is about to be closed, does not count as the holder of a new value", () => {
+Deno.test("A drained worker that is about to close does not count as the holder of a new value", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   const ask = fixture.state.retire({ workers: [A], remove: false }, fixture.now++);
@@ -118,7 +118,7 @@ Deno.test("A worker that was emptied, and is about to be closed, does not count 
   assertEquals(fixture.state.tasks.has(x), false);
 });
 
-Deno.test("retire asks again for copies only when it is time to", () => {
+Deno.test("retire repeats replica requests only at the renewal interval", () => {
   const [fixture] = retiringA(B);
   const asked = fixture.now - 1;
   orders(fixture);
@@ -129,7 +129,7 @@ Deno.test("retire asks again for copies only when it is time to", () => {
   assertEquals(orders(fixture), { [B]: ["x", "y"] });
 });
 
-Deno.test("retire looks at copies when there is news of them, but not with every message", () => {
+Deno.test("retire checks replicas when they have changed, but not on every message", () => {
   const [fixture, ask] = retiringA(B);
   const asked = fixture.now - 1;
   const copied = { op: "add-keys", keys: keys("x", "y"), stimulus_id: "s" } as const;
@@ -165,7 +165,7 @@ Deno.test("retire does not count copies on workers that leave, too", () => {
   assertEquals(retired(fixture, ask), []);
 });
 
-Deno.test("retire gives a worker that can't be emptied its status back, and tasks when it confirms", () => {
+Deno.test("retire restores the status of a worker that can't be drained, and sends tasks once it confirms", () => {
   for (const before of ["running", "paused"] as const) {
     const fixture = withResultsOnA();
     fixture.worker(A, status(before));
@@ -180,7 +180,7 @@ Deno.test("retire gives a worker that can't be emptied its status back, and task
   }
 });
 
-Deno.test("retire does not believe what a worker said before it heard that it is to leave", () => {
+Deno.test("retire ignores a status that a worker sent before it received the retirement notice", () => {
   for (const said of ["paused", "running"] as const) {
     const [fixture, ask] = retiringA(B);
     fixture.state.handleWorkerMessage(A, status(said), fixture.now++);
@@ -194,7 +194,7 @@ Deno.test("retire does not believe what a worker said before it heard that it is
   }
 });
 
-Deno.test("retire gives a worker that paused meanwhile that status back", () => {
+Deno.test("retire restores the paused status of a worker that paused meanwhile", () => {
   const fixture = withResultsOnA();
   fixture.addWorker(B);
   fixture.state.retire({ workers: [A] }, fixture.now++);
@@ -205,7 +205,7 @@ Deno.test("retire gives a worker that paused meanwhile that status back", () => 
   assertEquals(told.flatMap((one) => one.op === "worker-status-change" ? [one.status] : []), ["paused"]);
 });
 
-Deno.test("retire of a worker that goes meanwhile is done, and of one that is not known has nothing to do", () => {
+Deno.test("retire succeeds for a worker that leaves meanwhile, and does nothing for an unknown one", () => {
   const [fixture, ask] = retiringA(B);
   orders(fixture);
   fixture.removeWorker(A);
@@ -224,7 +224,7 @@ Deno.test("retire of one worker by two requests answers both", () => {
   assertEquals([retired(again, one), retired(again, two)], [[A], [A]]);
 });
 
-Deno.test("retire leaves a worker registered if it is not to be removed, and closes it if it is to be", () => {
+Deno.test("retire honours the options remove and closeWorkers", () => {
   for (const closeWorkers of [true, false]) {
     const fixture = withResultsOnA(B);
     fixture.copy(B, "x", "y");
@@ -235,7 +235,7 @@ Deno.test("retire leaves a worker registered if it is not to be removed, and clo
   }
 });
 
-Deno.test("retire logs whether a worker is told to shut down that stays registered", () => {
+Deno.test("retire logs whether a worker that stays registered is told to shut down", () => {
   for (
     const [remove, closeWorkers] of [[true, true], [true, false], [false, true], [false, false]] as const
   ) {
@@ -259,7 +259,7 @@ Deno.test("retire refuses options that contradict each other", () => {
   assertThrows(
     () => fixture.state.workersToClose({ workers: [A], n: 1 }),
     TypeError,
-    "can't be chosen by number",
+    "or give a number, but not both",
   );
 });
 
@@ -330,14 +330,14 @@ function silentAt(ttl: number, now: (joined: number) => number): Record<string, 
   return removed;
 }
 
-Deno.test("A worker that is not heard of for the time-to-live, and for ten heartbeats, is removed", () => {
+Deno.test("A worker that is silent for the time-to-live and for ten heartbeats is removed", () => {
   assertEquals(silentAt(30, (joined) => joined + 30), {});
   assertEquals(silentAt(30, (joined) => joined + 33), { [A]: 33 });
   assertEquals(silentAt(1, (joined) => joined + 4.9), {});
   assertEquals(silentAt(1, (joined) => joined + 5.1), { [A]: 5 });
 });
 
-Deno.test("No worker is removed for silence after the scheduler itself stood still", () => {
+Deno.test("No worker is removed for silence after the scheduler itself was suspended", () => {
   const fixture = new SchedulerFixture({ workerTtl: 30 });
   fixture.addWorker(A);
   const looked = fixture.now;
@@ -347,14 +347,14 @@ Deno.test("No worker is removed for silence after the scheduler itself stood sti
   assertEquals([fixture.state.workers.has(A), fixture.state.nextDeadline], [true, looked + 103]);
 });
 
-Deno.test("A worker that is being emptied leaves although the answer is waited for no longer", () => {
+Deno.test("A draining worker retires even if the caller stops waiting for the answer", () => {
   const [fixture, ask] = retiringA(B);
   fixture.state.handle([{ op: "forget", ask }], fixture.now++);
   fixture.worker(B, { op: "add-keys", keys: keys("x", "y"), stimulus_id: "s" });
   assertEquals(fixture.state.hasWorker(A), false);
 });
 
-Deno.test("retire tells the worker, and asks for each result that it still makes where least is on its way", () => {
+Deno.test("retire notifies the worker, and replicates each new result to the worker with the fewest incoming bytes", () => {
   const fixture = withResultsOnA();
   fixture.client(ALICE, updateGraph([["late"]], { workers: [A] }));
   for (const other of [B, C]) fixture.addWorker(other);
@@ -373,7 +373,7 @@ Deno.test("retire tells the worker, and asks for each result that it still makes
   assertEquals(orders(fixture), { [C]: ["late"] });
 });
 
-Deno.test("workersToClose names no worker whose tasks left their threads, nor without a number a busy one", () => {
+Deno.test("workersToClose skips workers with seceded tasks, and busy workers unless a number is given", () => {
   const fixture = new SchedulerFixture();
   for (const address of [A, B]) fixture.addWorker(address);
   fixture.client(ALICE, updateGraph([["x"]], { workers: [A] }));
@@ -384,7 +384,7 @@ Deno.test("workersToClose names no worker whose tasks left their threads, nor wi
   assertEquals(fixture.state.workersToClose({ n: 2 }), [B]);
 });
 
-Deno.test("A worker that leaves is not believed to have given its results to one that was not asked", () => {
+Deno.test("retire ignores replicas that are reported by a worker that was not asked for them", () => {
   const [fixture, ask] = retiringA(B, C);
   const asked = orders(fixture);
   const [x, other] = asked[B]?.includes("x") === true ? [B, C] : [C, B];
@@ -397,7 +397,7 @@ Deno.test("A worker that leaves is not believed to have given its results to one
   assertEquals(events, [{ event: "worker-retired", worker: A, close: false, stimulusId: "retire" }]);
 });
 
-Deno.test("retire keeps the time at which it asks again, whatever is copied meanwhile", () => {
+Deno.test("retire keeps its renewal time, whatever is replicated meanwhile", () => {
   const [fixture] = retiringA(B);
   const asked = fixture.now - 1;
   fixture.state.handleWorkerMessage(B, { op: "add-keys", keys: keys("x"), stimulus_id: "s" }, asked + 1);
@@ -416,7 +416,7 @@ for (const late of ["running", "paused"] as const) {
   });
 }
 
-Deno.test("A worker keeps running for its actors, which can't be moved, whoever has their address", () => {
+Deno.test("A worker with actors keeps running, even if other workers hold handles to them", () => {
   const fixture = withResultsOnA();
   fixture.client(ALICE, updateGraph([["actor"]], { actor: true }));
   fixture.finish("actor", 0);
@@ -458,7 +458,7 @@ Deno.test("retire spreads the results of several workers over those that stay", 
   }
 });
 
-Deno.test("retire has one copy made of a result that several workers take with them", () => {
+Deno.test("retire requests one replica of a result that several retiring workers hold", () => {
   const [fixture, workers] = withLeaving(4, () => "x");
   fixture.state.retire({ workers }, fixture.now++);
   assertEquals(Object.values(orders(fixture)), [["x"]]);
@@ -479,14 +479,14 @@ function emptiedWhileRunning(annotations = {}): SchedulerFixture {
   return fixture;
 }
 
-Deno.test("A task that ends on an emptied worker runs again elsewhere, while its inputs are still there", () => {
+Deno.test("A task that finishes on a drained worker runs again elsewhere, while its inputs still exist", () => {
   const fixture = emptiedWhileRunning();
   fixture.finish("y");
   assertEquals(fixture.state.tasks.get("y" as Key)?.processingOn?.address, B);
   assertEquals(fixture.stateOf("x"), "memory");
 });
 
-Deno.test("The result of an emptied worker counts if no other may run the task, or if it stays after all", () => {
+Deno.test("A drained worker's result is accepted if no other may run the task, or if the worker stays after all", () => {
   const [only, stays] = [emptiedWhileRunning({ workers: [A] }), emptiedWhileRunning()];
   stays.worker(A, status("running"));
   for (const fixture of [only, stays]) {
@@ -495,7 +495,7 @@ Deno.test("The result of an emptied worker counts if no other may run the task, 
   }
 });
 
-Deno.test("A task that ends on an emptied worker waits for another that pauses", () => {
+Deno.test("A task that finishes on a drained worker waits for another worker that is paused", () => {
   for (const annotations of [{}, { workers: [A, B] }]) {
     const fixture = emptiedWhileRunning(annotations);
     fixture.worker(B, status("paused"));
@@ -506,7 +506,7 @@ Deno.test("A task that ends on an emptied worker waits for another that pauses",
   }
 });
 
-Deno.test("The result of an emptied worker counts if it rests on no scattered value, so it can't be lost", () => {
+Deno.test("A drained worker's result is accepted if it depends on no scattered value, so it can be recomputed", () => {
   for (const [input, state] of [["made", "memory"], ["derived", "processing"]] as const) {
     const fixture = new SchedulerFixture();
     fixture.addWorker(A);
@@ -522,7 +522,7 @@ Deno.test("The result of an emptied worker counts if it rests on no scattered va
   }
 });
 
-Deno.test("An actor that is made on an emptied worker is made again on one that stays", () => {
+Deno.test("An actor that is created on a drained worker is created again on one that stays", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["actor"]], { actor: true }));
@@ -533,7 +533,7 @@ Deno.test("An actor that is made on an emptied worker is made again on one that 
   assertEquals(fixture.state.tasks.get("actor" as Key)?.processingOn?.address, B);
 });
 
-Deno.test("retire does not look at the results of workers that began to leave before", () => {
+Deno.test("retire does not scan the results of workers that started retiring earlier", () => {
   const [fixture, leaving] = withLeaving(10, (i) => `x${i}`);
   fixture.state.retire({ workers: leaving.slice(0, 1) }, fixture.now);
   const first = fixture.state.tasks.get("x0" as Key);
@@ -545,9 +545,9 @@ Deno.test("retire does not look at the results of workers that began to leave be
   assertEquals([looks, Object.values(orders(fixture)).flat().length], [0, 9]);
 });
 
-Deno.test("retire counts a result for its receiver once, from the request until it is there or needless", () => {
+Deno.test("retire counts a result as incoming once, from the request until it arrives or is released", () => {
   const [fixture, workers] = withLeaving(2, () => "x");
-  const coming = () => Array.from(fixture.state.workers.values(), (ws) => ws.comingBytes).filter(Boolean);
+  const coming = () => Array.from(fixture.state.workers.values(), (ws) => ws.incomingBytes).filter(Boolean);
   fixture.state.retire({ workers }, fixture.now);
   const [receiver] = Object.keys(orders(fixture)) as [Address];
   assertEquals(coming(), [100]);
@@ -564,7 +564,7 @@ Deno.test("retire counts a result for its receiver once, from the request until 
   assertEquals([coming(), fixture.state.machine.retirements.size], [[], 0]);
 });
 
-Deno.test("retire gives up on a receiver that pauses again and again, and takes nothing", () => {
+Deno.test("retire gives up on a receiver that keeps pausing and fetches nothing", () => {
   const [fixture, ask] = retiringA(B);
   for (let i = 0; i < 1000; i++) {
     if (i % 50 === 0) fixture.worker(B, status(i % 100 === 0 ? "paused" : "running"));

@@ -1,5 +1,6 @@
 /**
- * Workers that are silent for too long (`distributed/scheduler.py`, `check_worker_ttl`).
+ * Removes workers that have sent nothing for longer than `worker-ttl` (`distributed/scheduler.py`,
+ * `check_worker_ttl`).
  *
  * @module
  */
@@ -10,27 +11,27 @@ import { heartbeatInterval, removeWorker } from "./membership.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
 /** Number of checks per time-to-live. Dask checks once, so it finds a silent worker later. */
-const LOOKS = 10;
+const CHECKS_PER_TTL = 10;
 
 const NONE: readonly never[] = [];
 
 /** Time of the next check for silent workers, in seconds since the epoch; `Infinity` if never. */
 export function silenceDeadline(m: SchedulerMachine): number {
   if (m.workerTtl === Infinity || m.workers.size === 0) return Infinity;
-  return m.lastSilenceLook + m.workerTtl / LOOKS;
+  return m.lastTtlCheck + m.workerTtl / CHECKS_PER_TTL;
 }
 
 /**
- * Returns the workers that were silent for longer than the time-to-live and than ten heartbeats. Empty before
- * the next check is due. The first look after a time without workers finds none either.
+ * Returns the workers that were silent for longer than both the time-to-live and ten heartbeat intervals.
+ * Returns none before the next check is due, or on the first check after a period without workers.
  */
 export function silentWorkers(m: SchedulerMachine, now: number): readonly WorkerState[] { // hot: per batch
   if (now < silenceDeadline(m)) return NONE;
-  const since = now - m.lastSilenceLook;
-  assert(since >= 0, "The last look for silent workers is yet to come");
-  m.lastSilenceLook = now;
-  // This process itself was suspended, so it could not receive messages.
-  if (since >= 2 * m.workerTtl / LOOKS) return [];
+  const since = now - m.lastTtlCheck;
+  assert(since >= 0, "The time of the last check for silent workers is in the future");
+  m.lastTtlCheck = now;
+  // The check is late, so the scheduler's process was suspended and could not receive messages.
+  if (since >= 2 * m.workerTtl / CHECKS_PER_TTL) return [];
   const limit = Math.max(m.workerTtl, 10 * heartbeatInterval(m.workers.size));
   return [...m.workers.values()].filter((ws) => now - ws.lastSeen > limit);
 }
@@ -39,10 +40,10 @@ export function silentWorkers(m: SchedulerMachine, now: number): readonly Worker
  * Removes a worker that was silent for too long. It is not told to close: if it wakes up, it registers again.
  */
 export function removeSilent(m: SchedulerMachine, ws: WorkerState, now: number): Afterwards {
-  assert(!ws.hasLeft, "A worker that has left is silent");
+  assert(!ws.hasLeft, "Cannot time out a worker that was already removed");
   m.begin(`check-worker-ttl-${now}`, now);
   const { address: worker, info, lastSeen } = ws;
-  m.tell({ event: "worker-silent", worker, nanny: info.nanny ?? null, seconds: now - lastSeen });
+  m.emit({ event: "worker-silent", worker, nanny: info.nanny ?? null, seconds: now - lastSeen });
   m.extensions.logEvent(m, ["scheduler"], {
     action: "worker-ttl-timed-out",
     workers: [worker],

@@ -1,6 +1,6 @@
 /**
- * Functions that handle one stimulus each. They only recommend transitions. `scheduler_state.ts` makes them,
- * then does the work that a function returned for afterwards.
+ * Dispatches each stimulus to its handler. Handlers only recommend transitions. `scheduler_state.ts` runs the
+ * transitions, and then the callback that the handler returned, if any.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import * as clients from "./client_stimuli.ts";
 import { setAhead } from "./clock.ts";
 import { dropData, updateData } from "./data.ts";
 import { updateGraph } from "./graph.ts";
-import { outOfReach } from "../placement/detour.ts";
+import { handleUnreachable } from "../placement/detour.ts";
 import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
 import { addWorker, heartbeatInterval, heartbeatWorker, removeWorker } from "./membership.ts";
 import { cancelAll } from "./restart.ts";
@@ -24,7 +24,7 @@ import type { ClientMessage, SchedulerStimulus } from "../model/stimulus.ts";
 import { waitForWorkers, waitUntilFreed } from "./waits.ts";
 import { loseCopy, refuseTask } from "./worker_stimuli.ts";
 
-/** All stimuli except those with many messages and {@linkcode Tick}. */
+/** All stimuli except message batches and {@linkcode Tick}. */
 export type SingleStimulus = Exclude<
   SchedulerStimulus,
   { readonly op: "client-messages" | "worker-messages" | "tick" }
@@ -65,8 +65,8 @@ export function handleStimulus(m: SchedulerMachine, stimulus: SingleStimulus, no
       const ws = m.workers.get(stimulus.worker);
       if (ws === undefined) return;
       m.begin(`gather-lacking-${now}`, now);
-      m.tell({ event: "worker-lacking", worker: ws.address, count: stimulus.keys.length });
-      // A request can overtake a result that is on its way there.
+      m.emit({ event: "worker-lacking", worker: ws.address, count: stimulus.keys.length });
+      // A gather request can arrive before a result that the scheduler is still sending to that worker.
       for (const key of stimulus.keys) if (!ws.handedOver.has(key)) loseCopy(m, ws, key);
       return;
     }
@@ -74,7 +74,7 @@ export function handleStimulus(m: SchedulerMachine, stimulus: SingleStimulus, no
       const ws = m.workers.get(stimulus.worker);
       if (ws === undefined) return;
       m.begin(`gather-unreachable-${now}`, now);
-      return outOfReach(m, ws, stimulus);
+      return handleUnreachable(m, ws, stimulus);
     }
     case "cancel-all":
       m.begin(stimulus.stimulusId, now);
@@ -116,11 +116,11 @@ export function handleStimulus(m: SchedulerMachine, stimulus: SingleStimulus, no
 
 /** Handles a client's message. */
 export function handleClient(m: SchedulerMachine, cs: ClientState, message: ClientMessage): Afterwards {
-  assert(!cs.hasLeft, "A client is heard after it has left");
+  assert(!cs.hasLeft, "Received a message from a removed client");
   const { number, more } = message as { readonly number?: number; readonly more?: boolean };
   if (number !== undefined && message.op !== "cancel-keys") {
-    cs.heard = number;
-    if (more !== true) cs.done = number;
+    cs.lastHandled = number;
+    if (more !== true) cs.lastComplete = number;
   }
   switch (message.op) {
     case "update-graph":
@@ -140,7 +140,7 @@ export function handleClient(m: SchedulerMachine, cs: ClientState, message: Clie
     case "report-key":
       return clients.reportKey(m, cs, message.key);
     case "heartbeat-client":
-      return m.outbox.tellClient(cs, {
+      return m.outbox.sendToClient(cs, {
         op: "adjust-heartbeat-interval",
         interval: heartbeatInterval(m.clients.size) * 10,
       });
@@ -153,13 +153,14 @@ export function handleClient(m: SchedulerMachine, cs: ClientState, message: Clie
   }
 }
 
-/** Maximum length of a cause's id, in characters. Ids of this package's workers have about fifty. */
-const CAUSE_MAX = 256;
+/** Maximum length of a stimulus id, in characters. Ids from Deno workers have about fifty. */
+const STIMULUS_ID_LENGTH_MAX = 256;
 
 /**
- * Returns the id of a message's cause. It is limited, because stories keep it after the task is forgotten.
+ * Returns the stimulus id of a message. Its length is limited, because stories keep it after the task is
+ * forgotten.
  */
 export function causeOf(message: WorkerStreamMessage): string {
   const cause: unknown = "stimulus_id" in message ? message.stimulus_id : undefined;
-  return typeof cause === "string" && cause.length <= CAUSE_MAX ? cause : message.op;
+  return typeof cause === "string" && cause.length <= STIMULUS_ID_LENGTH_MAX ? cause : message.op;
 }

@@ -16,7 +16,7 @@ import type { SchedulerStimulus } from "../model/stimulus.ts";
 
 const C = "tls://10.0.0.3:1003" as Address;
 
-Deno.test("Each stimulus has an id that says what it was, and when or which, unless its sender gave it one", () => {
+Deno.test("Each stimulus gets an id from its operation and its time or number, unless its sender gave it one", () => {
   const worker = { address: C, status: "running", nthreads: 1, name: C, memory_limit: null } as const;
   const request = { op: "event_is_set", name: "x" } as unknown as CoordinationRequest;
   const ids: [SchedulerStimulus, string][] = [
@@ -48,7 +48,7 @@ Deno.test("Each stimulus has an id that says what it was, and when or which, unl
   }
 });
 
-Deno.test("A restart takes everything from all clients, and tells them", () => {
+Deno.test("A restart cancels the keys of all clients, and notifies them", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]]]));
@@ -63,7 +63,7 @@ Deno.test("A restart takes everything from all clients, and tells them", () => {
   assertEquals([fixture.state.tasks.size, fixture.state.clients.size], [0, 2]);
 });
 
-Deno.test("A task that can't be sent fails, if it is still the one that was to be sent", () => {
+Deno.test("A task that can't be sent fails, unless it was reassigned meanwhile", () => {
   const fixture = new SchedulerFixture({ encodeError: ({ name, message }) => `${name}: ${message}` });
   fixture.addWorker(A);
   fixture.addWorker(B);

@@ -1,6 +1,6 @@
 /**
- * Requests that wait until enough workers run (`Client.wait_for_workers`, and the wait of
- * `Scheduler.scatter`), or until one of them has freed values.
+ * Handles requests that wait until enough workers are running (`Client.wait_for_workers`, and the wait in
+ * `Scheduler.scatter`), or until a worker has freed scattered values.
  *
  * @module
  */
@@ -12,21 +12,21 @@ import type { FreeWait, SchedulerMachine, Wait } from "../model/machine.ts";
 import { FREED_SECONDS, isFreeing } from "../placement/replicas.ts";
 import type { WaitForWorkers, WaitUntilFreed } from "../model/stimulus.ts";
 
-/** Answers at once if there are enough workers or there is no time; else begins to wait. */
+/** Answers immediately if enough workers are running or the timeout is zero; otherwise starts to wait. */
 export function waitForWorkers(m: SchedulerMachine, stimulus: WaitForWorkers, now: number): void {
   const { ask, count, among, timeout, runtime } = stimulus;
-  assert(!m.waits.has(ask), () => `Two wait for workers under the number ${ask}`);
-  assert(!m.freeWaits.has(ask), "A wait for workers has the number of a wait for values to be freed");
+  assert(!m.waits.has(ask), () => `Two wait-for-workers requests have the id ${ask}`);
+  assert(!m.freeWaits.has(ask), "A wait-for-workers request has the id of a wait-until-freed request");
   const deadline = timeout === null ? Infinity : now + timeout;
   const wait: Wait = { count, among: among === null ? null : new TextSet(among), runtime, deadline };
   if (!answered(m, ask, wait, now)) m.waits.set(ask, wait);
 }
 
-/** Answers when a worker has confirmed that it freed values, or has had long enough. */
+/** Answers when a worker has confirmed that it freed the values, or after `FREED_SECONDS`. */
 export function waitUntilFreed(m: SchedulerMachine, stimulus: WaitUntilFreed, now: number): void {
   const { ask, worker, keys } = stimulus;
-  assert(!m.freeWaits.has(ask), () => `Two wait for values to be freed under the number ${ask}`);
-  assert(!m.waits.has(ask), "A wait for values to be freed has the number of a wait for workers");
+  assert(!m.freeWaits.has(ask), () => `Two wait-until-freed requests have the id ${ask}`);
+  assert(!m.waits.has(ask), "A wait-until-freed request has the id of a wait-for-workers request");
   const wait: FreeWait = { worker, keys, deadline: now + FREED_SECONDS };
   if (!answeredFree(m, ask, wait, now)) m.freeWaits.set(ask, wait);
 }
@@ -37,20 +37,20 @@ export function waitDeadline(m: SchedulerMachine): number { // hot: per batch
   let next = Infinity;
   for (const { deadline } of m.waits.values()) next = Math.min(next, deadline);
   for (const { deadline } of m.freeWaits.values()) next = Math.min(next, deadline);
-  assert(!Number.isNaN(next), "A request waits for workers until no time");
+  assert(!Number.isNaN(next), "The deadline of a waiting request is NaN");
   return next;
 }
 
-/** Answers waits whose end has come, or whose deadline has passed. */
+/** Answers the waits whose condition is met or whose deadline has passed. */
 export function answerWaits(m: SchedulerMachine, now: number): void { // hot: per batch
   if (m.freeWaits.size > 0) {
     for (const [ask, wait] of m.freeWaits) if (answeredFree(m, ask, wait, now)) m.freeWaits.delete(ask);
   }
-  const isNews = m.hasWorkerNews;
-  m.hasWorkerNews = false;
+  const hasChanged = m.hasNewRunningWorker;
+  m.hasNewRunningWorker = false;
   if (m.waits.size === 0) return;
   for (const [ask, wait] of m.waits) {
-    if ((isNews || now >= wait.deadline) && answered(m, ask, wait, now)) m.waits.delete(ask);
+    if ((hasChanged || now >= wait.deadline) && answered(m, ask, wait, now)) m.waits.delete(ask);
   }
 }
 
@@ -77,7 +77,7 @@ function answeredFree(
 function runningAmong(m: SchedulerMachine, { among, runtime }: Wait): Address[] {
   const found: Address[] = [];
   for (const ws of among === null ? m.workers.values() : m.workersByName.among(among)) {
-    assert(!ws.hasLeft, "A worker is found after it has left");
+    assert(!ws.hasLeft, "A worker lookup returned a removed worker");
     if (ws.pool.running.has(ws) && ws.pool.runtime === (runtime ?? ws.pool.runtime)) found.push(ws.address);
   }
   return found;

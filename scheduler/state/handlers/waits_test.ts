@@ -17,7 +17,7 @@ function wait(
   };
 }
 
-Deno.test("A wait for workers is answered when enough of those that are meant run", () => {
+Deno.test("A wait for workers is answered when enough matching workers are running", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(B, 1, "running", "b");
   const waits = [
@@ -35,7 +35,7 @@ Deno.test("A wait for workers is answered when enough of those that are meant ru
   assertEquals(waits.map((answer) => answer()), [[], [B], [A, B], [A], [A], undefined]);
 });
 
-Deno.test("A wait for workers ends when its time is up, or at once without any", () => {
+Deno.test("A wait for workers ends at its timeout, or immediately if that is zero", () => {
   const fixture = new SchedulerFixture();
   const { state, now } = fixture;
   assertEquals([wait(fixture, 1, null, 0)(), wait(fixture, 1, null, -1)()], [null, null]);
@@ -47,7 +47,7 @@ Deno.test("A wait for workers ends when its time is up, or at once without any",
   assertEquals([long(), state.nextDeadline], [null, null]);
 });
 
-Deno.test("Waits for workers are looked at only when a worker begins to run", () => {
+Deno.test("Waits for workers are checked only when a worker starts running", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   wait(fixture, 2, Array.from({ length: 1000 }, (_, i) => `w-${i}`));

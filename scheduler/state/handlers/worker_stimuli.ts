@@ -1,7 +1,7 @@
 /**
- * Workers' messages (`distributed/scheduler.py`, `stimulus_task_finished`, `handle_*`).
+ * Handles worker messages (`distributed/scheduler.py`, `stimulus_task_finished`, `handle_*`).
  *
- * A message can be late: the task may be forgotten, or assigned to another worker. Such a message changes
+ * A message can be stale: the task may be forgotten, or assigned to another worker. Such a message changes
  * nothing, and the worker is told to drop the result.
  *
  * @module
@@ -26,10 +26,10 @@ import type {
   WorkerStreamMessage,
 } from "../../../protocol/messages/streams/worker_scheduler.ts";
 import { assert, unreachable } from "../../../internal/assert.ts";
-import { canCarry, isBeforeHandOver } from "../placement/carried_inputs.ts";
+import { canInlineInputs, isBeforeHandOver } from "../placement/carried_inputs.ts";
 import { checkData } from "./data.ts";
 import { canComputeAgain, computeAgain } from "../placement/detour.ts";
-import { isEmptied, mustRunElsewhere } from "./emptied.ts";
+import { isDrained, mustRunElsewhere } from "./emptied.ts";
 import { TaskTooLarge } from "../model/errors.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
 import { noteMissedTurn } from "../placement/missed_turns.ts";
@@ -59,12 +59,12 @@ import { place } from "../transitions/transitions_up.ts";
 import { heartbeatInterval, scheduleUnrunnable } from "./membership.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
-/** Number of heartbeats' times after which a worker is late with the next one. */
-const LATE = 1.5;
+/** Number of heartbeat intervals without a message after which a worker counts as late. */
+const LATE_HEARTBEATS = 1.5;
 
 /** Handles a message from a registered worker. */
 export function handleWorker(m: SchedulerMachine, ws: WorkerState, message: WorkerStreamMessage): void {
-  assert(!ws.hasLeft, "A worker is heard after it has left");
+  assert(!ws.hasLeft, "Received a message from a removed worker");
   switch (message.op) {
     case "task-finished":
       return taskFinished(m, ws, message);
@@ -87,7 +87,7 @@ export function handleWorker(m: SchedulerMachine, ws: WorkerState, message: Work
     case "fetch-failed":
       return fetchFailed(m, ws, message);
     case "worker-status-change":
-      return heardStatus(m, ws, message.status);
+      return handleStatusReport(m, ws, message.status);
     case "worker-threads":
       ws.pool.setThreads(ws, Math.min(message.nthreads, ws.info.nthreads));
       return checkIdleSaturated(m, ws);
@@ -116,26 +116,27 @@ function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinishe
     m.outbox.freeKey(ws, message.key, m.stimulusId);
     return;
   }
-  if (ts.sentAheadTo === ws) return takeBack(m, ts); // about an earlier run, which took its place there
+  // A report of an earlier run, which has displaced the pipelined task on that worker.
+  if (ts.sentAheadTo === ws) return takeBack(m, ts);
   if (ts.runId !== message.run_id) {
-    // From its worker, but about an earlier run: it is unknown what the worker holds, so the task starts
+    // From the assigned worker, but about an earlier run. The worker's state is unknown, so the task starts
     // again.
     if (ts.processingOn === ws) m.recommendations.add(ts, State.RELEASED);
     else m.outbox.freeKey(ws, message.key, m.stimulusId);
-  } else if (ts.processingOn === ws && isEmptied(m, ws) && mustRunElsewhere(m, ts)) {
+  } else if (ts.processingOn === ws && isDrained(m, ws) && mustRunElsewhere(m, ts)) {
     m.recommendations.add(ts, State.RELEASED);
   } else if (ts.processingOn === ws) {
     transition(m, ts, State.MEMORY, message);
     m.extensions.taskRan(m, ts, ws, message);
   } else if (ts.state !== State.WAITING && !ts.whoHas.has(ws)) {
-    // In the state "waiting" it was released meanwhile, and the message to free it was already sent.
+    // A task in the state "waiting" was released meanwhile, and `free-keys` was already sent for it.
     m.outbox.freeKey(ws, message.key, m.stimulusId);
   }
 }
 
 function taskErred(m: SchedulerMachine, ws: WorkerState, message: TaskErred): void {
   const ts = m.tasks.get(message.key);
-  const wasFetched = message.run_id === FETCHED && ts?.state === State.MEMORY && !ts.whoHas.has(ws);
+  const wasFetched = message.run_id === FETCHED_RUN_ID && ts?.state === State.MEMORY && !ts.whoHas.has(ws);
   if (wasFetched) return inputUnreadable(m, ts, ws, message);
   if (ts?.sentAheadTo === ws) return takeBack(m, ts);
   if (ts === undefined || ts.state !== State.PROCESSING || ts.processingOn !== ws) return;
@@ -148,15 +149,15 @@ function taskErred(m: SchedulerMachine, ws: WorkerState, message: TaskErred): vo
   failTask(m, ts, ws, message);
 }
 
-/** Python's workers give this as the run of a task that they were not told to run (`RUN_ID_SENTINEL`). */
-const FETCHED = -1;
+/** Run id that Python workers report for a key that they fetched rather than ran (`RUN_ID_SENTINEL`). */
+const FETCHED_RUN_ID = -1;
 
 /**
- * A Python worker says so of a result that it fetched and can't read. Dask's scheduler ignores that, and the
- * tasks that need it wait for ever.
+ * Fails the tasks that need an input which their Python worker fetched but can't deserialize. Dask's
+ * scheduler ignores this report, and the tasks wait forever.
  */
 function inputUnreadable(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskErred): void {
-  assert(!ws.hasWhat.has(ts), "A worker can't read a result that it made");
+  assert(!ws.hasWhat.has(ts), "A worker reports an unreadable input that it holds itself");
   for (const dts of [...ts.waiters]) {
     if (dts.processingOn !== ws) continue;
     m.outbox.freeKey(ws, dts.key, m.stimulusId);
@@ -166,11 +167,11 @@ function inputUnreadable(m: SchedulerMachine, ts: TaskState, ws: WorkerState, me
 }
 
 function failTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskErred): void {
-  assert(ts.processingOn === ws, "A task fails on a worker that does not run it");
+  assert(ts.processingOn === ws, "A task failed on a worker that it is not assigned to");
   ts.failures++;
   if (mayRetry(m, ts, message)) transition(m, ts, State.WAITING);
   else {
-    // Unchecked fields: missing ones become null.
+    // The parser does not validate these fields; missing ones become null.
     const { exception = null, traceback = null } = message;
     const attempt = ts.failures;
     ts.failure = { culprit: ts.key, exception, traceback, worker: ws.address, attempt };
@@ -181,15 +182,16 @@ function failTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: 
   }
 }
 
-/** A task fails that can't be sent to its worker. */
+/** Fails a task that can't be sent to its worker. */
 export function refuseTask(m: SchedulerMachine, { worker, key, runId, reason }: Unsendable): void {
   const ts = m.tasks.get(key);
   if (ts === undefined || ts.runId !== runId) return;
-  if (ts.sentAheadTo?.address === worker) return takeBack(m, ts); // it is refused when it is to run
+  // A pipelined task is only taken back here; it fails when it is sent again to run.
+  if (ts.sentAheadTo?.address === worker) return takeBack(m, ts);
   if (ts.processingOn?.address !== worker) return;
-  assert(ts.state === State.PROCESSING, "A task was to be sent that is not to run");
-  if (canCarry(m, ts)) { // it may fit without its inputs
-    ts.mayCarry = false;
+  assert(ts.state === State.PROCESSING, "An unsendable task is not in the state `processing`");
+  if (canInlineInputs(m, ts)) { // the message may fit without inlined inputs
+    ts.mayInline = false;
     return m.recommendations.add(ts, State.RELEASED);
   }
   const exception = m.encodeError(new TaskTooLarge(key, worker, reason));
@@ -205,12 +207,14 @@ function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: Ab
     const ts = m.tasks.get(key);
     const isHeld = ts !== undefined && ts.state === State.MEMORY;
     if (isHeld && ts.whoHas.has(ws)) continue;
-    // It may have said so before an order to free the value came, whose confirmation takes no copy away.
+    // The report may predate a pending free order, and the confirmation of that order removes no replica.
     const mayBeGone = ts?.isData !== false && isFreeing(m, ws, key);
-    // Python's was asked right after the order, and has not answered: the order is still to drop this copy.
+    // A Python worker has not answered the query that follows each order, so the order will still drop this
+    // replica.
     if (mayBeGone && ws.pool.runtime !== "deno") continue;
-    // The order that follows may find nothing and stay unconfirmed, which would cost the next copy, too.
-    if (mayBeGone) ws.isToCountFrees = true;
+    // The next order may find nothing to free and stay unconfirmed, which would discredit the next replica,
+    // too.
+    if (mayBeGone) ws.needsFreeCount = true;
     if (isHeld && !mayBeGone && isToFetch(m, ts, ws)) {
       addReplica(m, ts, ws);
       ws.fetchedBytes += ts.size;
@@ -223,29 +227,31 @@ function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: Ab
 }
 
 /**
- * Whether an `add-keys` is of a value that a worker of Python was given, by `update_data` or `gather`, while
- * it fetched it. The giver will tell of it. If that worker drops it before the transfer has ended, it dies.
+ * Whether an `add-keys` is for a value that a Python worker received through `update_data` or `gather` while
+ * it was also fetching it. The sender will register the value. The worker crashes if it is told to drop the
+ * value before its fetch has finished.
  */
 function isGivenInFlight(ws: WorkerState, stimulusId: string): boolean {
   return ws.pool.runtime === "python" && /^(update-data|gather)-\d/.test(stimulusId);
 }
 
-/** A worker has dropped a result. */
+/** Handles a worker's report that it dropped a result. */
 function releaseWorkerData(
   m: SchedulerMachine,
   ws: WorkerState,
   { key, stimulus_id }: ReleaseWorkerData,
 ): void {
-  // Only a value can have come again by another link. Of a computed result, this is the latest news.
+  // Only a scattered value can have arrived again on another connection. For a computed result, this report
+  // is current.
   const mayBeBack = isConfirmed(ws, key, stimulus_id) && m.tasks.get(key)?.isData !== false;
   if (!mayBeBack && !isBeforeHandOver(ws, key, stimulus_id)) loseCopy(m, ws, key);
 }
 
-/** A worker no longer holds a result. */
+/** Records that a worker no longer holds a result. If that was the last replica, the task is released. */
 export function loseCopy(m: SchedulerMachine, ws: WorkerState, key: Key): void {
   const ts = m.tasks.get(key);
   if (ts === undefined || !ts.whoHas.has(ws)) return;
-  assert(ts.state === State.MEMORY, "A worker had a result that was not there");
+  assert(ts.state === State.MEMORY, "A task with a holder is not in the state `memory`");
   removeReplica(ts, ws);
   m.hasReplicaNews = true;
   if (ts.whoHas.size > 0) {
@@ -255,26 +261,26 @@ export function loseCopy(m: SchedulerMachine, ws: WorkerState, key: Key): void {
   m.recommendations.add(ts, State.RELEASED);
 }
 
-/** Tasks on the worker that use the result must fetch it now. */
+/** Records that the worker must fetch a result again for its tasks that use it. */
 function needAgain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
-  assert(ts.whoHas.size > 0, "A worker is to fetch a result that nobody has");
+  assert(ts.whoHas.size > 0, "A worker must fetch a result that has no holder");
   let needed = 0;
   for (const dts of ts.waiters) if (dts.processingOn === ws) needed++;
   if (needed === 0) return;
-  assert(!ws.hasWhat.has(ts), "A worker is to fetch a result that it has");
-  assert(!ws.needsWhat.has(ts), "A worker needs a result that it had until now");
+  assert(!ws.hasWhat.has(ts), "A worker must fetch a result that it already holds");
+  assert(!ws.needsWhat.has(ts), "A worker was already fetching a result that it held until now");
   ws.setNeeded(ts, needed);
   ws.networkBytes += ts.size;
   ws.pool.networkBytes += ts.size;
   checkIdleSaturated(m, ws);
 }
 
-/** A worker gives a task back: the task wanted that, or it was recalled because a thread idles elsewhere. */
+/** Handles a task that a worker gives back: the task asked to be rescheduled, or it was stolen. */
 function reschedule(m: SchedulerMachine, ws: WorkerState, message: Reschedule): void {
   const ts = m.tasks.get(message.key);
   if (ts?.sentAheadTo === ws) return takeBack(m, ts);
   if (ts === undefined || ts.processingOn !== ws) return;
-  assert(ts.state === State.PROCESSING, "A worker gives back a task that it has, and that is not to run");
+  assert(ts.state === State.PROCESSING, "A rescheduled task is not in the state `processing`");
   const isRecalled = message.run_id !== undefined;
   if (isRecalled && message.run_id !== ts.runId) return;
   const other = isRecalled ? promisedWorker(m, ts, ws) ?? decideOtherWorker(m, ts, ws) : null;
@@ -282,16 +288,16 @@ function reschedule(m: SchedulerMachine, ws: WorkerState, message: Reschedule): 
     m.recommendations.add(ts, State.RELEASED);
     return;
   }
-  assert(other !== ws, "A task goes to the worker that gave it back");
+  assert(other !== ws, "A stolen task was placed on the worker that gave it back");
   ws.returnedTasks++;
   takeBackFollowers(m, ts);
   exitProcessing(m, ts);
   place(m, ts, other);
 }
 
-/** States in which a Python worker gives a task back. */
-const NOT_BEGUN: readonly (string | null)[] = ["waiting", "ready", "constrained"];
-/** States of a task that its worker does not have. */
+/** Task states in which a Python worker gives up a task in reply to `steal-request`. */
+const NOT_STARTED: readonly (string | null)[] = ["waiting", "ready", "constrained"];
+/** Task states which mean that the worker does not have the task. */
 const UNKNOWN: readonly (string | null)[] = ["released", null];
 
 function stealResponse(
@@ -302,10 +308,10 @@ function stealResponse(
   if (key === COUNT_OF_FREES) ws.freesDone = Math.min(Number(stimulus_id) || 0, ws.frees);
   const ts = m.tasks.get(key);
   if (ts === undefined || !ws.recalled.has(ts)) return;
-  assert(ts.processingOn === ws, "A worker was asked for a task that it does not have");
+  assert(ts.processingOn === ws, "A recalled task is not assigned to the worker that was asked for it");
   if (UNKNOWN.includes(state)) m.recommendations.add(ts, State.RELEASED);
-  if (!NOT_BEGUN.includes(state)) {
-    ws.addRecalled(ts, { to: null, look: m.looks });
+  if (!NOT_STARTED.includes(state)) {
+    ws.addRecalled(ts, { to: null, scan: m.stealScans });
     return;
   }
   reschedule(m, ws, { op: "reschedule", key, run_id: ts.runId, stimulus_id });
@@ -314,20 +320,20 @@ function stealResponse(
 function longRunning(m: SchedulerMachine, ws: WorkerState, message: LongRunning): void {
   const ts = m.tasks.get(message.key);
   if (ts === undefined || ts.processingOn !== ws || ts.runId !== message.run_id) return;
-  assert(ts.state === State.PROCESSING, "A task leaves the thread pool of its worker, and is not to run");
+  assert(ts.state === State.PROCESSING, "A seceding task is not in the state `processing`");
   if (message.compute_duration !== null) ts.group.prefix.addDuration(message.compute_duration);
   ts.group.hasSeceded = true;
   addToLongRunning(m, ts, ws);
 }
 
-/** Whether a worker should have given a sign of life by now. */
+/** Whether a worker's next heartbeat is overdue. */
 export function isLate(m: SchedulerMachine, { lastSeen }: WorkerState, now: number): boolean {
-  return now - lastSeen > LATE * heartbeatInterval(m.workers.size);
+  return now - lastSeen > LATE_HEARTBEATS * heartbeatInterval(m.workers.size);
 }
 
 /**
- * A worker can't get results from another one. It is believed only for results that it was told to fetch, so
- * that it can't speak ill of all others.
+ * Handles a worker's report that it can't fetch results from a peer. The report counts only for results that
+ * the worker was told to fetch, so that one worker can't mark all others as unreachable.
  */
 function fetchFailed(m: SchedulerMachine, ws: WorkerState, { worker, keys, reason }: FetchFailed): void {
   const holder = m.workers.get(worker);
@@ -336,17 +342,18 @@ function fetchFailed(m: SchedulerMachine, ws: WorkerState, { worker, keys, reaso
     const ts = m.tasks.get(key);
     if (ts === undefined) continue;
     if (isToFetch(m, ts, ws)) missing.push(key);
-    // It was once to make a copy, and would try for ever. A value is left alone: a client may bring it now.
+    // Cancel an obsolete replica request, which would be retried forever. Skip scattered values: a client may
+    // be sending one right now.
     else if (ts.state === State.MEMORY && !ts.isData && !ts.whoHas.has(ws)) {
       m.outbox.freeKey(ws, key, m.stimulusId);
     }
   }
   if (missing.length === 0) return;
-  // One that is busy or gone is no fault of the network. The reader asks again, and then more is known.
+  // A busy or dead holder is not a network fault. The fetching worker will report again, when more is known.
   if (holder !== undefined && isLate(m, holder, m.now)) return;
   const isHolder = holder !== undefined && missing.some((key) => m.tasks.get(key)?.whoHas.has(holder));
   if (isHolder && holder !== ws && m.reach.add(ws, holder, reason, m.now)) {
-    m.tell({ event: "worker-unreachable", worker: holder.address, reason });
+    m.emit({ event: "worker-unreachable", worker: holder.address, reason });
   }
   for (const key of missing) {
     const ts = m.tasks.get(key);
@@ -357,10 +364,12 @@ function fetchFailed(m: SchedulerMachine, ws: WorkerState, { worker, keys, reaso
 }
 
 /**
- * Names the holders of results. If the worker can't reach any, its tasks that need them are taken back.
+ * Sends a worker the current holders of results. If it can reach no holder of a result, its tasks that need
+ * the result are taken back.
  *
- * @param hasGivenUp Whether it has failed to fetch these very results. Until then it may go on trying for a
- * copy that it was asked to take: what failed before may have been the fault of another result.
+ * @param hasGivenUp Whether the worker has failed to fetch these specific results. If not, it may keep trying
+ * for a replica that it was asked to take, because the earlier failure may have been caused by another
+ * result.
  */
 function refreshWhoHas(
   m: SchedulerMachine,
@@ -369,28 +378,28 @@ function refreshWhoHas(
   hasGivenUp: boolean,
 ): void {
   const whoHas: Record<string, readonly Address[]> = Object.create(null);
-  const isWhole = m.reach.isWhole(m.now);
+  const isFullyConnected = m.reach.isFullyConnected(m.now);
   let known = false;
   for (const key of keys) {
     const ts = m.tasks.get(key);
     if (ts === undefined) {
-      freeValue(m, key, ws); // it may be a value that a client brings again
+      freeValue(m, key, ws); // it may be a scattered value that a client sends again
       continue;
     }
-    const isCutOff = !isWhole && ts.whoHas.size > 0 && !m.reach.canHave(ws, ts);
+    const isCutOff = !isFullyConnected && ts.whoHas.size > 0 && !m.reach.canHave(ws, ts);
     if (isCutOff && (hasGivenUp || !m.extensions.isToFetch(ts, ws))) {
       moveDependents(m, ts, ws);
     } else {
-      whoHas[key] = isWhole || isCutOff ? holders(ts) : m.reach.holders(ws, ts);
+      whoHas[key] = isFullyConnected || isCutOff ? holders(ts) : m.reach.holders(ws, ts);
       known = true;
     }
   }
-  if (known) m.outbox.tellWorker(ws, { op: "refresh-who-has", who_has: whoHas, stimulus_id: m.stimulusId });
+  if (known) m.outbox.sendToWorker(ws, { op: "refresh-who-has", who_has: whoHas, stimulus_id: m.stimulusId });
 }
 
-/** A worker can't have a result: tasks that need it go elsewhere, and so does a copy that it was to take. */
+/** Moves the tasks that need a result off a worker that can't fetch it, and cancels that worker's fetch. */
 function moveDependents(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
-  assert(!ts.whoHas.has(ws), "A worker is cut off from a result that it has");
+  assert(!ts.whoHas.has(ws), "A result counts as unreachable for a worker that holds it");
   for (const dts of ts.waiters) {
     if (dts.processingOn === ws) m.recommendations.add(dts, State.RELEASED);
     else if (dts.sentAheadTo === ws) takeBack(m, dts);
@@ -402,24 +411,26 @@ function moveDependents(m: SchedulerMachine, ts: TaskState, ws: WorkerState): vo
 }
 
 /**
- * A worker tells its status. One that is being emptied says that it runs or pauses only if it has not heard
- * of that yet: it must neither get tasks nor count as a holder that stays.
+ * Handles a worker's status report. A draining worker reports "running" or "paused" only if it has not yet
+ * received the retirement notice; it must neither get tasks nor count as a holder that stays.
  */
-function heardStatus(m: SchedulerMachine, ws: WorkerState, status: WorkerStatus): void {
+function handleStatusReport(m: SchedulerMachine, ws: WorkerState, status: WorkerStatus): void {
   const retirement = m.retirements.get(ws);
   if (retirement === undefined || (status !== "running" && status !== "paused")) changeStatus(m, ws, status);
   else retirement.previous = status;
 }
 
-/** A worker pauses, resumes, or is about to leave (`handle_worker_status_change`). */
+/**
+ * Changes a worker's status when it pauses, resumes, or is about to leave (`handle_worker_status_change`).
+ */
 export function changeStatus(m: SchedulerMachine, ws: WorkerState, status: WorkerStatus): void {
   if (ws.status === status) return;
   assert(!ws.hasLeft, "A worker changes its status after it has left");
   assert(
     (ws.status === "running") === ws.pool.running.has(ws),
-    "A worker has another status than its pool knows",
+    "A worker's status disagrees with its pool's running set",
   );
-  assert(status !== "running" || !m.retirements.has(ws), "A worker resumes while it is being emptied");
+  assert(status !== "running" || !m.retirements.has(ws), "A worker resumed while it is being drained");
   m.extensions.logEvent(m, [ws.address], {
     "action": "worker-status-change",
     "prev-status": ws.status,
@@ -434,7 +445,7 @@ export function changeStatus(m: SchedulerMachine, ws: WorkerState, status: Worke
     checkIdleSaturated(m, ws);
     return;
   }
-  m.hasWorkerNews = true;
+  m.hasNewRunningWorker = true;
   ws.pool.running.add(ws);
   checkIdleSaturated(m, ws);
   scheduleUnrunnable(m, ws);

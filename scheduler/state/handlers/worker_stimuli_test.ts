@@ -32,7 +32,7 @@ function commands(fixture: SchedulerFixture, worker: typeof A) {
   return fixture.state.takeOutbox().toWorker.get(worker) ?? [];
 }
 
-Deno.test("A result of an earlier run starts the task anew on its worker, and is dropped on another", () => {
+Deno.test("A result of an earlier run restarts the task if it is from its worker, and is dropped otherwise", () => {
   const fixture = started([["x"]]);
   const { runId } = task(fixture, "x");
   assertEquals(fixture.worker(A, taskFinished("x", runId - 1)), [`${A} free-keys x`, `${A} compute-task x`]);
@@ -41,7 +41,7 @@ Deno.test("A result of an earlier run starts the task anew on its worker, and is
   assertEquals(fixture.stateOf("x"), "processing");
 });
 
-Deno.test("A result that is there already is not believed of a worker that was not to make it", () => {
+Deno.test("An unassigned worker does not become a holder by reporting a result that is already in memory", () => {
   const fixture = started([["x"]]);
   const { runId } = task(fixture, "x");
   fixture.finish("x");
@@ -60,7 +60,7 @@ Deno.test("A result of a task that is not running is dropped", () => {
   assertEquals(fixture.stateOf("x"), "erred");
 });
 
-Deno.test("A result says what its task took, and how large it is, whatever else it says", () => {
+Deno.test("task-finished sets the task's duration and size, whatever its other fields are", () => {
   const fixture = started([["x"], ["y"]]);
   const finished = taskFinished("x", task(fixture, "x").runId);
   assert(finished.op === "task-finished");
@@ -72,7 +72,7 @@ Deno.test("A result says what its task took, and how large it is, whatever else 
   assertEquals([task(fixture, "x").nbytes, task(fixture, "y").group.prefix.duration], [0, 2]);
 });
 
-Deno.test("An error fails a task of this run alone, with what the worker said of it", () => {
+Deno.test("task-erred fails a task only for the current run, and keeps the worker's error", () => {
   const fixture = started([["x"], ["y", ["x"]]]);
   const { runId } = task(fixture, "x");
   assertEquals(fixture.worker(B, taskErred("x", runId)), []);
@@ -97,7 +97,7 @@ Deno.test("An error fails a task of this run alone, with what the worker said of
   assertEquals(task(fixture, "x").erredOn, null);
 });
 
-Deno.test("An error without exception and traceback is one all the same", () => {
+Deno.test("task-erred without exception and traceback still fails the task", () => {
   const fixture = started([["x"]]);
   const { exception: _, traceback: __, ...erred } = taskErred("x", task(fixture, "x").runId) as
     & WorkerStreamMessage
@@ -116,7 +116,7 @@ Deno.test("An error without exception and traceback is one all the same", () => 
   );
 });
 
-Deno.test("Copies are noted of results that a task needs and that are there, and given back otherwise", () => {
+Deno.test("add-keys registers replicas that a task needs and that are in memory, and drops the others", () => {
   const fixture = started([["x"], ["y"]]);
   fixture.finish("x", 100);
   fixture.worker(B, status("running"));
@@ -147,7 +147,7 @@ Deno.test("A result whose last copy is gone is computed again, one with another 
   assertEquals(fixture.worker(B, gone), [`${A} compute-task x`, "alice lost-data x"]);
 });
 
-Deno.test("A task is placed anew when its worker asks for that, and for no other worker", () => {
+Deno.test("A task is rescheduled only at the request of its own worker", () => {
   const fixture = started([["x"]]);
   const reschedule = { op: "reschedule", key: "x" as Key, stimulus_id: "s" } as const;
   assertEquals(fixture.worker(B, reschedule), []);
@@ -155,7 +155,7 @@ Deno.test("A task is placed anew when its worker asks for that, and for no other
   assertEquals(fixture.worker(A, reschedule), [`${A} free-keys x`, `${A} compute-task x`]);
 });
 
-Deno.test("A task that leaves its thread makes room for another, once, and teaches what it took", () => {
+Deno.test("A task that secedes makes room for another once, and its duration is learned", () => {
   const fixture = started([["x"], ["y"], ["z"]]);
   const ws = fixture.state.workers.get(A);
   assert(ws !== undefined);
@@ -184,7 +184,7 @@ Deno.test("A task that leaves its thread makes room for another, once, and teach
   assertEquals(ws.longRunning.size, 0);
 });
 
-Deno.test("A worker that asks who holds keys is told of those that are known, and to free the others", () => {
+Deno.test("A worker that asks who holds keys gets the holders of known keys, and is told to free the others", () => {
   const fixture = started([["x"], ["y"]]);
   fixture.finish("x");
   const ask = (...names: string[]) => {
@@ -201,7 +201,7 @@ Deno.test("A worker that asks who holds keys is told of those that are known, an
   assertEquals(ask("no").map(({ op }) => op), ["free-keys"]);
 });
 
-Deno.test("The cause of a message is what it says, if that is a short text, else its operation", () => {
+Deno.test("A message's stimulus id is its own if that is a short string, else its operation", () => {
   const causes = ["s".repeat(256), "s".repeat(257), 5].map((stimulus_id) => {
     const fixture = started([["x"]]);
     const message = { op: "reschedule", key: "x" as Key, stimulus_id } as unknown as WorkerStreamMessage;
@@ -211,7 +211,7 @@ Deno.test("The cause of a message is what it says, if that is a short text, else
   assertEquals(causes, ["s".repeat(256), "reschedule", "reschedule"]);
 });
 
-Deno.test("A worker that lacks results is said to lack them, and they are no longer expected of it", () => {
+Deno.test("A worker that lacks results is logged, and no longer counts as their holder", () => {
   const fixture = started([["x"]]);
   fixture.finish("x");
   fixture.copy(B, "x");
@@ -232,7 +232,7 @@ Deno.test("A worker that is about to leave gets no tasks", () => {
   assertEquals([fixture.stateOf("x"), fixture.stateOf("y")], ["processing", "no-worker"]);
 });
 
-Deno.test("A worker that tells of results is answered only if it is to drop some", () => {
+Deno.test("add-keys is answered only if the worker must drop some keys", () => {
   const fixture = started([["x"]]);
   fixture.finish("x");
   const has = (...names: string[]) =>

@@ -1,5 +1,5 @@
 /**
- * Copies that a leaving worker waits for.
+ * Tracks the replicas that were requested to drain a retiring worker.
  *
  * @module
  */
@@ -9,15 +9,15 @@ import type { WorkerState } from "./worker_state.ts";
 
 interface Copy {
   readonly receiver: WorkerState;
-  /** What it counts for there. The size of the result may change meanwhile. */
+  /** Bytes added to the receiver's `incomingBytes`. Stored, because the size of the result may change. */
   readonly bytes: number;
 }
 
 /**
- * The worker that was asked to fetch each result. It keeps {@linkcode WorkerState.comingBytes}, so that
- * choosing a receiver takes no look at the results of all other workers that leave.
+ * Maps each result to the worker that was asked to fetch it. Maintains {@linkcode WorkerState.incomingBytes},
+ * so that choosing a receiver needs no scan of the results of all other retiring workers.
  */
-export class AskedCopies implements Iterable<readonly [TaskState, Copy]> {
+export class ReplicaRequests implements Iterable<readonly [TaskState, Copy]> {
   readonly #copies = new Map<TaskState, Copy>();
 
   /** Number of results. */
@@ -30,11 +30,11 @@ export class AskedCopies implements Iterable<readonly [TaskState, Copy]> {
     return this.#copies.get(ts)?.receiver;
   }
 
-  /** Notes that a worker is asked for a result, in place of any other, and gets `bytes` more by that. */
+  /** Records the receiver of a result, replacing any earlier one, and adds `bytes` to its incoming bytes. */
   set(ts: TaskState, receiver: WorkerState, bytes: number): void {
     this.delete(ts);
     this.#copies.set(ts, { receiver, bytes });
-    receiver.comingBytes += bytes;
+    receiver.incomingBytes += bytes;
   }
 
   /** Forgets a result. */
@@ -42,7 +42,7 @@ export class AskedCopies implements Iterable<readonly [TaskState, Copy]> {
     const copy = this.#copies.get(ts);
     if (copy === undefined) return;
     this.#copies.delete(ts);
-    copy.receiver.comingBytes -= copy.bytes;
+    copy.receiver.incomingBytes -= copy.bytes;
   }
 
   /** Forgets all results. */

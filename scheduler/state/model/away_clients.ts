@@ -1,5 +1,6 @@
 /**
- * Finds clients whose link broke. Each task can be a client, so thousands go away at once.
+ * Indexes disconnected clients by deadline and by host. Each task can have a client, so thousands can
+ * disconnect at once.
  *
  * @module
  */
@@ -8,11 +9,11 @@ import { Heap } from "../../../internal/collections/heap.ts";
 import { TextMap } from "../../../internal/collections/text_map.ts";
 import type { ClientState } from "./client_state.ts";
 
-/** The clients that are away; `away.ts` decides about them. */
-export class AwayClients implements Iterable<ClientState> {
-  /** All of them; the one that is given up next is first. */
+/** The disconnected clients that may still reconnect; `away.ts` has the policy. */
+export class DisconnectedClients implements Iterable<ClientState> {
+  /** All disconnected clients, earliest deadline first. */
   readonly #byEnd = new Heap<ClientState>((left, right) => endOf(left) < endOf(right));
-  /** Those that are still waited for, by their host; those that went first are first. */
+  /** Clients still in their grace period, by host, in the order in which they disconnected. */
   readonly #byHost = new TextMap<string, Set<ClientState>>();
 
   /** Number of clients. */
@@ -20,17 +21,17 @@ export class AwayClients implements Iterable<ClientState> {
     return this.#byEnd.size;
   }
 
-  /** Time at which the next one has been away for too long; `Infinity` if none is away. */
+  /** Time at which the next grace period expires; `Infinity` if no client is disconnected. */
   get deadline(): number { // hot: per batch
     return endOf(this.#byEnd.peek());
   }
 
-  /** Whether a client is away. */
+  /** Whether a client is disconnected. */
   has(cs: ClientState): boolean {
     return this.#byEnd.has(cs);
   }
 
-  /** Adds a client whose `awayUntil` is set. Returns all of its host that are waited for, in their order. */
+  /** Adds a client whose `awayUntil` is set. Returns the waiting clients of its host, oldest first. */
   add(cs: ClientState, host: string): ReadonlySet<ClientState> {
     this.#byEnd.push(cs);
     const ofHost = (this.#byHost.get(host) ?? new Set<ClientState>()).add(cs);
@@ -45,14 +46,14 @@ export class AwayClients implements Iterable<ClientState> {
     if (ofHost?.delete(cs) === true && ofHost.size === 0) this.#byHost.delete(cs.session.host);
   }
 
-  /** Ends the wait for a client. It stays here, and is due, until it is removed. */
+  /** Ends a client's grace period now. The client stays in this set, as expired, until it is deleted. */
   giveUp(cs: ClientState, now: number): void {
     this.delete(cs);
     cs.awayUntil = now;
     this.#byEnd.push(cs);
   }
 
-  /** Returns those that have been away for too long. They stay here. */
+  /** Returns the clients whose grace period has expired, without removing them. */
   due(now: number): ClientState[] {
     const due: ClientState[] = [];
     while (this.deadline <= now) due.push(this.#byEnd.pop() as ClientState);

@@ -10,57 +10,57 @@ import { Members } from "../../../internal/collections/members.ts";
 import { TaskDetails } from "./task_details.ts";
 import { WantedTasks } from "./task_set.ts";
 
-/** With what a client takes up its registration on another link. */
+/** The credentials with which a client resumes its session on a new connection. */
 export interface ClientSession {
-  /** SHA-256 of the secret that it was given: recordings of a scheduler hold no secrets. */
+  /** SHA-256 of the client's session secret. Only the hash is kept, so that recordings contain no secrets. */
   readonly proof: string;
-  /** Identity of its certificate; null without TLS. */
+  /** Identity in the client's certificate; null without TLS. */
   readonly owner: string | null;
-  /** Its host, as far as limits are concerned. */
+  /** The host under which the client counts for per-host limits. */
   readonly host: string;
-  /** Seconds for which it is waited for. */
+  /** Grace period for reconnecting, in seconds. */
   readonly seconds: number;
 }
 
-/** One client. Fields are written by this folder only. */
+/** One client. Only code in `scheduler/state/` writes its fields. */
 export class ClientState {
-  /** Name under which it registered. */
+  /** Name under which the client registered. */
   readonly id: ClientId;
-  /** The set of this one alone, shared by all tasks that no other client wants. */
+  /** Singleton set of this client, shared as `whoWants` by all tasks that no other client wants. */
   readonly alone: Members<ClientState> = new Members([this]);
-  /** Details of the tasks that it submits without annotations. */
+  /** Shared details of the tasks that this client submits without annotations. */
   readonly plainDetails: TaskDetails;
-  /** Tasks whose results it wants. */
+  /** Tasks whose results this client wants. */
   readonly wantsWhat: WantedTasks = new WantedTasks();
   /** Time of its last message, in seconds since the epoch. */
   lastSeen: number;
-  /** Number of its last message that was handled, 0 if it does not number them. */
-  heard = 0;
-  /** The number that it was told last. */
-  told = 0;
-  /** Number of its last message of which all parts were handled. */
-  done = 0;
-  /** With what it can come back; null if it can't. */
+  /** Sequence number of the last handled message; 0 if the client does not number its messages. */
+  lastHandled = 0;
+  /** Last sequence number that was acknowledged to the client. */
+  lastAcknowledged = 0;
+  /** Sequence number of the last message of which all parts were handled. */
+  lastComplete = 0;
+  /** Credentials for reconnecting; null if the client can't reconnect. */
   session: ClientSession | null;
-  /** Number of links on which it came back. */
+  /** Number of times that the client has reconnected. */
   returns = 0;
-  /** Time until which it is waited for, in seconds since the epoch; null while its link is up. */
+  /** End of the grace period for reconnecting, in seconds since the epoch; null while connected. */
   awayUntil: number | null = null;
-  /** While its link is broken: since when. */
+  /** Time at which the connection broke; valid only while disconnected. */
   awaySince = 0;
-  /** Its place among those that are away. Owned by `AwayClients`. */
+  /** Index in the heap of disconnected clients. Owned by `DisconnectedClients`. */
   heapIndex = -1;
-  /** Functions of which it was told that a key of theirs has another one. */
-  readonly redefined: Set<FunctionHash> = new Set();
-  /** Functions of which it was told that its options have no effect; null stands for those of Python. */
-  readonly overruled: Set<FunctionHash | null> = new Set();
-  /** Whether it may only observe. */
+  /** Functions for which the client was warned that a key already has a different definition. */
+  readonly warnedOfDefinition: Set<FunctionHash> = new Set();
+  /** Functions for which the client was warned that its options are ignored; null stands for Python tasks. */
+  readonly warnedOfOptions: Set<FunctionHash | null> = new Set();
+  /** Whether the client has read-only access. */
   mayOnlyLook = false;
-  /** Whether it only holds tasks, as for a dataset: nobody is told that it comes or goes. */
+  /** Whether this is an internal client that only keeps tasks alive, as for a dataset. It emits no events. */
   isHolder = false;
-  /** Whether it has left. */
+  /** Whether the client was removed. */
   hasLeft = false;
-  /** Whether it signed off when it left. */
+  /** Whether the client closed gracefully. */
   saidGoodbye = false;
   /** Messages to be sent. Owned by `Outbox`. */
   outbox: ClientReport[] = [];

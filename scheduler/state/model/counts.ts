@@ -1,33 +1,35 @@
 /**
- * Counts things by kind.
+ * A multiset that is optimized for holding a single kind of item.
  *
  * @module
  */
 
 import { assert } from "../../../internal/assert.ts";
 
-/** Of more kinds none moves up: to find the oldest entry of a `Map`, V8 passes all that have left before. */
+/**
+ * Maximum number of other kinds at which the oldest is promoted to `first`. Finding the oldest entry of a
+ * `Map` is slow in V8, which skips all entries deleted before it.
+ */
 const FEW_KINDS = 32;
 
 /**
- * Numbers of things of a few kinds. Mostly there is one kind: it stands in the record itself. For each task
- * that begins or ends the scheduler looks here, and the tables of a thousand workers would not fit into the
- * processor's cache.
+ * Counts items by kind. Usually there is only one kind, which is stored inline. The scheduler updates these
+ * counts whenever a task starts or ends, and the maps of a thousand workers would not fit into the CPU cache.
  */
 export class Counts<Kind> implements Iterable<readonly [kind: Kind, count: number]> {
-  /** The kind that came first; undefined if there is nothing, or if it has left very many others. */
+  /** The oldest kind; undefined if there are no items, or if it was removed while very many others remain. */
   first: Kind | undefined = undefined;
-  /** Number of things of that kind. */
+  /** Number of items of the kind `first`. */
   ofFirst = 0;
-  /** Numbers of things of the others; null if there are none. */
+  /** Counts of the other kinds; null if there are none. */
   others: Map<Kind, number> | null = null;
 
-  /** Number of things of a kind. */
+  /** Returns the number of items of a kind. */
   of(kind: Kind): number {
     return kind === this.first ? this.ofFirst : this.others?.get(kind) ?? 0;
   }
 
-  /** One thing more. */
+  /** Increments the count of a kind. */
   add(kind: Kind): void { // hot: per task
     if (kind === this.first) {
       this.ofFirst++;
@@ -40,10 +42,10 @@ export class Counts<Kind> implements Iterable<readonly [kind: Kind, count: numbe
     }
   }
 
-  /** One thing less. */
+  /** Decrements the count of a kind. */
   remove(kind: Kind): void { // hot: per task
     const left = this.of(kind) - 1;
-    assert(left >= 0, "There is one thing less of a kind than none");
+    assert(left >= 0, "A count became negative");
     if (kind === this.first) {
       this.ofFirst = left;
       if (left === 0) this.first = undefined;
@@ -62,7 +64,7 @@ export class Counts<Kind> implements Iterable<readonly [kind: Kind, count: numbe
     if (this.others?.size === 0) this.others = null;
   }
 
-  /** The kinds of which there is something, those that came first are first, and how much of each. */
+  /** Yields each kind with its count, in insertion order. */
   *[Symbol.iterator](): Generator<readonly [kind: Kind, count: number], void, undefined> {
     if (this.first !== undefined) yield [this.first, this.ofFirst];
     if (this.others !== null) yield* this.others;

@@ -2,7 +2,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import { AssertionError } from "../../../internal/assert.ts";
 import { Counts } from "./counts.ts";
 
-Deno.test("Counts knows the kinds of which there is something, in the order in which they came", () => {
+Deno.test("Counts lists the kinds with a positive count, in insertion order", () => {
   const counts = new Counts<string>();
   for (const kind of ["a", "b", "a", "c"]) counts.add(kind);
   assertEquals([...counts], [["a", 2], ["b", 1], ["c", 1]]);
@@ -15,7 +15,7 @@ Deno.test("Counts knows the kinds of which there is something, in the order in w
   assertEquals([counts.of("c"), counts.of("a")], [1, 0]);
   for (const kind of ["b", "c"]) counts.remove(kind);
   assertEquals([...counts], []);
-  assertThrows(() => counts.remove("d"), AssertionError, "less");
+  assertThrows(() => counts.remove("d"), AssertionError, "negative");
 });
 
 Deno.test("Counts keeps the order of very many kinds, and the oldest comes first again when they are few", () => {

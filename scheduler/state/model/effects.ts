@@ -13,25 +13,25 @@ import type { WorkerFacts } from "./worker_state.ts";
 
 /** Whether a client was registered. */
 export interface ClientRegistration {
-  /** Operation of the question. */
+  /** Operation of the stimulus that is answered. */
   readonly op: "add-client";
   /** Why it was refused; absent if it was registered. */
   readonly refusal?: string;
 }
 
-/** Whether a client that is back was recognized. */
+/** Whether a reconnecting client resumed its session. */
 export interface ClientResumption {
-  /** Operation of the question. */
+  /** Operation of the stimulus that is answered. */
   readonly op: "resume-client";
-  /** Number of its last message that was handled. */
+  /** Sequence number of the client's last handled message. */
   readonly heard: number;
-  /** Why it was refused; absent if it goes on. */
+  /** Why the client was refused; absent if the session was resumed. */
   readonly refusal?: string;
 }
 
 /** Whether a worker was registered. */
 export interface WorkerRegistration {
-  /** Operation of the question. */
+  /** Operation of the stimulus that is answered. */
   readonly op: "add-worker";
   /** Why it was refused; absent if it was registered. */
   readonly refusal?: string;
@@ -39,56 +39,56 @@ export interface WorkerRegistration {
 
 /** Answer to a heartbeat. */
 export interface HeartbeatAnswer {
-  /** Operation of the question. */
+  /** Operation of the stimulus that is answered. */
   readonly op: "heartbeat";
   /** Reply to send. */
   readonly reply: HeartbeatWorkerReply;
 }
 
-/** Tasks that run again. */
+/** Answer to `retry`: the tasks that run again. */
 export interface Retried {
-  /** Operation of the question. */
+  /** Operation of the stimulus that is answered. */
   readonly op: "retry";
-  /** Their keys. */
+  /** Keys of these tasks. */
   readonly keys: readonly Key[];
 }
 
 /**
- * Workers that were retired. A worker whose results no other worker can hold keeps running, and is not among
- * them.
+ * Answer to `retire`: the workers that were retired. A worker whose results no other worker can take keeps
+ * running, and is not listed.
  */
 export interface Retired {
-  /** Operation of the question. */
+  /** Operation of the stimulus that is answered. */
   readonly op: "retire";
-  /** Facts about the workers at their removal, by address. */
+  /** Information about each worker at its removal, by address. */
   readonly workers: Readonly<Record<Address, WorkerFacts>>;
 }
 
-/** Workers that run. */
+/** Answer to `wait-for-workers`: the running workers. */
 export interface RunningWorkers {
-  /** Operation of the question. */
+  /** Operation of the stimulus that is answered. */
   readonly op: "wait-for-workers";
-  /** Their addresses, sorted; null if too few workers ran in time. */
+  /** Sorted worker addresses; null if too few workers were running at the timeout. */
   readonly workers: readonly Address[] | null;
 }
 
-/** A worker has freed values, has left, or does not say. */
+/** Answer to `wait-until-freed`: the worker has freed the values or has left, or the wait timed out. */
 export interface Freed {
-  /** Operation of the question. */
+  /** Operation of the stimulus that is answered. */
   readonly op: "wait-until-freed";
 }
 
 /** Answer of an extension. */
 export interface RequestAnswer {
-  /** Operation of the question. */
+  /** Operation of the stimulus that is answered. */
   readonly op: "request";
-  /** The answer. */
+  /** The reply, if the request succeeded. */
   readonly reply?: unknown;
-  /** Why there is none. The name is that of one of Python's exceptions. */
+  /** The error, if the request failed. Its name is that of a Python exception. */
   readonly error?: { readonly name: string; readonly message: string };
 }
 
-/** Answer to a question. */
+/** Answer to a stimulus that has an `ask` id. */
 export type Answer =
   | ClientRegistration
   | ClientResumption
@@ -100,14 +100,14 @@ export type Answer =
   | Freed
   | RequestAnswer;
 
-/** The answer to a question with the operation `Op`. */
+/** The answer to a stimulus with the operation `Op`. */
 export type AnswerTo<Op extends Answer["op"]> = Extract<Answer, { readonly op: Op }>;
 
 /** Losses caused by the removal of a worker. */
 export interface WorkerLoss {
   /** Results that only this worker held; they are computed again. */
   readonly recomputed: readonly Key[];
-  /** Values that only this worker held; no task can compute them again. */
+  /** Scattered values that only this worker held; they can't be recomputed. */
   readonly lost: readonly Key[];
   /** Results that only this worker held, and that can't be computed again, because an input is lost. */
   readonly cancelled: readonly Key[];
@@ -119,41 +119,41 @@ export interface WorkerLoss {
 export type SchedulerEvent =
   | { readonly event: "client-added"; readonly client: ClientId }
   | { readonly event: "client-removed"; readonly client: ClientId }
-  /** Its link broke. What it wants is kept for `seconds`. */
+  /** The client's connection broke. The keys that it wants are kept for `seconds`. */
   | { readonly event: "client-away"; readonly client: ClientId; readonly seconds: number }
-  /** It goes on, on another link. */
+  /** The client resumed its session on a new connection. */
   | { readonly event: "client-back"; readonly client: ClientId }
   | { readonly event: "worker-added"; readonly worker: Address; readonly name: string }
   | {
     readonly event: "worker-removed";
     readonly worker: Address;
     readonly name: string;
-    /** Whether it was told to leave. */
+    /** Whether the worker was told to leave. */
     readonly expected: boolean;
     readonly stimulusId: string;
     readonly loss: WorkerLoss;
   }
-  /** It sent nothing for `seconds`, so it is removed. Its nanny, if any, is to replace it. */
+  /** The worker sent nothing for `seconds`, so it is removed. Its nanny, if any, should replace it. */
   | {
     readonly event: "worker-silent";
     readonly worker: Address;
     readonly nanny: Address | null;
     readonly seconds: number;
   }
-  /** A peer can't fetch results from it; the reason names the peer. */
+  /** A peer can't fetch results from the worker; `reason` names the peer. */
   | { readonly event: "worker-unreachable"; readonly worker: Address; readonly reason: string }
-  /** It lacks `count` results that it should hold. */
+  /** The worker lacks `count` results that it should hold. */
   | { readonly event: "worker-lacking"; readonly worker: Address; readonly count: number }
   | {
     readonly event: "retire-begun";
     readonly workers: readonly Address[];
     readonly stimulusId: string;
   }
-  /** `unsafe`: number of results that must be copied before it can be removed. */
+  /** The worker is draining. `unsafe`: number of results that must be replicated before it can be removed. */
   | { readonly event: "worker-retiring"; readonly worker: Address; readonly unsafe: number }
   /**
-   * `stuck`: number of its results that no other worker can hold; it keeps running. `reason`: why others
-   * can't fetch them, if that is so.
+   * The worker can't be drained, and keeps running. `stuck`: number of its results that no other worker can
+   * take. `reason`: why others can't fetch them, if that is the cause.
    */
   | {
     readonly event: "retire-refused";
@@ -162,34 +162,34 @@ export type SchedulerEvent =
     readonly reason?: string;
     readonly stimulusId: string;
   }
-  /** `close`: whether it is told to shut down, but not removed. */
+  /** The worker was drained. `close`: whether it is told to shut down while it stays registered. */
   | {
     readonly event: "worker-retired";
     readonly worker: Address;
     readonly close: boolean;
     readonly stimulusId: string;
   }
-  /** A client was told that it waits for a worker that can run its tasks. */
+  /** A client was warned that no worker can run its tasks yet. */
   | { readonly event: "client-waits"; readonly client: ClientId; readonly text: string }
-  /** A client submitted it with another function than it has, which stays. */
+  /** A client submitted an existing key with a different definition. The old definition stays. */
   | { readonly event: "task-redefined"; readonly client: ClientId; readonly key: Key }
-  /** A lease that had ended was renewed, and there are more than the semaphore allows. */
+  /** An expired lease was renewed, so the semaphore has more leases than it allows. */
   | { readonly event: "semaphore-overbooked"; readonly name: Key; readonly lease: string }
-  /** No task waited or ran for `seconds`, so the scheduler ends. */
+  /** No task was waiting or running for `seconds`, so the scheduler shuts down. */
   | { readonly event: "idle"; readonly seconds: number };
 
-/** The result of a call of `handle`. The shell carries it out in the order of the fields. */
+/** The result of a call of `handle`. The shell performs the effects in the order of the fields. */
 export interface Effects {
-  /** Answers by number. */
+  /** Answers, each with the `ask` id of its stimulus. */
   readonly answers: readonly (readonly [ask: number, answer: Answer])[];
   /**
-   * Messages to workers. They can include last messages to a worker that was just removed. If another one
-   * has taken its address, that address is there twice.
+   * Messages to workers, including final messages to a worker that was just removed. If a new worker has
+   * taken its address, the address appears twice.
    */
   readonly toWorker: readonly (readonly [to: Address, messages: readonly SchedulerCommand[]])[];
-  /** Messages to clients, in the same way. */
+  /** Messages to clients. As in `toWorker`, a name can appear twice. */
   readonly toClient: readonly (readonly [to: ClientId, messages: readonly ClientReport[]])[];
-  /** Events. */
+  /** Events for the log and other observers. */
   readonly events: readonly SchedulerEvent[];
   /** Time at which `tick` is due, in seconds since the epoch; null if there is no deadline. */
   readonly nextDeadline: number | null;

@@ -1,5 +1,5 @@
 /**
- * Errors of tasks that the scheduler itself raises.
+ * Errors with which the scheduler itself fails a task.
  *
  * @module
  */
@@ -13,21 +13,21 @@ import { type Runtime, WORKER_FOR } from "../../../protocol/messages/types/run_s
 import { hostOf } from "../../../protocol/messages/types/address.ts";
 import type { WorkerInfo } from "./worker_state.ts";
 
-/** Python's module of the classes that Dask has, too. */
+/** Python module that defines Dask's equivalents of these classes. */
 const MODULE = "distributed.scheduler";
 
 /** Too many workers died while they ran the task. */
 export class KilledWorker extends Error {
   /** Class name. */
   override readonly name = "KilledWorker";
-  /** The task. */
+  /** Key of the task. */
   readonly key: Key;
   /** The worker that died last. */
   readonly lastWorker: Address;
   readonly #deaths: number;
   readonly #info: WorkerInfo;
 
-  /** Puts the number of deaths into the message. */
+  /** @param deaths Number of workers that died while running the task. */
   constructor(key: Key, last: WorkerInfo, deaths: number) {
     super(
       `Attempted to run task "${
@@ -42,7 +42,7 @@ export class KilledWorker extends Error {
     this.#deaths = deaths;
   }
 
-  /** Returns Dask's exception. It has a `WorkerState`; what stands for it has the same facts. */
+  /** Returns Dask's exception. A `SimpleNamespace` with the same fields stands in for its `WorkerState`. */
   [TO_PYTHON](): PyObject {
     const info = this.#info;
     const worker = new PyObject(new PyGlobal("types", "SimpleNamespace"), [], {
@@ -69,11 +69,11 @@ export class KilledWorker extends Error {
 export class NoWorkerError extends Error {
   /** Class name; Dask's name for it. */
   override readonly name = "NoWorkerError";
-  /** The task. */
+  /** Key of the task. */
   readonly key: Key;
   readonly #python: PyObject;
 
-  /** Puts into the message what the task needs. */
+  /** Builds a message that lists the workers and resources that the task needs. */
   constructor(
     key: Key,
     timeout: number,
@@ -105,22 +105,22 @@ export class NoWorkerError extends Error {
       ]);
   }
 
-  /** Returns Dask's exception, which has two classes. */
+  /** Returns Dask's `NoWorkerError`, or `NoValidWorkerError` if the task has constraints. */
   [TO_PYTHON](): PyObject {
     return this.#python;
   }
 }
 
-/** The worker with an actor is gone. An actor has a state of its own, so it can't be made again. */
+/** The worker that hosted an actor is gone. An actor has mutable state, so it can't be recomputed. */
 export class ActorLost extends Error {
   /** Class name; Python's name for it. */
   override readonly name = "RuntimeError";
-  /** What programs know it by. */
+  /** Stable error code. */
   readonly code = "ACTOR_LOST";
-  /** Task that made the actor. */
+  /** Key of the task that created the actor. */
   readonly key: Key;
 
-  /** Names the task. */
+  /** @param key Key of the task that created the actor. */
   constructor(key: Key) {
     super(`Worker holding Actor was lost: "${keyText(key)}"`);
     this.stack = stackOf(this);
@@ -132,12 +132,12 @@ export class ActorLost extends Error {
 export class InputsTooLarge extends Error {
   /** Class name; Python's name for it. */
   override readonly name = "MemoryError";
-  /** What programs know it by. */
+  /** Stable error code. */
   readonly code = "INPUTS_TOO_LARGE";
-  /** The task. */
+  /** Key of the task. */
   readonly key: Key;
 
-  /** Puts the sizes into the message. */
+  /** Builds a message with the size of the inputs and the worker's memory limit. */
   constructor(key: Key, nbytes: number, worker: Address, memoryLimit: number) {
     super(
       `Cannot run task "${
@@ -158,12 +158,12 @@ export class InputsTooLarge extends Error {
 export class InputUnreachable extends Error {
   /** Class name. */
   override readonly name = "InputUnreachable";
-  /** What programs know it by. */
+  /** Stable error code. */
   readonly code = "INPUT_UNREACHABLE";
-  /** The task. */
+  /** Key of the task. */
   readonly key: Key;
 
-  /** Puts the reason into the message. */
+  /** @param reason Why the input can't be fetched from `holder`. */
   constructor(key: Key, input: Key, holder: Address, reason: string) {
     super(
       `Cannot run task "${keyText(key)}": its input "${
@@ -176,16 +176,16 @@ export class InputUnreachable extends Error {
   }
 }
 
-/** A task is larger than its worker takes. */
+/** A task exceeds the message size limit of its worker. */
 export class TaskTooLarge extends Error {
   /** Class name. */
   override readonly name = "RangeError";
-  /** What programs know it by. */
+  /** Stable error code. */
   readonly code = "MESSAGE_TOO_LARGE";
-  /** The task. */
+  /** Key of the task. */
   readonly key: Key;
 
-  /** @param reason What the worker does not take. */
+  /** @param reason Which limit the task exceeds. */
   constructor(key: Key, worker: Address, reason: string) {
     super(`Cannot send task "${keyText(key)}" to worker ${worker}: ${reason}`);
     this.stack = stackOf(this);

@@ -10,7 +10,7 @@ function infoOf(address: Address): WorkerInfo {
   return { address, name: "7", isNumbered: true, status: "running", nthreads: 2, memory_limit: 1000, pid: 5 };
 }
 
-Deno.test("Errors of the scheduler have no frames in their stacks, so that a replay sends the same", () => {
+Deno.test("Errors of the scheduler have no stack frames, so that a replay sends identical messages", () => {
   const key = "x-1" as Key;
   const worker = "tls://10.0.0.1:1" as Address;
   for (const error of [new KilledWorker(key, infoOf(worker), 3), new InputsTooLarge(key, 10, worker, 5)]) {

@@ -1,6 +1,7 @@
 /**
- * Extensions of the machine. An extension has its own operations and state; hooks tell it when tasks, clients
- * and workers come and go. Extensions are passed to the constructor; none registers itself.
+ * The interface for extensions of the scheduler's state machine. An extension has its own operations and
+ * state; hooks notify it when tasks, clients and workers come and go. Extensions are passed to the
+ * constructor, and never register themselves.
  *
  * @module
  */
@@ -22,7 +23,7 @@ import type { TaskGroup } from "./task_group.ts";
 import type { TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
-/** Maximum number of keys in a list of an event: events are kept, also when the tasks are forgotten. */
+/** Maximum number of keys listed in an event. Events are kept even after their tasks are forgotten. */
 export const EVENT_KEYS_MAX = 1000;
 
 /** Messages of clients that extensions handle. The machine handles all others. */
@@ -58,37 +59,38 @@ export interface Extension {
   readonly clientStream?: ExtensionHandlers;
   /** Handlers of requests, by operation. */
   readonly requests?: RequestHandlers;
-  /** A worker, a task or the scheduler itself tells something to all who listen to these topics. */
+  /** A worker, a task or the scheduler logged an event for the subscribers of these topics. */
   logEvent?(m: SchedulerMachine, topics: readonly string[], msg: unknown): void;
-  /** Workers got copies of results, or lost them. Called once for a batch of stimuli. */
+  /** Workers gained or lost replicas. Called once per batch of stimuli. */
   copiesChanged?(m: SchedulerMachine): void;
-  /** Whether a worker was told to fetch a result, so that it is believed to have it. */
+  /** Whether this extension told a worker to fetch a result, so that the worker's `add-keys` is trusted. */
   isToFetch?(ts: TaskState, ws: WorkerState): boolean;
-  /** Results of which it waits for further copies. */
+  /** Returns the results for which this extension is waiting for more replicas. */
   copying?(): Iterable<TaskState>;
   /** A worker has fetched a result. */
   fetched?(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void;
   /** A worker tried to fetch a result from one of its holders, and gave up. */
   notFetched?(ts: TaskState, ws: WorkerState): void;
-  /** Keys became known that {@linkcode SchedulerMachine.awaitedKeys} has. */
+  /** Tasks were created for keys in {@linkcode SchedulerMachine.awaitedKeys}. */
   keysAppeared?(m: SchedulerMachine, keys: readonly Key[]): void;
   /** Time at which `tick` is due, in seconds since the epoch; `Infinity` if it is not. */
   readonly deadline?: number;
-  /** The deadline has passed. */
+  /** Called when `deadline` has passed. */
   tick?(m: SchedulerMachine): void;
-  /** The clock was set back; ahead, if `seconds` is negative. */
+  /** Shifts stored times after the clock was set back by `seconds` (forward, if negative). */
   setBack?(seconds: number): void;
   /**
-   * A client sent a graph; its tasks are not created yet. Without the client, only they need the functions.
+   * A client sent a graph; its tasks are not created yet. If `cs` is null, only the tasks keep the functions
+   * alive, and not the client.
    */
   graphArrived?(m: SchedulerMachine, cs: ClientState | null, message: Pick<UpdateGraph, "functions">): void;
   /** Returns why no task of this function can run; undefined if they can. */
   refusal?(hash: FunctionHash): string | undefined;
   /** A worker is about to be told to run a task. */
   taskPlaced?(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void;
-  /** A worker ran a task, to its result or to the error with which the task fails. */
+  /** A task finished on a worker, or failed there with no retries left. */
   taskRan?(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskFinished | TaskErred): void;
-  /** A task of {@linkcode SchedulerMachine.watched} went to another state. */
+  /** A task in {@linkcode SchedulerMachine.watched} changed its state. */
   taskChanged?(m: SchedulerMachine, ts: TaskState): void;
   /** The last task of a group was forgotten. */
   groupEnded?(m: SchedulerMachine, group: TaskGroup): void;
@@ -101,18 +103,18 @@ export interface Extension {
     digests: Digests,
     executing: Readonly<Record<string, number>>,
   ): void;
-  /** Whether work would be lost with a worker, even if it were emptied first. */
+  /** Whether closing a worker would lose work, even if the worker were drained first. */
   needsWorker?(ws: WorkerState): boolean;
   /** A worker left; messages to it are not sent any more. */
   workerLeft?(m: SchedulerMachine, ws: WorkerState): void;
-  /** Checks what must hold between two stimuli. */
+  /** Checks the extension's invariants, which must hold between stimuli. */
   validate?(m: SchedulerMachine, check: Check): void;
 }
 
 /** The extensions of a machine, called in the order in which they were given. */
 export class Extensions {
   readonly #all: readonly Extension[];
-  /** By what is called often: the extensions that have it. */
+  /** For each frequently called hook, the extensions that implement it. */
   readonly #copying: readonly Extension[];
   readonly #fetching: readonly Extension[];
   readonly #recording: readonly Extension[];
@@ -122,13 +124,16 @@ export class Extensions {
   readonly #arriving: readonly Extension[];
   readonly #ending: readonly Extension[];
 
-  /** Joins extensions. Each operation is handled by one of them. */
+  /** Combines extensions. No two may handle the same operation. */
   constructor(all: readonly Extension[]) {
     const ops = all.flatMap(({ clientStream = {}, requests = {} }) => [
       ...Object.keys(clientStream),
       ...Object.keys(requests),
     ]);
-    assert(new Set(ops).size === ops.length, () => `Two extensions handle the same of ${ops.join(", ")}`);
+    assert(
+      new Set(ops).size === ops.length,
+      () => `Two extensions handle the same operation, among: ${ops.join(", ")}`,
+    );
     this.#all = all;
     const having = (member: keyof Extension) => all.filter((extension) => member in extension);
     this.#copying = having("copiesChanged");
@@ -180,12 +185,12 @@ export class Extensions {
     for (const extension of this.#copying) extension.copiesChanged?.(m);
   }
 
-  /** Whether one of them says so; see {@linkcode Extension.isToFetch}. */
+  /** Whether {@linkcode Extension.isToFetch} is true for any extension. */
   isToFetch(ts: TaskState, ws: WorkerState): boolean {
     return this.#all.some((extension) => extension.isToFetch?.(ts, ws) === true);
   }
 
-  /** Those of all of them; see {@linkcode Extension.copying}. */
+  /** The union of {@linkcode Extension.copying} over all extensions. */
   copying(): Set<TaskState> {
     return new Set(this.#all.values().flatMap((extension) => extension.copying?.() ?? []));
   }
@@ -202,7 +207,7 @@ export class Extensions {
 
   /** See {@linkcode Extension.keysAppeared}. */
   keysAppeared(m: SchedulerMachine, keys: readonly Key[]): void {
-    assert(keys.length > 0, "No key appeared");
+    assert(keys.length > 0, "`keysAppeared` was called without keys");
     for (const extension of this.#all) extension.keysAppeared?.(m, keys);
   }
 
@@ -210,11 +215,11 @@ export class Extensions {
   get deadline(): number { // hot: per batch
     let next = Infinity;
     for (const { deadline = Infinity } of this.#timed) next = Math.min(next, deadline);
-    assert(!Number.isNaN(next), "An extension is to be ticked at no time");
+    assert(!Number.isNaN(next), "An extension's deadline is NaN");
     return next;
   }
 
-  /** Calls {@linkcode Extension.tick} of those whose deadline has passed. */
+  /** Calls {@linkcode Extension.tick} on the extensions whose deadline has passed. */
   tick(m: SchedulerMachine): void {
     for (const extension of this.#timed) {
       if ((extension.deadline ?? Infinity) <= m.now) extension.tick?.(m);
@@ -244,7 +249,7 @@ export class Extensions {
   taskPlaced(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per task
     assert(
       ts.processingOn === (ts.sentAheadTo !== null ? null : ws),
-      "A task is said to be placed where it is not",
+      "`taskPlaced` was called with the wrong worker",
     );
     for (const extension of this.#placing) extension.taskPlaced?.(m, ts, ws);
   }
@@ -261,19 +266,19 @@ export class Extensions {
 
   /** See {@linkcode Extension.taskChanged}. */
   taskChanged(m: SchedulerMachine, ts: TaskState): void {
-    assert(m.watched.has(ts), "An extension is told of a task that nobody watches");
+    assert(m.watched.has(ts), "`taskChanged` was called for a task that is not watched");
     for (const extension of this.#all) extension.taskChanged?.(m, ts);
   }
 
   /** See {@linkcode Extension.groupEnded}. */
   groupEnded(m: SchedulerMachine, group: TaskGroup): void {
-    assert(group.taskCount === 0, "A group ends that has tasks");
+    assert(group.taskCount === 0, "`groupEnded` was called for a group that still has tasks");
     for (const extension of this.#ending) extension.groupEnded?.(m, group);
   }
 
   /** See {@linkcode Extension.clientLeft}. */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
-    assert(cs.hasLeft, "A client is said to have left, and is there");
+    assert(cs.hasLeft, "`clientLeft` was called for a client that has not left");
     for (const extension of this.#all) extension.clientLeft?.(m, cs);
   }
 
@@ -284,18 +289,18 @@ export class Extensions {
     digests: Digests,
     executing: Readonly<Record<string, number>>,
   ): void {
-    assert(!ws.hasLeft, "A worker reports that has left");
+    assert(!ws.hasLeft, "`workerReported` was called for a removed worker");
     for (const extension of this.#all) extension.workerReported?.(m, ws, digests, executing);
   }
 
-  /** Whether one of them says so; see {@linkcode Extension.needsWorker}. */
+  /** Whether {@linkcode Extension.needsWorker} is true for any extension. */
   needsWorker(ws: WorkerState): boolean {
     return this.#all.some((extension) => extension.needsWorker?.(ws) === true);
   }
 
   /** See {@linkcode Extension.workerLeft}. */
   workerLeft(m: SchedulerMachine, ws: WorkerState): void {
-    assert(ws.hasLeft, "A worker is said to have left, and is there");
+    assert(ws.hasLeft, "`workerLeft` was called for a worker that has not left");
     for (const extension of this.#all) extension.workerLeft?.(m, ws);
   }
 

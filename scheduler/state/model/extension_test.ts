@@ -162,7 +162,7 @@ Deno.test("An extension is told of the keys that it awaits, and of the tasks tha
   assertEquals(submit(4, "z"), ["update-graph-2: z appeared"]);
 });
 
-Deno.test("An extension is told of runs that failed, and of watched tasks until the last watch ends", () => {
+Deno.test("An extension is told of failed runs, and of watched tasks until the last watch ends", () => {
   const watcher = new Watcher();
   const state = schedulerWith(watcher);
   const m = machineOf(state);
@@ -190,7 +190,7 @@ Deno.test("An extension is ticked at its deadline, which follows the clock when 
   assertEquals([tick(20.09), tick(21), tick(99)], [[20.1], [null, "tick-21 at 21"], [null]]);
 });
 
-Deno.test("An extension is told of who comes and goes, by topic, and of what workers tell", () => {
+Deno.test("An extension is told of peers that join and leave, by topic, and of workers' reports", () => {
   const watcher = new Watcher();
   const state = schedulerWith(watcher);
   assertEquals(watcher.taken(), [
@@ -222,7 +222,7 @@ Deno.test("An extension is told of who comes and goes, by topic, and of what wor
   ]);
 });
 
-Deno.test("The event of a worker that died names what it was doing, also what is given up with it", () => {
+Deno.test("The event of a dead worker lists its tasks, including those that failed with it", () => {
   const watcher = new Watcher();
   const state = schedulerWith(watcher, { allowedFailures: 0 });
   state.handle([{ op: "client-messages", client: ALICE, messages: [updateGraph([["x"]])] }], 2);
@@ -232,7 +232,7 @@ Deno.test("The event of a worker that died names what it was doing, also what is
   assertStringIncludes(watcher.taken().join(), '"processing-tasks":["x"]');
 });
 
-Deno.test("The event of a worker that leaves has a thousand keys at most, as it is kept", () => {
+Deno.test("The event of a removed worker lists at most a thousand keys, because events are kept", () => {
   const watcher = new Watcher();
   const state = schedulerWith(watcher, { workerSaturation: Infinity, validate: false });
   const graph = updateGraph(Array.from({ length: 1500 }, (_, i) => [`x${i}`] as const));
@@ -242,7 +242,7 @@ Deno.test("The event of a worker that leaves has a thousand keys at most, as it 
   assertEquals(watcher.taken().join().match(/"x\d+"/g)?.length, 1000);
 });
 
-Deno.test("A worker is believed to hold what an extension had it fetch", () => {
+Deno.test("A worker's replica is trusted if an extension told it to fetch that result", () => {
   const state = schedulerWith(new Watcher());
   const other = "tls://10.0.0.2:1002" as Address;
   const worker = { address: other, status: "running", nthreads: 1, name: other, memory_limit: null } as const;
@@ -260,7 +260,7 @@ Deno.test("A worker is believed to hold what an extension had it fetch", () => {
   assertEquals(state.hasWhat([other]).get(other), ["x" as Key]);
 });
 
-Deno.test("Each extension handles its own operations, and what one recommends in a tick is done", () => {
+Deno.test("Each extension handles its own operations, and transitions recommended in a tick are run", () => {
   const [witness, watcher] = [new Witness(), new Watcher()];
   const state = new SchedulerState({ validate: true }, [watcher, witness]);
   const worker = { address: A, status: "running", nthreads: 1, name: A, memory_limit: null } as const;
@@ -279,7 +279,7 @@ Deno.test("Each extension handles its own operations, and what one recommends in
   assertEquals([x?.stateName, x?.runId], ["processing", runId + 1], "it is wanted, so it runs again");
 });
 
-Deno.test("Extensions hear of Python graphs and of a worker's status under the topics of Dask", () => {
+Deno.test("Extensions get events for Python graphs and worker status under Dask's topics", () => {
   const heard: unknown[] = [];
   const state = schedulerWith({
     logEvent: (_m, topics, msg) => heard.push([(msg as { readonly action: string }).action, ...topics]),

@@ -1,6 +1,6 @@
 /**
- * The latest errors of tasks (`distributed/scheduler.py`, `erred_tasks`). They are kept when their tasks are
- * forgotten, or run again.
+ * The most recent task errors (`distributed/scheduler.py`, `erred_tasks`). They are kept even after their
+ * tasks are forgotten or retried.
  *
  * @module
  */
@@ -9,20 +9,20 @@ import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { TaskFailure } from "./task_details.ts";
 import type { TaskState } from "./task_state.ts";
 
-/** Maximum bytes of an error that is kept with its task. */
+/** Maximum size of a kept error, in bytes. A larger one is replaced by a placeholder. */
 const BYTES_MAX = 100_000;
 
-/** A ring of errors. */
+/** A bounded list of the most recent task failures. */
 export class LatestFailures {
   readonly #most: number;
   readonly #all: TaskFailure[] = [];
 
-  /** @param most Number of errors that are kept. */
+  /** @param most Maximum number of failures to keep. */
   constructor(most: number) {
     this.#most = most;
   }
 
-  /** Notes why a task failed, unless that was the error of another task. */
+  /** Records a task's failure, unless it was inherited from a dependency. */
   add({ key, failure }: TaskState): void {
     if (failure?.culprit !== key || this.#most === 0) return;
     const { exception } = failure;
@@ -31,7 +31,7 @@ export class LatestFailures {
     if (this.#all.length > this.#most) this.#all.shift();
   }
 
-  /** Returns them, the latest first. */
+  /** Returns the failures, newest first. */
   list(): TaskFailure[] {
     return this.#all.toReversed();
   }

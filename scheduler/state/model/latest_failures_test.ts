@@ -3,7 +3,7 @@ import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { A, ALICE, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { taskErred, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
-Deno.test("SchedulerState.latestFailures has the errors of tasks, not of those that needed them", () => {
+Deno.test("SchedulerState.latestFailures lists the tasks that raised errors, not their dependents", () => {
   const fixture = new SchedulerFixture({ failuresKept: 2 });
   const culprits = () => fixture.state.machine.failures.list().map(({ culprit }) => culprit);
   fixture.addWorker(A);

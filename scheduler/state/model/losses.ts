@@ -1,6 +1,6 @@
 /**
- * Scattered values that are gone, and what became of the tasks that needed them. No task can make such a
- * value again, so its dependents can't run, either; clients are told which value it was, and who had it.
+ * Tracks lost scattered values. Such a value can't be recomputed, so its dependents can't run either. Clients
+ * are told which value was lost, and which worker held it.
  *
  * @module
  */
@@ -12,16 +12,16 @@ import type { TaskState } from "./task_state.ts";
 
 /** A scattered value that is gone. */
 export interface LostValue {
-  /** Its key. */
+  /** Key of the value. */
   readonly key: Key;
   /** The worker that had the last copy; null if the value was freed because nothing needed it. */
   readonly worker: Address | null;
 }
 
-/** Number of lost values that are remembered for tasks that are submitted later. */
-const REMEMBERED = 1000;
+/** Maximum number of lost values that are remembered, to explain why tasks submitted later are refused. */
+const LOST_VALUES_MAX = 1000;
 
-/** The values that were lost last. */
+/** The most recently lost scattered values. */
 export class LostValues {
   readonly #values = new TextMap<Key, LostValue>();
 
@@ -30,13 +30,13 @@ export class LostValues {
     this.#values.delete(value.key);
     this.#values.set(value.key, value);
     for (const oldest of this.#values.keys()) {
-      if (this.#values.size <= REMEMBERED) break;
+      if (this.#values.size <= LOST_VALUES_MAX) break;
       this.#values.delete(oldest);
     }
-    assert(this.#values.size <= REMEMBERED, "More lost values are remembered than there is room for");
+    assert(this.#values.size <= LOST_VALUES_MAX, "The number of remembered lost values exceeds its limit");
   }
 
-  /** Returns why a task can't run that needs the unknown `key`; undefined if `key` is no lost value. */
+  /** Returns why a task that needs the unknown `key` can't run; undefined if `key` is not a lost value. */
   reasonFor(key: Key): string | undefined {
     const value = this.#values.get(key);
     return value === undefined ? undefined : inputLost(value);

@@ -7,7 +7,7 @@ import type { TaskState } from "./task_state.ts";
 
 const task = (key: string, lost: TaskState["lost"]): TaskState => ({ key, lost }) as unknown as TaskState;
 
-Deno.test("LostValues remembers a thousand values, those that were lost last", () => {
+Deno.test("LostValues remembers the thousand most recently lost values", () => {
   const values = new LostValues();
   const lose = (i: number): void => values.add({ key: `v${i}` as Key, worker: A });
   for (let i = 0; i < 1000; i++) lose(i);
@@ -54,13 +54,13 @@ function lostAgain(fixture: SchedulerFixture): string[] {
   return fixture.removeWorker(A).filter((line) => line.includes("sum"));
 }
 
-Deno.test("A result whose inputs were released can be computed again once all of them were given again", () => {
+Deno.test("A result whose inputs were released can be recomputed once all of them are scattered again", () => {
   const fixture = withoutInputs();
   fixture.give(B, "v", "w");
   assertEquals(lostAgain(fixture), [`${B} compute-task sum`, "alice lost-data sum"]);
 });
 
-Deno.test("A result can't be computed again without one of its inputs, or with one that is made of it", () => {
+Deno.test("A result can't be recomputed if an input is missing, or depends on the result itself", () => {
   const reason = `its input "w" was a scattered value that was released, so it can't be computed again`;
   const expected = ["alice lost-data sum", `alice cancelled-keys sum: ${reason}`];
   const half = withoutInputs();

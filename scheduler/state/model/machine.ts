@@ -1,5 +1,5 @@
 /**
- * The data of the state machine. All modules of this folder work on it.
+ * The data and options of the scheduler's state machine. All modules in `scheduler/state/` operate on it.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { KeyTable } from "../../../internal/collections/key_table.ts";
 import { TextMap, TextSet } from "../../../internal/collections/text_map.ts";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/common.ts";
 import { type RunSpec, type Runtime, runtimeOf } from "../../../protocol/messages/types/run_spec.ts";
-import { AwayClients } from "./away_clients.ts";
+import { DisconnectedClients } from "./away_clients.ts";
 import type { ClientState } from "./client_state.ts";
 import type { Answer, SchedulerEvent } from "./effects.ts";
 import { type Extension, Extensions } from "./extension.ts";
@@ -23,17 +23,17 @@ import { OutboxBuilder } from "./outbox.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
 import { LatestFailures } from "./latest_failures.ts";
 import { Pool } from "./pool.ts";
-import { Postponed } from "./postponed.ts";
-import { Reach } from "./reach.ts";
+import { DeferredPlacements } from "./postponed.ts";
+import { Reachability } from "./reach.ts";
 import type { Retirement, RetireRequest } from "./retirement.ts";
-import { Pauses } from "./retries.ts";
+import { RetryDelays } from "./retries.ts";
 import type { Span } from "./spans.ts";
-import { Stranded } from "./stranded.ts";
+import { UnrunnableWarnings } from "./stranded.ts";
 import type { ErrorPayload, TaskDetails } from "./task_details.ts";
 import { GROUP_RULES, type GroupRules, type TaskGroup } from "./task_group.ts";
 import { TaskGroups } from "./task_groups.ts";
 import { comparePriority, type Rank, State, STATE_NAMES, type StateName, TaskState } from "./task_state.ts";
-import { Turns } from "./turns.ts";
+import { FairShare } from "./turns.ts";
 import { WorkerNames } from "./worker_names.ts";
 import type { WorkerState } from "./worker_state.ts";
 
@@ -51,9 +51,9 @@ export interface SchedulerStateOptions {
    * turns it off. Default: 0.1. See `placement.ts`, `isWorkerFull`.
    */
   readonly workerQueueTime?: number;
-  /** Seconds that a task is assumed to take before the first one has run, by the function part of its key. */
+  /** Assumed seconds per task until the first one has run, by key prefix. */
   readonly defaultTaskDurations?: Readonly<Record<string, number>>;
-  /** Assumed seconds of tasks of which nothing is known (`unknown-task-duration`). Default: 0.5. */
+  /** Assumed seconds per task when its duration is unknown (`unknown-task-duration`). Default: 0.5. */
   readonly unknownTaskDuration?: number;
   /**
    * Number of workers that may die while they run a task, before the task fails (`allowed-failures`).
@@ -61,43 +61,43 @@ export interface SchedulerStateOptions {
    */
   readonly allowedFailures?: number;
   /**
-   * Seconds between two looks for tasks that wait behind others while a thread idles elsewhere
-   * (`work-stealing-interval`). `Infinity` turns that off, and `spreading.ts` with it (`work-stealing`).
-   * Default: 0.1.
+   * Seconds between work-stealing scans (`work-stealing-interval`). `Infinity` turns off work stealing, and
+   * `spreading.ts` with it (`work-stealing`). Default: 0.1.
    */
   readonly stealingInterval?: number;
   /**
    * Number of transitions after which the machine fails, to find endless loops in tests. Default: 0, never.
    */
   readonly transitionCounterMax?: number;
-  /** Number of errors of tasks that are kept (`erred-tasks.max-history`). Default: 100. */
+  /** Maximum number of task errors to keep (`erred-tasks.max-history`). Default: 100. */
   readonly failuresKept?: number;
   /** Number of transitions that are kept for stories. Default: 16384. */
   readonly transitionLogLength?: number;
   /** Assumed bytes per second between workers, until it is measured. Default: 100 MB/s. */
   readonly bandwidth?: number;
-  /** What counts for the placement of groups. Default: as in Dask. */
+  /** Thresholds for root-ish task groups, and the default result size. Default: as in Dask. */
   readonly groupRules?: Partial<GroupRules>;
-  /** By which measure workers are compared that could take or drop copies. Default: as in Dask. */
+  /** Memory measure by which workers are compared when replicas are added or dropped. Default: as in Dask. */
   readonly memoryMeasure?: MemoryMeasure;
-  /** Seconds for which new memory that no result needs may be temporary. Default: 30. */
+  /** Seconds after which unmanaged memory counts as old rather than recent. Default: 30. */
   readonly recentToOldTime?: number;
   /** Seconds without a message after which a worker is removed (`worker-ttl`). Default: never. */
   readonly workerTtl?: number;
   /**
-   * Seconds without a task that waits or runs, after which the scheduler is to end (`idle-timeout`). Default:
+   * Seconds without a waiting or running task after which the scheduler shuts down (`idle-timeout`). Default:
    * never.
    */
   readonly idleTimeout?: number;
-  /** Clients of one host that are waited for at a time after their links broke. Default: 4096. */
+  /** Maximum number of disconnected clients per host that may wait to reconnect. Default: 4096. */
   readonly awayPerHost?: number;
   /**
-   * Number of tasks of a chain that a worker is given before their input is there; of short ones more
-   * (`followers.ts`). Default: 0, as in Dask.
+   * Maximum number of tasks of a chain that are sent to a worker before their input is ready; four times as
+   * many if they are short (`followers.ts`). Default: 0, as in Dask.
    */
   readonly followersMax?: number;
   /**
-   * Number of inputs from which on a task carries the small ones (`many-inputs`). Default: never, as in Dask.
+   * Minimum number of inputs at which a task's small inputs are inlined into its message (`many-inputs`).
+   * Default: never, as in Dask.
    */
   readonly manyInputs?: number;
   /** Encodes an error that the scheduler raises for a task. Default: its message. */
@@ -106,11 +106,11 @@ export interface SchedulerStateOptions {
 
 /** A request that waits for workers. */
 export interface Wait {
-  /** Number of workers that it waits for. */
+  /** Number of running workers to wait for. */
   readonly count: number;
-  /** Addresses, names or hosts that count; null: all workers do. */
+  /** Addresses, names or hosts of the workers that count; null for all. */
   readonly among: ReadonlySet<string> | null;
-  /** Only workers that run tasks of this kind count; undefined: all. */
+  /** Runtime of the workers that count; undefined for all. */
   readonly runtime: Runtime | undefined;
   /** Deadline, in seconds since the epoch; `Infinity` for none. */
   deadline: number;
@@ -118,22 +118,22 @@ export interface Wait {
 
 /** A request that waits until a worker has freed values. */
 export interface FreeWait {
-  /** The worker. */
+  /** Address of the worker. */
   readonly worker: Address;
-  /** The values. */
+  /** Keys of the values. */
   readonly keys: readonly Key[];
   /** Deadline, in seconds since the epoch. */
   deadline: number;
 }
 
-/** Work that is left for after the transitions that a stimulus recommended. */
+/** An optional callback to run after the transitions that a stimulus recommended. */
 export type Afterwards = (() => void) | void;
 
-/** Maximum size of the pickle of a type's name, in bytes, and maximum number of names that are cached. */
+/** Maximum size of a pickled result type, in bytes, and maximum number of cached types. */
 const TYPE_BYTES = 4096;
 const TYPES_MAX = 1000;
 
-/** Most stimuli bring no answer and no event. */
+/** Shared empty list: most stimuli produce no answers and no events. */
 const NONE: readonly never[] = [];
 
 /** The scheduler's state. */
@@ -169,115 +169,115 @@ export class SchedulerMachine {
 
   /** All known tasks. */
   readonly tasks: KeyTable<Key, TaskState> = new KeyTable();
-  /** Scattered values that were lost lately. */
+  /** Recently lost scattered values. */
   readonly lostValues: LostValues = new LostValues();
   /** Which workers can't fetch from which others. */
-  readonly reach: Reach = new Reach();
+  readonly reach: Reachability = new Reachability();
   /** Registered workers. */
   readonly workers: Map<Address, WorkerState> = new TextMap();
   /** Registered clients. */
   readonly clients: Map<ClientId, ClientState> = new TextMap();
-  /** Clients whose link broke, and that may come back. */
-  readonly away: AwayClients = new AwayClients();
+  /** Disconnected clients that may still reconnect. */
+  readonly away: DisconnectedClients = new DisconnectedClients();
   /** Groups of tasks. */
   readonly groups: TaskGroups;
   /** Extensions of the machine. */
   readonly extensions: Extensions;
 
-  /** Workers by what restrictions call them. */
+  /** Workers by address, name and host, as used in restrictions. */
   readonly workersByName: WorkerNames = new WorkerNames();
   /** All pools that have had workers or tasks. */
   readonly pools: Pool[] = [];
   readonly #types: Map<string, Uint8Array> = new TextMap();
 
-  /** Bytes per second between workers. */
+  /** Estimated bandwidth between workers, in bytes per second. */
   bandwidth: number;
-  /** Number of the last assignment. */
+  /** Run id of the latest assignment of a task to a worker. */
   runId = 0;
-  /** Grows with every task made. */
+  /** Sequence number for the next task that is created. */
   sequence = 0;
-  /** Number of the last graph, or group of graphs. */
+  /** Generation of the latest graph. Graphs that arrive close together share one. */
   generation = 0;
   /** Time of the last change of `generation`. */
   generationTime: number = -Infinity;
-  /** Order of the tasks of several clients. */
-  readonly turns: Turns = new Turns(this);
+  /** Fair-share order of the tasks of different clients. */
+  readonly turns: FairShare = new FairShare(this);
   /**
-   * Number of batches of clients' messages so far, which tells them apart as causes. To write a time instead
-   * would take longer than most messages take.
+   * Number of client message batches so far, used in stimulus ids. Formatting a timestamp instead would take
+   * longer than handling most messages.
    */
-  heard = 0;
+  clientBatches = 0;
   /** Number of transitions so far. */
   transitionCounter = 0;
 
-  /** Workers that are being emptied. */
+  /** Workers that are being drained. */
   readonly retirements: Map<WorkerState, Retirement> = new Map();
-  /** Requests that wait for workers to be retired, by the number of the answer. */
+  /** Requests that wait for workers to be retired, by `ask` id. */
   readonly retireRequests: Map<number, RetireRequest> = new Map();
-  /** Results that have, or had lately, more than one holder. */
+  /** Results that have, or recently had, more than one holder. */
   readonly copied: Set<TaskState> = new Set();
-  /** Whether copies or workers changed since the retirements were last checked. */
+  /** Whether replicas or workers have changed since the retirements were last checked. */
   hasReplicaNews = false;
-  /** Whether workers began to run since the waits for them were looked at. */
-  hasWorkerNews = false;
-  /** Requests that wait for workers to run, by the number of the answer. */
+  /** Whether a worker has started running since `waits` was last checked. */
+  hasNewRunningWorker = false;
+  /** Requests that wait for running workers, by `ask` id. */
   readonly waits: Map<number, Wait> = new Map();
-  /** Requests that wait until a worker has freed values, by the number of the answer. */
+  /** Requests that wait until a worker has freed values, by `ask` id. */
   readonly freeWaits: Map<number, FreeWait> = new Map();
-  /** Requests that wait for an extension, by the number of the answer. */
+  /** Requests that wait for an extension's answer, by `ask` id. */
   readonly requests: OpenRequests = new OpenRequests();
-  /** Tasks of which extensions are told when they go to another state, with the number of those who asked. */
+  /** Tasks whose state changes are reported to extensions, each with its number of watchers. */
   readonly watched: Map<TaskState, number> = new Map();
   /** Unknown keys for which extensions wait. */
   readonly awaitedKeys: Set<Key> = new TextSet();
-  /** Those of them that became known during this stimulus. */
+  /** Awaited keys that became known during the current stimulus. */
   appearedKeys: Key[] = [];
   /** Spans by their ids, the oldest first. */
   readonly spans: Map<string, Span> = new TextMap();
   /** Number of tasks with a {@linkcode TaskState.sentAheadTo}. */
   followerCount = 0;
-  /** The worker of each thread that ran out of work in this batch; see `spreading.ts`. */
+  /** Workers on which a thread ran out of work in this batch, once per thread; see `spreading.ts`. */
   readonly freedThreads: WorkerState[] = [];
   /** Ready tasks that are placed after their siblings. */
-  readonly postponed: Postponed = new Postponed();
-  /** Seconds that urgent tasks waited on the workers that they were recalled from; see `overtaking.ts`. */
+  readonly postponed: DeferredPlacements = new DeferredPlacements();
+  /** Seconds that high-priority tasks waited on workers before they were recalled; see `overtaking.ts`. */
   readonly urgentWaits: WeakMap<TaskState, number> = new WeakMap();
-  /** Tasks that were placed by the current stimulus, and that something may follow. */
+  /** Tasks placed during the current stimulus whose dependent may be sent ahead; see `followers.ts`. */
   placed: TaskState[] = [];
-  /** Failed tasks that run again later. */
-  readonly pauses: Pauses = new Pauses();
+  /** Failed tasks that are waiting out their retry delay. */
+  readonly pauses: RetryDelays = new RetryDelays();
   /** Tasks and graphs that no worker can run. */
-  readonly stranded: Stranded = new Stranded();
-  /** Time of the next look for tasks to move; `Infinity` while no worker could take any. */
-  stealAt: number = Infinity;
-  /** Time of the last look for tasks to move. */
-  stoleAt: number = -Infinity;
+  readonly stranded: UnrunnableWarnings = new UnrunnableWarnings();
+  /** Time of the next work-stealing scan; `Infinity` while no worker could steal. */
+  nextStealAt: number = Infinity;
+  /** Time of the last work-stealing scan. */
+  lastStealAt: number = -Infinity;
   /**
-   * Seconds from then until the next one, at least. It begins as a fraction: if a field of whole numbers gets
-   * one later, V8 compiles all code of the machine again.
+   * Minimum seconds from the last work-stealing scan to the next. The initial value is fractional, because V8
+   * recompiles all code that uses the machine if an integer field later gets a fraction.
    */
   stealingPause = 0.1;
-  /** Time of the last look for silent workers; -1 if there was none. */
-  lastSilenceLook = -1;
-  /** Time since which no task waits or runs; null while one does. */
+  /** Time of the last check for silent workers; -1 if there was none. */
+  lastTtlCheck = -1;
+  /** Time since which no task has been waiting or running; null while there is work. */
   idleSince: number | null = null;
-  /** Number of looks for tasks to move. */
-  looks = 0;
-  /** Tasks that workers were asked to give back to others. */
+  /** Number of work-stealing scans so far. */
+  stealScans = 0;
+  /** Totals of the tasks that were recalled from workers by work stealing. */
   readonly moves: MoveTotals = new MoveTotals();
 
   /** Recommended transitions. */
   readonly recommendations: Recommendations<State, TaskState> = new Recommendations();
   /** Messages to send. */
   readonly outbox: OutboxBuilder = new OutboxBuilder();
-  /** The latest errors of tasks, also of those that were forgotten or ran again since. */
+  /** The most recent task errors, including those of tasks that were since forgotten or retried. */
   readonly failures: LatestFailures;
   /** The latest transitions. */
   readonly story: Story<StateName>;
-  /** Tasks that are checked at the end of the stimulus. */
+  /** Tasks to validate at the end of the stimulus. */
   readonly touched: Set<TaskState> = new Set();
 
-  /** Time of the last call, in seconds since the epoch. */
+  /** Time of the last call of `handle`, in seconds since the epoch. */
   latest: number = -Infinity;
   /** Time of the current stimulus, in seconds since the epoch. */
   now = 0;
@@ -320,38 +320,38 @@ export class SchedulerMachine {
     return count;
   }
 
-  /** Whether no task waits or runs, nor a graph that will be tasks. */
+  /** Whether no task is waiting or running, and no graph is still being turned into tasks. */
   get isIdle(): boolean {
     if (this.queuedCount > 0 || this.stranded.graphs.size > 0 || this.pauses.size > 0) return false;
     for (const ws of this.workers.values()) if (ws.processing.size > 0 || ws.isMakingGraphs) return false;
     return true;
   }
 
-  /** Answers the question with the number `ask`. */
+  /** Answers the stimulus with the id `ask`. */
   answer(ask: number, answer: Answer): void {
-    assert(Number.isInteger(ask), () => `"${answer.op}" answers a question without a number`);
+    assert(Number.isInteger(ask), () => `The answer to "${answer.op}" has no integer id`);
     this.#answers.push([ask, answer]);
   }
 
-  /** Answers a request of an extension. */
+  /** Answers a request that an extension handles. */
   reply(ask: number, reply: unknown): void {
     this.requests.end(ask);
     this.answer(ask, { op: "request", reply });
   }
 
-  /** Answers a request of an extension with an error. */
+  /** Answers a request that an extension handles with an error. */
   refuse(ask: number, { name, message }: RequestError): void {
     this.requests.end(ask);
     this.answer(ask, { op: "request", error: { name, message } });
   }
 
-  /** Has extensions told when a task goes to another state. */
+  /** Starts reporting a task's state changes to extensions. */
   watch(ts: TaskState): void {
     assertTask(ts.state !== State.FORGOTTEN, ts, "is watched after it was forgotten");
     this.watched.set(ts, (this.watched.get(ts) ?? 0) + 1);
   }
 
-  /** Ends one {@linkcode watch}. */
+  /** Undoes one call of {@linkcode watch}. */
   unwatch(ts: TaskState): void {
     const count = this.watched.get(ts);
     assertTask(count !== undefined, ts, "is not watched");
@@ -360,7 +360,7 @@ export class SchedulerMachine {
   }
 
   /** Emits an event. */
-  tell(event: SchedulerEvent): void {
+  emit(event: SchedulerEvent): void {
     this.#events.push(event);
   }
 
@@ -376,17 +376,17 @@ export class SchedulerMachine {
     return { answers, events };
   }
 
-  /** Begins to handle a stimulus. */
+  /** Sets the id and time of the stimulus that is about to be handled. */
   begin(stimulusId: string, now: number): void {
     this.stimulusId = stimulusId;
     this.now = now;
   }
 
   /**
-   * Returns one shared copy of a result's type for all results of that type. The argument is a view of a
-   * whole message, which it would keep in memory.
+   * Interns a result's pickled type, so that all results of that type share one copy. The argument is a view
+   * into a whole message, and keeping it would keep that message in memory.
    *
-   * @param type Unchecked.
+   * @param type Not validated by the parser.
    */
   typeOf(typename: string, type: unknown): Uint8Array | null { // hot: per task
     if (!(type instanceof Uint8Array) || type.byteLength > TYPE_BYTES) return null;
@@ -403,7 +403,7 @@ export class SchedulerMachine {
     return this.#types.get(typename) === ts.type;
   }
 
-  /** Names of the types that {@linkcode SchedulerMachine.typeOf} returned lately. */
+  /** Returns the names of the types that {@linkcode SchedulerMachine.typeOf} has cached. */
   typenames(): ReadonlyMap<Uint8Array | null, string> {
     return new Map(Array.from(this.#types, ([name, type]) => [type, name]));
   }
@@ -416,14 +416,14 @@ export class SchedulerMachine {
     return pool;
   }
 
-  /** Recommends a state for each of `tasks`, which it sorts: the most urgent one goes there first. */
+  /** Recommends a state for each of `tasks`, highest priority first. Sorts `tasks` in place. */
   recommendAll(tasks: TaskState[], state: State): void {
     tasks.sort(comparePriority);
-    // The last recommendation is followed first.
+    // Recommendations are a stack, so push in reverse order.
     for (let i = tasks.length - 1; i >= 0; i--) this.recommendations.add(tasks[i] as TaskState, state);
   }
 
-  /** Creates a released task. A task without a run spec is a value, which never runs. */
+  /** Creates a released task. A task without a run spec is a scattered value, which never runs. */
   addTask( // hot: per task
     key: Key,
     runSpec: RunSpec | null,
@@ -435,14 +435,14 @@ export class SchedulerMachine {
     const ts = new TaskState(key, runSpec, pool, group, rank, this.sequence++, details);
     const count = this.tasks.size;
     this.tasks.set(key, ts);
-    assertTask(this.tasks.size > count, ts, "is made twice");
+    assertTask(this.tasks.size > count, ts, "is created twice");
     if (this.awaitedKeys.size > 0 && this.awaitedKeys.delete(key)) this.appearedKeys.push(key);
     return ts;
   }
 
   /**
-   * Returns the task of a key, which mostly is `likely`. Among a million tasks, the table would have to be
-   * fetched from memory in several places.
+   * Returns the task of a key, trying `likely` first. With a million tasks, a table lookup causes several
+   * cache misses.
    */
   find(key: Key, likely: TaskState | undefined): TaskState | undefined { // hot: per task
     return likely?.key === key ? likely : this.tasks.get(key);

@@ -1,5 +1,5 @@
 /**
- * What the memory of workers is used for (`distributed/scheduler.py`, `MemoryState`).
+ * Breaks down the memory use of workers (`distributed/scheduler.py`, `MemoryState`).
  *
  * @module
  */
@@ -8,31 +8,31 @@ import { assert, unreachable } from "../../../internal/assert.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
 import type { WorkerState } from "./worker_state.ts";
 
-/** Bytes of memory by what they are used for. */
+/** Bytes of memory by measure. */
 export type MemoryUse = Readonly<Record<MemoryMeasure, number>>;
 
-/** Bytes of a worker's process that are not of results: those of the last seconds, and the least of them. */
+/** Sliding-window minimum of a worker's unmanaged memory: the process memory that does not hold results. */
 export class UnmanagedMemory {
   readonly #readings: { time: number; readonly bytes: number }[] = [];
 
-  /** Adds a reading. Those of the last `recent` seconds count (`recent-to-old-time`). */
+  /** Adds a reading. The window is the last `recent` seconds (`recent-to-old-time`). */
   add(time: number, bytes: number, recent = 30): void {
-    // A reading says nothing about the least one if a later one is not larger.
+    // A reading can't be the minimum any more once a later one is no larger.
     while ((this.#readings.at(-1)?.bytes ?? -1) >= bytes) this.#readings.pop();
     this.#readings.push({ time, bytes });
     while ((this.#readings[0]?.time ?? time) < time - recent) this.#readings.shift();
-    assert(this.#readings.length > 0, "A new reading is old");
+    assert(this.#readings.length > 0, "The newest memory reading was discarded as too old");
   }
 
-  /** The least reading. */
+  /** The smallest reading in the window, in bytes. */
   get old(): number {
     return this.#readings[0]?.bytes ?? 0;
   }
 }
 
 /**
- * Returns what one worker uses by a measure, to compare workers. What it reported can be older than what it
- * holds, which counts at least.
+ * Returns a worker's memory use by one measure, for comparing workers. Its last heartbeat can be stale, so
+ * the bytes of the results that it holds now are a lower bound.
  */
 export function memoryUsed(ws: WorkerState, measure: MemoryMeasure): number { // hot: per task that moves
   const managed = Math.max(ws.nbytes - (ws.metrics?.spilled_bytes?.memory ?? 0), 0);
@@ -61,7 +61,7 @@ export function memoryUsed(ws: WorkerState, measure: MemoryMeasure): number { //
   }
 }
 
-/** Adds up the memory of workers. Parts that are measured at different times are made to fit. */
+/** Sums the memory use of workers. Parts measured at different times are clamped to be consistent. */
 export function memoryOf(workers: Iterable<WorkerState>): MemoryUse {
   const sums = { resident: 0, managed: 0, spilled: 0, old: 0 };
   for (const ws of workers) {

@@ -4,7 +4,7 @@ import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
 import { memoryOf, memoryUsed, UnmanagedMemory } from "./memory.ts";
 
-Deno.test("UnmanagedMemory keeps the least reading of the last thirty seconds", () => {
+Deno.test("UnmanagedMemory keeps the minimum reading of the last thirty seconds", () => {
   const memory = new UnmanagedMemory();
   const old = (time: number, bytes: number): number => {
     memory.add(time, bytes);
@@ -18,7 +18,7 @@ Deno.test("UnmanagedMemory keeps the least reading of the last thirty seconds", 
   assertEquals(readings.map(([time, bytes]) => old(time, bytes)), [50, 20, 20, 20, 20, 30, 60, 0]);
 });
 
-Deno.test("UnmanagedMemory is told for how long a reading is recent", () => {
+Deno.test("UnmanagedMemory takes the length of its window as an argument", () => {
   const fixture = new SchedulerFixture({ recentToOldTime: 5 });
   fixture.addWorker(A);
   const beat = (memory: number) => {
@@ -28,7 +28,7 @@ Deno.test("UnmanagedMemory is told for how long a reading is recent", () => {
   assertEquals([10, 50, 50, 50, 50, 50, 50, 50].map(beat), [10, 10, 10, 10, 10, 10, 50, 50]);
 });
 
-Deno.test("memoryUsed is memoryOf for one worker, and at least what it holds now", () => {
+Deno.test("memoryUsed equals memoryOf for one worker, but is at least the size of its current results", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   const ws = fixture.state.workers.get(A);
@@ -48,7 +48,7 @@ Deno.test("memoryUsed is memoryOf for one worker, and at least what it holds now
   }
 });
 
-Deno.test("memoryOf adds up what workers say, and makes parts fit that were measured at different times", () => {
+Deno.test("memoryOf sums workers' reports, and reconciles parts that were measured at different times", () => {
   const fixture = new SchedulerFixture();
   for (const worker of [A, B]) fixture.addWorker(worker);
   for (const [key, worker] of [["x", A], ["y", B]] as const) {

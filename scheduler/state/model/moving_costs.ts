@@ -1,5 +1,5 @@
 /**
- * What it costs to move a task to another worker (`distributed/stealing.py`, `steal_time_ratio`).
+ * Estimates the cost of moving a task to another worker (`distributed/stealing.py`, `steal_time_ratio`).
  *
  * @module
  */
@@ -9,35 +9,38 @@ import type { SchedulerMachine } from "./machine.ts";
 import type { TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
-/** Shorter tasks are not asked back. That takes three messages, and their turn would come earlier. */
+/**
+ * Minimum seconds of a task that is recalled. A recall takes three messages; a shorter task runs sooner in
+ * place.
+ */
 export const RECALL_SECONDS_MIN = 0.005;
 
-/** How much longer a task takes if its inputs have to be fetched first, by level. Those of Dask. */
+/** Dask's cost levels: the factor by which a task takes longer if its inputs must be fetched first. */
 export const COST_MULTIPLIERS: readonly number[] = Array.from(
   { length: 15 },
   (_, level) => level === 0 ? 1 : 1 + 2 ** (level - 6),
 );
 
-/** What workers were asked to give back so far, by level. */
+/** Totals of the tasks recalled so far, by cost level. */
 export class MoveTotals {
   /** Number of tasks. */
   readonly counts: number[] = COST_MULTIPLIERS.map(() => 0);
-  /** Seconds that they would have taken where they were. */
+  /** Seconds that the tasks would have taken on their original workers. */
   readonly seconds: number[] = COST_MULTIPLIERS.map(() => 0);
 
-  /** One task more. */
+  /** Counts one recalled task. */
   add(level: number, seconds: number): void {
-    assert(seconds >= 0, "A task takes less than no time");
+    assert(seconds >= 0, "A task's duration is negative");
     this.counts[level] = (this.counts[level] ?? 0) + 1;
     this.seconds[level] = (this.seconds[level] ?? 0) + seconds;
   }
 }
 
 /**
- * Returns the seconds for which nothing has begun or ended on a worker, beyond what its tasks usually take.
- * It is expected to need as long again.
+ * Returns the seconds for which no task has started or ended on a worker, beyond the usual duration of its
+ * tasks. The worker is expected to stay stuck for as long again.
  *
- * @param occupancy Seconds of work that it has.
+ * @param occupancy Seconds of work assigned to the worker.
  */
 export function stuckSeconds(m: SchedulerMachine, ws: WorkerState, occupancy: number): number {
   return ws.busy === 0 ? 0 : Math.max(m.now - ws.progressAt - occupancy / ws.busy, 0);
@@ -50,7 +53,7 @@ export function secondsToFetch(m: SchedulerMachine, { dependencies }: TaskState,
   return nbytes / m.bandwidth;
 }
 
-/** Returns the level of a task: 0 if it has no inputs. */
+/** Returns the cost level of moving a task, an index into `COST_MULTIPLIERS`; 0 if it has no inputs. */
 export function levelOf(m: SchedulerMachine, { dependencies, group }: TaskState): number {
   let nbytes = 0;
   for (const dts of dependencies.list) nbytes += dts.size;
@@ -59,14 +62,16 @@ export function levelOf(m: SchedulerMachine, { dependencies, group }: TaskState)
   return Math.min(Math.max(Math.round(Math.log2(ratio) + 6), 1), COST_MULTIPLIERS.length - 1);
 }
 
-/** Notes that a task is asked back for another worker. It would have taken `seconds` where it is. */
+/**
+ * Records that a task is recalled for the worker `to`. It would have taken `seconds` on its current worker.
+ */
 export function noteRecall(
   m: SchedulerMachine,
   ts: TaskState,
   to: WorkerState,
   seconds: number = ts.group.prefix.duration,
 ): void {
-  assert(ts.processingOn !== null, "A task is asked back that no worker has");
-  ts.processingOn.addRecalled(ts, { to, look: m.looks });
+  assert(ts.processingOn !== null, "Cannot recall a task that is not assigned to a worker");
+  ts.processingOn.addRecalled(ts, { to, scan: m.stealScans });
   m.moves.add(levelOf(m, ts), seconds);
 }

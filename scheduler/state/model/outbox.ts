@@ -1,5 +1,5 @@
 /**
- * Messages that the shell sends for the state machine, in order for each receiver.
+ * Collects the messages that the shell sends for the state machine, in order for each recipient.
  *
  * @module
  */
@@ -12,16 +12,17 @@ import type { ClientState } from "./client_state.ts";
 import type { Effects } from "./effects.ts";
 import type { WorkerState } from "./worker_state.ts";
 
-/** No messages, and nobody who has any. */
+/** Shared empty list of messages or recipients. */
 const NOTHING: never[] = [];
 
 /**
- * Key of a `steal-request` that is about no task. A worker never confirms an order that finds
- * nothing to free, but it answers this in turn, with its id: the number of orders before it.
+ * Dummy key of a `steal-request` that serves as a barrier. A worker never confirms a free order that finds
+ * nothing to free. But it answers this request in order, and echoes its id: the number of free orders before
+ * it.
  */
 export const COUNT_OF_FREES = "(count of orders to free)" as Key;
 
-/** Returns a list with one more at its end. The first makes a new list: `push` would take room for many. */
+/** Appends an item and returns the list. An empty list is replaced, because `push` would over-allocate. */
 function added<Item>(list: Item[], item: Item): Item[] { // hot: per task
   if (list.length === 0) return [item];
   list.push(item);
@@ -34,26 +35,28 @@ export class OutboxBuilder {
   #clients: ClientState[] = NOTHING;
 
   /** Adds a message to a worker. */
-  tellWorker(ws: WorkerState, command: SchedulerCommand): void {
-    assert(!ws.hasLeft, "A worker is told something after it has left");
+  sendToWorker(ws: WorkerState, command: SchedulerCommand): void {
+    assert(!ws.hasLeft, "Cannot send a message to a removed worker");
     if (ws.outbox.length === 0) this.#workers = added(this.#workers, ws);
     ws.outbox = added(ws.outbox, command);
   }
 
-  /** Adds a message to a client. One that is away is told what it wants when it is back (`away.ts`). */
-  tellClient(cs: ClientState, report: ClientReport): void { // hot: per task
-    assert(!cs.hasLeft, "A client is told something after it has left");
+  /**
+   * Adds a message to a client. Dropped if it is disconnected: it is resynchronized on reconnect (`away.ts`).
+   */
+  sendToClient(cs: ClientState, report: ClientReport): void { // hot: per task
+    assert(!cs.hasLeft, "Cannot send a message to a removed client");
     if (cs.awayUntil !== null) return;
     this.confirm(cs);
     if (cs.outbox.length === 0) this.#clients = added(this.#clients, cs);
     cs.outbox = added(cs.outbox, report);
   }
 
-  /** Tells a client which of its messages were handled, unless it knows. */
+  /** Acknowledges a client's handled messages, unless that was already done. */
   confirm(cs: ClientState): void { // hot: per task
-    if (cs.told === cs.heard) return;
-    cs.told = cs.heard;
-    this.tellClient(cs, { op: "heard", number: cs.heard });
+    if (cs.lastAcknowledged === cs.lastHandled) return;
+    cs.lastAcknowledged = cs.lastHandled;
+    this.sendToClient(cs, { op: "heard", number: cs.lastHandled });
   }
 
   /**
@@ -67,9 +70,9 @@ export class OutboxBuilder {
     if (last?.op === "free-keys" && last.stimulus_id === stimulusId && (last.quiet === true) === isQuiet) {
       (last as FreeKeys & { readonly keys: Key[] }).keys.push(key);
     } else if (isQuiet) {
-      this.tellWorker(ws, { op: "free-keys", keys: [key], stimulus_id: stimulusId, quiet: true });
+      this.sendToWorker(ws, { op: "free-keys", keys: [key], stimulus_id: stimulusId, quiet: true });
     } else {
-      this.tellWorker(ws, { op: "free-keys", keys: [key], stimulus_id: stimulusId });
+      this.sendToWorker(ws, { op: "free-keys", keys: [key], stimulus_id: stimulusId });
     }
   }
 
@@ -82,7 +85,7 @@ export class OutboxBuilder {
     if (last !== undefined && last.op === "cancelled-keys" && last.reason === reason) {
       (last as CancelledKeys & { readonly keys: Key[] }).keys.push(key);
     } else {
-      this.tellClient(cs, { op: "cancelled-keys", keys: [key], reason });
+      this.sendToClient(cs, { op: "cancelled-keys", keys: [key], reason });
     }
   }
 
@@ -107,18 +110,18 @@ export class OutboxBuilder {
 }
 
 function takeCommands(ws: WorkerState): [Address, SchedulerCommand[]] {
-  assert(ws.outbox.length > 0, "A worker is said to have messages, and has none");
+  assert(ws.outbox.length > 0, "A worker is listed in the outbox, but has no messages");
   const commands = ws.outbox;
-  if (ws.isToCountFrees) {
+  if (ws.needsFreeCount) {
     commands.push({ op: "steal-request", key: COUNT_OF_FREES, stimulus_id: `${ws.frees}` });
   }
-  ws.isToCountFrees = false;
+  ws.needsFreeCount = false;
   ws.outbox = NOTHING;
   return [ws.address, commands];
 }
 
 function takeReports(cs: ClientState): [ClientId, ClientReport[]] {
-  assert(cs.outbox.length > 0, "A client is said to have messages, and has none");
+  assert(cs.outbox.length > 0, "A client is listed in the outbox, but has no messages");
   const reports = cs.outbox;
   cs.outbox = NOTHING;
   return [cs.id, reports];

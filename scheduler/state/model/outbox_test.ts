@@ -14,36 +14,36 @@ const worker = (address: string): WorkerState =>
   );
 const key = (name: string): Key => name as Key;
 
-Deno.test("OutboxBuilder keeps the order in which each is told, and begins anew when it is taken", () => {
+Deno.test("OutboxBuilder keeps the order of messages per recipient, and is empty after take", () => {
   const outbox = new OutboxBuilder();
   const [a, b] = [worker("tcp://h:1"), worker("tcp://h:2")];
   const close = { op: "close", reason: "r" } as const;
-  outbox.tellWorker(a, close);
+  outbox.sendToWorker(a, close);
   outbox.freeKey(b, key("x"), "s");
   outbox.freeKey(a, key("x"), "s");
-  outbox.tellWorker(b, close);
+  outbox.sendToWorker(b, close);
   const { toWorker, toClient } = outbox.take();
   const free = { op: "free-keys", keys: [key("x")], stimulus_id: "s" } as const;
   assertEquals(toWorker, [[a.address, [close, free]], [b.address, [free, close]]]);
   assertEquals(toClient, []);
   assertEquals(outbox.take().toWorker, []);
-  outbox.tellWorker(a, close);
+  outbox.sendToWorker(a, close);
   assertEquals(outbox.take().toWorker, [[a.address, [close]]]);
 });
 
-Deno.test("OutboxBuilder joins keys that are freed in a row by one stimulus, and cancelled for one reason", () => {
+Deno.test("OutboxBuilder merges consecutive frees of one stimulus, and cancellations with one reason", () => {
   const outbox = new OutboxBuilder();
   const a = worker("tcp://h:1");
   const client = new ClientState("c" as ClientId, 0);
   for (const [name, stimulus] of [["x", "s"], ["y", "s"], ["z", "t"], ["w", "s"]] as const) {
     outbox.freeKey(a, key(name), stimulus);
   }
-  outbox.tellWorker(a, { op: "close", reason: "r" });
+  outbox.sendToWorker(a, { op: "close", reason: "r" });
   outbox.freeKey(a, key("v"), "s");
   for (const [name, reason] of [["x", "r"], ["y", "r"], ["z", "q"], ["w", "r"]] as const) {
     outbox.cancelKey(client, key(name), reason);
   }
-  outbox.tellClient(client, { op: "lost-data", key: key("u") });
+  outbox.sendToClient(client, { op: "lost-data", key: key("u") });
   outbox.cancelKey(client, key("v"), "r");
   const { toWorker, toClient } = outbox.take();
   const texts = ([to, messages]: readonly [string, readonly object[]]): unknown => [
@@ -54,12 +54,12 @@ Deno.test("OutboxBuilder joins keys that are freed in a row by one stimulus, and
   assertEquals(toClient.map(texts), [[client.id, "x,y z w - v"]]);
 });
 
-Deno.test("OutboxBuilder says farewell to who is gone before it greets who took the address or name", () => {
+Deno.test("OutboxBuilder puts messages to a removed peer before those to a new one with its address or name", () => {
   const outbox = new OutboxBuilder();
   const [old, young] = [worker("tcp://h:1"), worker("tcp://h:1")];
   const [left, joined] = [new ClientState("c" as ClientId, 0), new ClientState("c" as ClientId, 1)];
-  outbox.tellWorker(old, { op: "close", reason: "old" });
-  outbox.tellWorker(young, { op: "close", reason: "young" });
+  outbox.sendToWorker(old, { op: "close", reason: "old" });
+  outbox.sendToWorker(young, { op: "close", reason: "young" });
   outbox.cancelKey(left, key("x"), "old");
   outbox.cancelKey(joined, key("x"), "young");
   const { toWorker, toClient } = outbox.take();

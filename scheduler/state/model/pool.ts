@@ -19,7 +19,7 @@ import { Workload } from "./workload.ts";
 export class Pool {
   /** Runtime of the workers. */
   readonly runtime: Runtime;
-  /** Registered workers in the order of their addresses. */
+  /** Registered workers, sorted by address. */
   workers: readonly WorkerState[] = [];
   /** Workers that take tasks. */
   readonly running: WorkerSet = new WorkerSet(this, 1);
@@ -31,11 +31,15 @@ export class Pool {
   readonly saturated: WorkerSet = new WorkerSet(this, 8);
   /** Workers with more tasks than threads. */
   readonly crowded: WorkerSet = new WorkerSet(this, 16);
-  /** Workers whose tasks need more of a resource than there is. */
+  /** Workers whose tasks need more of a resource than the worker has. */
   readonly overclaimed: WorkerSet = new WorkerSet(this, 32);
-  /** Workers where a task may wait for a less urgent one to end. A look removes those where none does. */
+  /**
+   * Workers where a task may be waiting behind a running task of lower priority. Pruned by stealing scans.
+   */
   readonly overtaken: WorkerSet = new WorkerSet(this, 64);
-  /** A worker for each task that ran out of turn, until the queue is served; see `missed_turns.ts`. */
+  /**
+   * Workers that owe the queue a slot, once per missed turn; cleared after each fill. See `missed_turns.ts`.
+   */
   readonly owingTurns: WorkerState[] = [];
   /** Ready tasks for which all workers are full. */
   readonly queued: TaskQueue = new TaskQueue();
@@ -44,7 +48,8 @@ export class Pool {
   /** Number of tasks that workers are processing, by prefix, without long-running tasks. */
   readonly prefixCounts: Workload = new Workload();
   /**
-   * First number of the priority of the least urgent task that workers process; it may have ended by now.
+   * Largest `urgency` (lowest user priority) among the processing tasks. May be stale: that task may have
+   * ended.
    */
   leastUrgent = -Infinity;
   /**
@@ -60,11 +65,11 @@ export class Pool {
   networkBytes = 0;
   /** Number of assignments of tasks to workers so far. */
   placements = 0;
-  /** Number of tasks that joined their siblings on a worker, so that it was nobody's turn. */
+  /** Number of placements that joined a sibling batch, and so don't advance the round robin. */
   joined = 0;
   /** The worker that reported the last result, unless a task was placed or has failed since. */
   warm: WorkerState | null = null;
-  /** Key of that result. */
+  /** Key of the result that `warm` reported. */
   warmKey = "" as Key;
 
   constructor(runtime: Runtime) {
@@ -73,17 +78,17 @@ export class Pool {
 
   /** Adds a registered worker. */
   add(ws: WorkerState): void {
-    assert(ws.pool === this, () => `Worker ${ws.address} is of another pool`);
+    assert(ws.pool === this, () => `Worker ${ws.address} belongs to another pool`);
     assert(ws.nthreads > 0, () => `Worker ${ws.address} joins without threads`);
     this.nthreads += ws.nthreads;
     this.lastSuppliers = null;
     this.workers = [...this.workers, ws].sort(byAddress);
   }
 
-  /** A worker has another number of threads now. */
+  /** Changes the number of threads of a worker. */
   setThreads(ws: WorkerState, nthreads: number): void {
-    assert(!ws.hasLeft, "The threads of a worker are counted after it has left");
-    assert(nthreads >= 0, () => `Worker ${ws.address} has fewer threads than none`);
+    assert(!ws.hasLeft, "Cannot change the thread count of a removed worker");
+    assert(nthreads >= 0, () => `Worker ${ws.address} has a negative thread count`);
     this.nthreads += nthreads - ws.nthreads;
     assert(this.nthreads >= nthreads, "A pool has fewer threads than one of its workers");
     ws.nthreads = nthreads;
@@ -91,13 +96,13 @@ export class Pool {
 
   /** Removes a worker, which gets no more tasks. */
   remove(ws: WorkerState): void {
-    assert(!this.running.has(ws), () => `Worker ${ws.address} leaves its pool, and takes tasks`);
+    assert(!this.running.has(ws), () => `Worker ${ws.address} leaves its pool while in the running set`);
     this.nthreads -= ws.nthreads;
     this.lastSuppliers = null;
     this.overtaken.delete(ws);
     if (this.warm === ws) this.warm = null;
     this.workers = this.workers.filter((other) => other !== ws);
-    assert(this.running.size <= this.workers.length, "More workers take tasks than a pool has");
+    assert(this.running.size <= this.workers.length, "A pool has more running workers than workers");
     assert(this.workers.length > 0 || this.nthreads === 0, "A pool without workers has threads");
   }
 }

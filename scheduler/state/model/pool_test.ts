@@ -79,9 +79,9 @@ Deno.test("Pools count only their own workers, and keep no others", () => {
     "python",
     3,
   ]]);
-  assertThrows(() => machine.pool("deno").add(ws), AssertionError, "of another pool");
+  assertThrows(() => machine.pool("deno").add(ws), AssertionError, "belongs to another pool");
   ws.pool.running.add(ws);
-  assertThrows(() => ws.pool.remove(ws), AssertionError, "takes tasks");
+  assertThrows(() => ws.pool.remove(ws), AssertionError, "in the running set");
   assertStrictEquals(machine.pool("deno"), machine.pool("deno"));
   assertEquals(new Pool("deno").workers, []);
 });

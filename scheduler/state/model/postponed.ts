@@ -1,9 +1,8 @@
 /**
- * Tasks that would leave a large input are placed after their siblings.
+ * Defers the placement of tasks that would move away from a large input until their siblings are placed.
  *
- * Tasks that become ready together are placed one by one. A worker looks idle until those come whose inputs
- * it holds. If it took others before, its own would have to leave in turn
- * (`docs/decisions/0152-holders-come-first.md`).
+ * Tasks that become ready together are placed one by one. A worker looks idle until the tasks whose inputs it
+ * holds are placed. If it took other tasks first, its own would have to move away in turn.
  *
  * @module
  */
@@ -13,11 +12,13 @@ import { State, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 import { isMovable } from "./task_traits.ts";
 
-/** A task's share of an input from which on a needless copy costs much more than to place it twice. */
+/**
+ * Minimum input bytes per waiting task at which a needless transfer costs far more than placing a task twice.
+ */
 const LARGE_SHARE_BYTES = 2 ** 16;
 
-/** Ready tasks of one group, which are placed before the transitions of this stimulus end. */
-export class Postponed {
+/** Deferred ready tasks of one group. They are placed before the transitions of the current stimulus end. */
+export class DeferredPlacements {
   readonly #byHolder = new Map<WorkerState, TaskState[]>();
   #last: TaskState | null = null;
   #isPlacing = false;
@@ -28,8 +29,8 @@ export class Postponed {
   }
 
   /**
-   * Takes a task that may have to leave `holder`, and returns whether it did. Only the first needs a large
-   * input: to its siblings, the holders of postponed tasks would look idle.
+   * Defers a task that may have to move away from `holder`, and returns whether it did. Only the first task
+   * needs a large input; its siblings follow, because the holders of deferred tasks would look idle to them.
    */
   offer(ts: TaskState, holder: WorkerState): boolean {
     if (this.#isPlacing || !isMovable(ts) || (this.isEmpty && !hasLargeInput(ts))) return false;
@@ -40,7 +41,9 @@ export class Postponed {
     return true;
   }
 
-  /** Whether tasks must be placed before the next transition, if any. Only siblings may pass them. */
+  /**
+   * Whether the deferred tasks must be placed before the transition of `next`. Only siblings may go first.
+   */
   areDueBefore(next: TaskState | undefined): boolean { // hot: per transition
     const last = this.#last;
     if (last === null) return false;
@@ -49,7 +52,10 @@ export class Postponed {
       (next.group !== last.group || next.urgency !== last.urgency);
   }
 
-  /** Places all, so that their holders fill evenly. A worker that falls behind has no more of its own. */
+  /**
+   * Places all deferred tasks, filling their holders evenly. A worker that falls behind has none of its own
+   * left.
+   */
   placeAll(place: (ts: TaskState) => void): void {
     const turns = Array.from(this.#byHolder).flatMap(([{ busy, nthreads }, tasks]) =>
       tasks.map((ts, i) => ({ ts, load: (busy + i) / Math.max(nthreads, 1) }))

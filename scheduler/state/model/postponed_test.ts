@@ -30,17 +30,17 @@ function round(held: readonly number[], roots = 0): { tasks: number[]; copies: n
   };
 }
 
-Deno.test("Postponed keeps tasks with their inputs, if these are evenly placed", () => {
+Deno.test("DeferredPlacements keeps tasks with their inputs, if these are evenly placed", () => {
   assertEquals(round([4, 4, 4, 4]), { tasks: [4, 4, 4, 4], copies: 0 });
   assertEquals(round(new Array<number>(32).fill(3)).copies, 0);
 });
 
-Deno.test("Postponed lets only the surplus of a worker leave", () => {
+Deno.test("DeferredPlacements moves only a worker's surplus tasks", () => {
   assertEquals(round([6, 4, 4, 2]), { tasks: [4, 4, 4, 4], copies: 2 });
   assertEquals(round([8, 0, 0, 0]), { tasks: [2, 2, 2, 2], copies: 6 });
 });
 
-Deno.test("Postponed places its tasks before later ones of another function fill the workers", () => {
+Deno.test("DeferredPlacements places its tasks before later ones of another function fill the workers", () => {
   assertEquals(round([8, 0, 0, 0], 50).tasks, [2, 2, 2, 2]);
 });
 
@@ -60,7 +60,7 @@ function withResults(sizes: readonly number[], memory_limit: number | null = nul
   return fixture;
 }
 
-Deno.test("Postponed fails a task whose inputs are too large before a sibling can release it", () => {
+Deno.test("DeferredPlacements fails a task whose inputs are too large before a sibling can release it", () => {
   const fixture = withResults([3e6, 3e6], 2e6);
   const uses = Array.from({ length: 5 }, (_, i) => [`use-${i}`, [`x-${i}`, "gate"], "use"] as const);
   const tooLarge = ["use-3", "use-4"] as Key[];
@@ -74,7 +74,7 @@ Deno.test("Postponed fails a task whose inputs are too large before a sibling ca
   assertEquals(fixture.stateOf("again"), "erred");
 });
 
-Deno.test("Postponed keeps siblings with small inputs from a worker whose own tasks are to come", () => {
+Deno.test("DeferredPlacements keeps siblings with small inputs from a worker whose own tasks are to come", () => {
   const fixture = withResults(new Array<number>(7).fill(1e8));
   const small = ["x-10", "x-11", "x-12", "x-13"];
   fixture.give(A, ...small);

@@ -1,7 +1,7 @@
 /**
- * Which workers can't fetch results from which others, although the scheduler is connected to both: an
- * address leads nowhere, a certificate is refused, or a worker does not answer. Without this, a task would
- * wait for its input for ever (`detour.ts` says what happens instead).
+ * Tracks which workers can't fetch results from which others, although the scheduler is connected to both: an
+ * address is unroutable, a certificate is refused, or a worker does not answer. Without this, a task would
+ * wait for its input forever (`detour.ts` reroutes it instead).
  *
  * @module
  */
@@ -11,46 +11,46 @@ import type { Address } from "../../../protocol/messages/types/common.ts";
 import type { TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
-/** Seconds for which a failure counts; then it is tried again: the network may have been mended. */
-const REMEMBERED = 300;
-/** Number of peers that can't reach a worker after which no worker is told to fetch from it. */
-const SEVERAL = 2;
+/** Seconds for which a failure is remembered. Then the fetch is tried again, as the network may be fixed. */
+const FAILURE_TTL_SECONDS = 300;
+/** Number of peers that must fail to reach a worker before no worker is told to fetch from it. */
+const REPORTERS_MIN = 2;
 
 /** A peer that fetches results: a worker, or the scheduler itself (null). */
 export type Reader = WorkerState | null;
 
 /** Why a reader can't fetch from a holder. */
 interface Failure {
-  /** As a sentence. */
+  /** The cause, as a sentence. */
   readonly reason: string;
-  /** Time until which it counts, in seconds since the epoch. */
+  /** Expiry time, in seconds since the epoch. */
   until: number;
 }
 
-/** Failures between the workers of a scheduler. */
-export class Reach {
+/** The recent fetch failures between the workers of a scheduler. */
+export class Reachability {
   readonly #failures = new Map<WorkerState, Map<Reader, Failure>>();
-  /** Time of the first end of a failure. */
+  /** Earliest expiry time of any failure. */
   #end = Infinity;
 
-  /** Whether all can fetch from all, as far as known. */
-  isWhole(now: number): boolean { // hot: per task
+  /** Whether every worker can fetch from every other, as far as known. */
+  isFullyConnected(now: number): boolean { // hot: per task
     if (this.#failures.size === 0) return true;
     if (now >= this.#end) this.#expire(now);
     return this.#failures.size === 0;
   }
 
-  /** Notes that `reader` can't fetch from `holder`. Returns whether that is news. */
+  /** Records that `reader` can't fetch from `holder`. Returns whether this failure is new. */
   add(reader: Reader, holder: WorkerState, reason: string, now: number): boolean {
-    assert(reader !== holder, "A worker can't reach itself");
-    assert(!holder.hasLeft, "Nobody can reach a worker that has left");
-    assert(reader === null || !reader.hasLeft, "A worker that has left can't reach others");
+    assert(reader !== holder, "A worker was reported as unable to reach itself");
+    assert(!holder.hasLeft, "A removed worker was reported as unreachable");
+    assert(reader === null || !reader.hasLeft, "A removed worker reported a fetch failure");
     let failures = this.#failures.get(holder);
     if (failures === undefined) this.#failures.set(holder, failures = new Map());
-    const isNews = !failures.has(reader);
-    failures.set(reader, { reason, until: now + REMEMBERED });
-    this.#end = Math.min(this.#end, now + REMEMBERED);
-    return isNews;
+    const isNew = !failures.has(reader);
+    failures.set(reader, { reason, until: now + FAILURE_TTL_SECONDS });
+    this.#end = Math.min(this.#end, now + FAILURE_TTL_SECONDS);
+    return isNew;
   }
 
   /** Forgets a worker that left. */
@@ -63,16 +63,16 @@ export class Reach {
   failure(reader: Reader, holder: WorkerState): string | undefined {
     const failures = this.#failures.get(holder);
     if (failures === undefined || reader === holder) return undefined;
-    assert(failures.size > 0, "A worker is doubted, and nobody fails to reach it");
+    assert(failures.size > 0, "A worker is listed as unreachable, but has no recorded failures");
     const own = failures.get(reader);
     if (own !== undefined) return own.reason;
     const blamed = this.#count(holder);
     const reasons = new Map<Reader | string, string>();
     for (const [who, { reason }] of failures) {
-      // A reader that fails with more workers than the holder does has a broken network itself.
-      if (who === null || this.#count(who) < blamed) reasons.set(speakerOf(who, holder), reason);
+      // Ignore a reader that fails with at least as many peers as the holder does: its own network is broken.
+      if (who === null || this.#count(who) < blamed) reasons.set(reporterOf(who, holder), reason);
     }
-    return reasons.size < SEVERAL ? undefined : reasons.values().next().value;
+    return reasons.size < REPORTERS_MIN ? undefined : reasons.values().next().value;
   }
 
   /** Whether `reader` has a result, or can fetch it from a worker. */
@@ -87,7 +87,7 @@ export class Reach {
   }
 
   /** Whether any worker can't fetch from `holder`. */
-  isDoubted(holder: WorkerState): boolean {
+  hasFetchFailures(holder: WorkerState): boolean {
     return this.#failures.has(holder);
   }
 
@@ -103,7 +103,7 @@ export class Reach {
     return peers.size;
   }
 
-  /** The clock was set back; ahead, if `seconds` is negative. */
+  /** Shifts expiry times after the clock was set back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
     this.#end -= seconds;
     for (const failures of this.#failures.values()) {
@@ -119,7 +119,7 @@ export class Reach {
         else this.#end = Math.min(this.#end, until);
       }
     }
-    assert(this.#end > now, "A failure counts after its end");
+    assert(this.#end > now, "An expired fetch failure was not removed");
   }
 
   #remove(holder: WorkerState, reader: Reader): void {
@@ -129,11 +129,12 @@ export class Reach {
 }
 
 /**
- * Who speaks when a reader blames `holder`. Workers with one certificate are one peer, which could start any
- * number of them; but if the holder has that certificate too, nobody can tell them apart.
+ * Returns the identity under which a reader's complaint about `holder` is counted. Workers that share a
+ * certificate count once, because its owner could start any number of them. If the holder has that
+ * certificate too, it distinguishes nobody, and each reader counts.
  */
-function speakerOf(reader: Reader, holder: WorkerState): Reader | string {
-  assert(reader !== holder, "A worker blames itself");
+function reporterOf(reader: Reader, holder: WorkerState): Reader | string {
+  assert(reader !== holder, "A worker reported a fetch failure against itself");
   const owner = reader?.info.owner ?? null;
   return owner === null || owner === holder.info.owner ? reader : owner;
 }

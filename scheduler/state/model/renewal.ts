@@ -1,34 +1,34 @@
 /**
- * When copies that have not come are asked for again.
+ * Decides when requests for replicas that have not arrived are repeated.
  *
  * @module
  */
 
 /** Seconds between two renewals, as in Dask's `retire_workers`. */
 const SECONDS = 2;
-/** For each so many missing copies, the next request waits one renewal. */
+/** Number of missing replicas that delay the next request by one renewal interval. */
 export const COPIES_PER_RENEWAL = 5000;
-/** The most renewals that it waits. `replicate` may give up after 15 without a new copy. */
+/** Maximum number of intervals between requests. `replicate` may give up after 15 without a new replica. */
 const RENEWALS_MAX = 10;
 
 /**
- * The times at which missing copies may be asked for again. Long lists wait longer, or the scheduler would do
- * nothing but write them, and receivers nothing but read them.
+ * The schedule for repeating replica requests. Long lists are repeated less often, or the scheduler would
+ * spend all its time encoding them, and the receivers decoding them.
  */
 export class Renewal {
-  /** Time of the next one, in seconds since the epoch. The first is due at once. */
+  /** Time of the next renewal, in seconds since the epoch. The first is due immediately. */
   at = 0;
-  /** Renewals since the copies were last asked for. */
+  /** Number of renewals since the replicas were last requested. */
   #count = 0;
 
-  /** Returns the renewal of copies that were asked for just now. */
+  /** Returns the schedule for replicas that were requested just now. */
   static after(now: number): Renewal {
     const renewal = new Renewal();
     renewal.at = now + SECONDS;
     return renewal;
   }
 
-  /** Sets the time of the next renewal. Returns whether so many missing copies are asked for now. */
+  /** Schedules the next renewal. Returns whether to repeat the request now, given `missing` replicas. */
   renew(now: number, missing: number): boolean {
     this.at = now + SECONDS;
     this.#count++;

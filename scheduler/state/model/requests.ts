@@ -1,5 +1,5 @@
 /**
- * Requests that extensions answer: at once, or later, when something has happened or their time is over.
+ * Requests that extensions answer: immediately, or later, when a condition is met or a timeout expires.
  *
  * @module
  */
@@ -11,63 +11,61 @@ import type { CoordinationRequest } from "../../../protocol/messages/requests/co
 import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
 import type { TaskFilter } from "../../../protocol/messages/types/picture.ts";
 
-/**
- * Begins to count how many of some tasks, and of those that they need, are done. No peer sends this itself.
- */
+/** Starts tracking the progress of some tasks and their dependencies. Sent by the shell, never by a peer. */
 export interface BeginProgress {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "progress_begin";
   /** Keys of the tasks. */
   readonly keys: readonly Key[];
-  /** Whether tasks count that were done before. */
+  /** Whether to include tasks that had already finished. */
   readonly complete: boolean;
-  /** How they are grouped; null: not at all. */
+  /** How to group the tasks; null for no grouping. */
   readonly by: Grouping | null;
 }
 
-/** Asks for the numbers, or ends the counting. */
+/** Reads the progress counts, or stops tracking them. */
 export interface AskProgress {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "progress_read" | "progress_end";
-  /** Answer to {@linkcode BeginProgress}. */
+  /** The id that {@linkcode BeginProgress} returned. */
   readonly id: number;
 }
 
-/** Waits until the counted tasks are done, or one has failed. */
+/** Waits until the tracked tasks are done, or one has failed. */
 export interface AwaitProgress {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "progress_wait";
-  /** Answer to {@linkcode BeginProgress}. */
+  /** The id that {@linkcode BeginProgress} returned. */
   readonly id: number;
   /** Maximum time to wait. */
   readonly seconds: number;
 }
 
-/** Asks for the runs of tasks that ended since the last time. */
+/** Asks for the task runs that ended since the previous request. */
 export interface RunsSince {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "runs_since";
-  /** Number of the first run; null: only its number is wanted. */
+  /** Index of the first run to return; null to get only the current index. */
   readonly from: number | null;
   /** Maximum number of runs; the latest ones are taken. Default: all that are remembered. */
   readonly most?: number;
 }
 
-/** Asks for the semaphores that monitors see. */
+/** Asks for the state of all semaphores, for monitoring. */
 export interface AskSemaphores {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "semaphore_facts";
 }
 
-/** Asks how long tasks took in all, by name. It is counted from the first such question on. */
+/** Asks for the total run time of tasks, by name. Counting starts with the first such request. */
 export interface AskRunTotals {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "run_totals";
 }
 
-/** Asks what the dashboard shows; see `protocol/messages/types/picture.ts`. */
+/** Asks for the data that the dashboard shows; see `protocol/messages/types/picture.ts`. */
 export type AskPicture =
-  | { readonly op: "picture"; /** Whether more is wanted than charts need. */ readonly isWhole: boolean }
+  | { readonly op: "picture"; /** Whether to include more than chart data. */ readonly isWhole: boolean }
   | { readonly op: "task_graph" }
   | { readonly op: "task_list"; readonly filter: TaskFilter }
   | { readonly op: "task_page" | "task_error"; readonly key: Key };
@@ -88,7 +86,7 @@ export const LATER: unique symbol = Symbol("later");
 
 /** Why a request can't be answered. The name is that of one of Python's exceptions. */
 export class RequestError extends Error {
-  /** Says what is wrong with the request. */
+  /** @param message What is wrong with the request. */
   constructor(
     name: "CancelledError" | "KeyError" | "RuntimeError" | "TimeoutError" | "TypeError" | "ValueError",
     message: string,
@@ -98,7 +96,7 @@ export class RequestError extends Error {
   }
 }
 
-/** Ends the wait of a request. Returns the answer, or throws a {@linkcode RequestError}. */
+/** Called when a request stops waiting. Returns the answer, or throws a {@linkcode RequestError}. */
 export type GiveUp = () => unknown;
 
 interface OpenRequest extends HeapItem {
@@ -107,12 +105,12 @@ interface OpenRequest extends HeapItem {
   readonly giveUp: GiveUp;
 }
 
-/** Requests that wait for their answer, by its number. */
+/** Requests that are waiting for their answer, by `ask` id. */
 export class OpenRequests {
   readonly #open = new Map<number, OpenRequest>();
-  /** Those that have a deadline. */
+  /** The requests that have a deadline, earliest first. */
   readonly #timed = new Heap<OpenRequest>((a, b) => (a.deadline - b.deadline || a.ask - b.ask) < 0);
-  /** No deadline is earlier. It stays when its request is answered, so that the timer is not set anew. */
+  /** Lower bound of all deadlines. Not raised when a request is answered, to avoid resetting the timer. */
   #next = Infinity;
 
   /** Number of requests that wait. */
@@ -121,21 +119,21 @@ export class OpenRequests {
   }
 
   /**
-   * Begins to wait.
+   * Adds a waiting request.
    *
    * @param deadline Seconds since the epoch; `Infinity` for none.
-   * @param giveUp Called when the time is over, or nobody waits for the answer any more.
+   * @param giveUp Called when the deadline passes, or the caller stops waiting.
    */
   add(ask: number, deadline: number, giveUp: GiveUp): void {
-    assert(!this.#open.has(ask), () => `Two requests wait under the number ${ask}`);
-    assert(!Number.isNaN(deadline), () => `Request ${ask} waits until no time`);
+    assert(!this.#open.has(ask), () => `Two waiting requests have the id ${ask}`);
+    assert(!Number.isNaN(deadline), () => `The deadline of request ${ask} is NaN`);
     const request = { heapIndex: -1, ask, deadline, giveUp };
     this.#open.set(ask, request);
     if (deadline < Infinity) this.#timed.push(request);
     this.#next = Math.min(this.#next, deadline);
   }
 
-  /** The request is answered. */
+  /** Removes a request that was answered. */
   end(ask: number): void {
     const request = this.#open.get(ask);
     if (request === undefined) return;
@@ -143,7 +141,7 @@ export class OpenRequests {
     this.#timed.remove(request);
   }
 
-  /** The caller no longer waits for the answer. */
+  /** Removes a request whose caller no longer waits for the answer. */
   forget(ask: number): void {
     const request = this.#open.get(ask);
     if (request === undefined) return;
@@ -155,12 +153,12 @@ export class OpenRequests {
     }
   }
 
-  /** Time of the next look at the deadlines, in seconds since the epoch; `Infinity` if there is none. */
+  /** Time of the next check for expired requests, in seconds since the epoch; `Infinity` if none is due. */
   get deadline(): number {
     return this.#next;
   }
 
-  /** Takes out the requests whose time is over, one by one: the end of one may get the next its answer. */
+  /** Removes and yields expired requests one by one, because expiring one may answer the next. */
   *takeDue(now: number): Generator<readonly [ask: number, giveUp: GiveUp], void, undefined> {
     if (now < this.#next) return;
     for (let due = this.#timed.peek(); due !== undefined && now >= due.deadline; due = this.#timed.peek()) {
@@ -170,7 +168,7 @@ export class OpenRequests {
     this.#next = this.#timed.peek()?.deadline ?? Infinity;
   }
 
-  /** The clock was set back; ahead, if `seconds` is negative. */
+  /** Shifts deadlines after the clock was set back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
     this.#next -= seconds;
     for (const request of this.#open.values()) request.deadline -= seconds;

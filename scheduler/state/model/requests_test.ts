@@ -67,7 +67,7 @@ Deno.test("A request is answered by the extension that handles it, with a value 
   assertThrows(() => desk.ask(9, { op: "event_clear", name: "x" }, 5), TypeError, "a mistake");
 });
 
-Deno.test("A request that waits is answered when its time is over, and not if nobody waits for that", () => {
+Deno.test("A waiting request is answered at its timeout, unless the caller has stopped waiting", () => {
   const desk = new Desk();
   const wait = (name: string, timeout: number | null) => ({ op: "event_wait", name, timeout });
   assertEquals(desk.ask(1, wait("x", 20), 100), [[], 120]);
@@ -84,14 +84,14 @@ Deno.test("A request that waits is answered when its time is over, and not if no
   assertThrows(() => desk.tick(131), TypeError, "a mistake");
 });
 
-Deno.test("A request that is forgotten hides no mistake, but its error", () => {
+Deno.test("Forgetting a request swallows its RequestError, but no other exception", () => {
   const desk = new Desk();
   for (const [ask, name] of ["y", "z"].entries()) desk.ask(ask, { op: "event_wait", name, timeout: 9 }, 1);
   assertEquals(desk.forget(0, 2), [[], 10]);
   assertThrows(() => desk.forget(1, 2), TypeError, "a mistake");
 });
 
-Deno.test("OpenRequests gives out what is due, and tells when to look next", () => {
+Deno.test("OpenRequests yields expired requests, and reports the next deadline", () => {
   const open = new OpenRequests();
   const due = (now: number): unknown[] => Array.from(open.takeDue(now), ([ask, giveUp]) => [ask, giveUp()]);
   const seen = (): number[] => [open.size, open.deadline];
@@ -103,10 +103,10 @@ Deno.test("OpenRequests gives out what is due, and tells when to look next", () 
   assertEquals([seen(), due(14.9), due(15)], [[3, 15], [], [[0, "no 0"]]]);
   open.end(3);
   assertEquals([seen(), due(25), seen()], [[2 - 1, 25], [], [1, Infinity]]);
-  assertThrows(() => open.add(2, 1, () => 0), AssertionError, "Two requests wait under the number 2");
+  assertThrows(() => open.add(2, 1, () => 0), AssertionError, "Two waiting requests have the id 2");
 });
 
-Deno.test("OpenRequests finds what is due without a look at all others", () => {
+Deno.test("OpenRequests finds expired requests without scanning all others", () => {
   const count = 300_000; // it takes many minutes with such looks
   const open = new OpenRequests();
   for (let ask = 0; ask < count; ask++) open.add(ask, count - ask, () => null);

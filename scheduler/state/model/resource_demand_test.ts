@@ -5,7 +5,7 @@ Deno.test("roundsOf counts how often a resource must become free", () => {
   assertEquals([roundsOf(2, 2), roundsOf(4, 2), roundsOf(10, 8), roundsOf(9, Infinity)], [0, 1, 0.25, 0]);
 });
 
-Deno.test("Demand takes no error of rounding for a lack, and a copy goes its own way", () => {
+Deno.test("Demand does not mistake rounding errors for a shortage, and its copies are independent", () => {
   const demand = new Demand();
   for (let i = 0; i < 3; i++) demand.add({ GPU: 0.1 });
   const copy = new Demand(demand);
@@ -13,7 +13,7 @@ Deno.test("Demand takes no error of rounding for a lack, and a copy goes its own
   assertEquals([demand, copy].map((one) => one.exceeds({ GPU: 0.3 })), [false, true]);
 });
 
-Deno.test("Claims gives back what a task needed, once, and knows when each resource last changed hands", () => {
+Deno.test("Claims releases a task's resources once, and tracks when each resource was last released", () => {
   const claims = new Claims<string>();
   for (const [now, task] of ["x", "y", "z"].entries()) claims.add(task, { GPU: 1 }, now);
   claims.add("other", { DB: 1 }, 3);

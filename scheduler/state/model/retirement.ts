@@ -1,75 +1,76 @@
 /**
- * Records of workers that are being emptied, and of requests that wait for that. `retire.ts` has the
- * functions.
+ * Records of workers that are being drained, and of requests that wait for them. `retire.ts` has the logic.
  *
  * @module
  */
 
 import type { Address, WorkerStatus } from "../../../protocol/messages/types/common.ts";
-import type { AskedCopies } from "./asked_copies.ts";
+import type { ReplicaRequests } from "./asked_copies.ts";
 import type { Renewal } from "./renewal.ts";
 import type { WorkerFacts, WorkerState } from "./worker_state.ts";
 
 /**
- * Number of workers to close. Without `n` and `target`: idle workers are closed while the others keep twice
- * the memory that is needed.
+ * How many workers to close. Without `n` and `target`, idle workers are closed as long as the remaining
+ * workers have `memoryRatio` times the memory that all results take.
  */
 export interface DownscaleOptions {
   /** Number of workers to close. */
   readonly n?: number | undefined;
   /** Close workers until this many remain. */
   readonly target?: number | undefined;
-  /** Close no worker if only this many remain. */
+  /** Minimum number of workers to keep. */
   readonly minimum?: number | undefined;
-  /** Memory of the workers that remain, as a multiple of what all results take. Default: 2. */
+  /** Memory that the remaining workers must have, as a multiple of the size of all results. Default: 2. */
   readonly memoryRatio?: number | undefined;
 }
 
-/** Which workers to retire, and what to do with them when they are empty. */
+/** Which workers to retire, and what to do with them once they are drained. */
 export interface RetireOptions extends DownscaleOptions {
-  /** Addresses. Exclusive with `names`; without both, the cheapest are chosen. */
+  /** Worker addresses. Exclusive with `names`; without either, the cheapest workers to close are chosen. */
   readonly workers?: readonly string[] | undefined;
-  /** Names. */
+  /** Worker names. */
   readonly names?: readonly string[] | undefined;
-  /**
-   * Whether the workers are told to shut down. If not, they have to be ended in another way. Default: false.
-   */
+  /** Whether the workers are told to shut down. If not, the caller must stop them. Default: false. */
   readonly closeWorkers?: boolean | undefined;
-  /** Whether the scheduler forgets them at once. Default: true. */
+  /** Whether the scheduler removes the workers as soon as they are drained. Default: true. */
   readonly remove?: boolean | undefined;
-  /** Id of the cause, for the log. */
+  /** Stimulus id, for the log. */
   readonly stimulusId?: string | undefined;
 }
 
-/** A worker that is being emptied. */
+/** A worker that is being drained. */
 export interface Retirement {
   /** The worker. */
   readonly worker: WorkerState;
-  /** Status that it gets back if it can't be emptied. */
+  /** Status to restore if the worker can't be drained. */
   previous: WorkerStatus;
-  /** What caused it. */
+  /** Id of the stimulus that started the retirement. */
   readonly stimulusId: string;
   /** The worker that was asked to fetch each result. */
-  readonly asked: AskedCopies;
-  /** Whether all is moved that can be, and paused workers are always waited for: it closes in any case. */
+  readonly asked: ReplicaRequests;
+  /**
+   * Whether the worker closes in any case. Then all movable results move, and paused receivers are awaited.
+   */
   isThorough: boolean;
-  /** Number of renewals since the last copy at which some result had no receiver; in a row, if thorough. */
-  pausedLooks: number;
-  /** Whether the amount of work was logged. */
-  isTold: boolean;
-  /** Earliest time of the next check when copies changed, in seconds since the epoch. */
-  lookAt: number;
-  /** When missing copies are requested again. */
+  /**
+   * Number of renewals since the last new replica at which a result had no receiver; consecutive if thorough.
+   */
+  pausedChecks: number;
+  /** Whether the `worker-retiring` event was emitted. */
+  isLogged: boolean;
+  /** Earliest time of the next check after replicas have changed, in seconds since the epoch. */
+  checkAt: number;
+  /** Schedule for repeating the requests for missing replicas. */
   readonly renewal: Renewal;
 }
 
 /** A request that waits for workers to be retired. */
 export interface RetireRequest {
-  /** What happens to them. */
+  /** Options of the request. */
   readonly options: RetireOptions;
-  /** What caused it. */
+  /** Id of the stimulus that made the request. */
   readonly stimulusId: string;
-  /** Workers that are not empty yet. */
+  /** Workers that are not drained yet. */
   readonly waiting: Set<WorkerState>;
   /** Workers that were retired. */
   readonly retired: Record<Address, WorkerFacts>;

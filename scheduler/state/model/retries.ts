@@ -1,5 +1,5 @@
 /**
- * Failed tasks that run again, at once or after a while. In Dask it is always at once.
+ * Retries failed tasks, immediately or after a backoff delay. Dask always retries immediately.
  *
  * @module
  */
@@ -13,18 +13,18 @@ import { decodeError } from "../../../protocol/values/remote_error.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { State, type TaskState } from "./task_state.ts";
 
-/** A task that waits for its time. */
-interface Pause {
+/** A task that is waiting out its retry delay. */
+interface RetryDelay {
   readonly ts: TaskState;
-  /** When it may run, in seconds since the epoch. */
+  /** Time at which the task may run again, in seconds since the epoch. */
   at: number;
   heapIndex: number;
 }
 
-/** Tasks that wait until they may run again. To everybody else they are `waiting`. */
-export class Pauses {
-  readonly #byTime: Heap<Pause> = new Heap((left, right) => left.at < right.at);
-  readonly #byTask = new Map<TaskState, Pause>();
+/** Tasks that are waiting out their retry delay. Their state is `waiting`. */
+export class RetryDelays {
+  readonly #byTime: Heap<RetryDelay> = new Heap((left, right) => left.at < right.at);
+  readonly #byTask = new Map<TaskState, RetryDelay>();
 
   /** Number of tasks. */
   get size(): number { // hot: per task
@@ -42,27 +42,27 @@ export class Pauses {
     this.#deadline = this.#byTime.peek()?.at ?? Infinity;
   }
 
-  /** Whether a task waits. */
+  /** Whether a task is waiting out its retry delay. */
   has(ts: TaskState): boolean {
     return this.#byTask.has(ts);
   }
 
-  /** Has a task wait until `at`. */
+  /** Delays a task until the time `at`. */
   add(ts: TaskState, at: number): void {
-    assert(!this.#byTask.has(ts), () => `Task "${ts.key}" waits twice to run again`);
+    assert(!this.#byTask.has(ts), () => `Task "${ts.key}" already has a retry delay`);
     const pause = { ts, at, heapIndex: -1 };
     this.#byTask.set(ts, pause);
     this.#byTime.push(pause);
-    assert(this.#byTime.size === this.#byTask.size, "Other tasks wait to run again than have a time for it");
+    assert(this.#byTime.size === this.#byTask.size, "The heap and the map of delayed retries differ in size");
     this.#findDeadline();
   }
 
-  /** A task is forgotten. */
+  /** Removes a task that is being forgotten. */
   remove(ts: TaskState): void {
     const pause = this.#byTask.get(ts);
     if (pause === undefined) return;
     this.#byTask.delete(ts);
-    assert(this.#byTime.remove(pause), "A task waited to run again, and had no time for it");
+    assert(this.#byTime.remove(pause), "A delayed retry is missing from the heap");
     this.#findDeadline();
   }
 
@@ -78,60 +78,59 @@ export class Pauses {
     return due;
   }
 
-  /** The clock was set back; ahead, if `seconds` is negative. */
+  /** Shifts retry times after the clock was set back by `seconds` (forward, if negative). */
   setBack(seconds: number): void {
     for (const pause of this.#byTask.values()) pause.at -= seconds;
     this.#findDeadline();
   }
 }
 
-/**
- * Whether a task that failed runs again. If so, it is noted when.
- */
+/** Returns whether a failed task is retried. If so, uses up one retry, and schedules the delay, if any. */
 export function mayRetry(m: SchedulerMachine, ts: TaskState, failure: TaskErred): boolean {
-  assert(ts.state === State.PROCESSING, "A task is to be tried again that did not run");
+  assert(ts.state === State.PROCESSING, "A task to retry is not in the state `processing`");
   if (ts.retries === 0) return false;
   const { retryPolicy: policy } = ts;
   if (policy !== null) {
     if (policy.errors !== undefined && !isAmong(policy.errors, failure)) return false;
-    const seconds = pauseOf(policy, ts.key, ts.failures);
+    const seconds = retryDelayOf(policy, ts.key, ts.failures);
     if (seconds > 0) m.pauses.add(ts, m.now + seconds);
   }
   ts.retries--;
   return true;
 }
 
-/** Tasks whose pause is over run. */
-export function endPauses(m: SchedulerMachine, now: number): void {
+/** Starts the tasks whose retry delay has expired. */
+export function startDueRetries(m: SchedulerMachine, now: number): void {
   m.begin(`retry-${now}`, now);
   const due = m.pauses.takeDue(now).filter((ts) => ts.state === State.WAITING && ts.waitingOn.size === 0);
   m.recommendAll(due, State.PROCESSING);
 }
 
-/** Whether an error has one of the names, or is of a class that has, or of one below it. */
+/** Whether the name of an error, of its class or of a superclass is in `names`. */
 function isAmong(names: readonly string[], { exception, exception_text: text }: TaskErred): boolean {
-  // The text is such as `RangeError("Invalid array length")`.
+  // `text` looks like `RangeError("Invalid array length")`.
   const name = typeof text === "string" ? text.slice(0, text.indexOf("(")) : "";
   if (names.includes(name) || names.includes("Error")) return true;
   return decodeError(exception).classNames?.some((one) => names.includes(one)) === true;
 }
 
-/** Seconds until a task runs again that failed for the time `failures`. */
-export function pauseOf(
+/** Returns the retry delay in seconds after a task has failed `failures` times. */
+export function retryDelayOf(
   { delay, factor, max_delay, jitter }: RetryPolicy,
   key: Key,
   failures: number,
 ): number {
-  assert(failures > 0, "A task that did not fail runs again");
-  return Math.min(delay * factor ** (failures - 1), max_delay) * (1 - jitter * lotOf(`${failures} ${key}`));
+  assert(failures > 0, "Cannot compute a retry delay for a task that has not failed");
+  return Math.min(delay * factor ** (failures - 1), max_delay) *
+    (1 - jitter * hashToFraction(`${failures} ${key}`));
 }
 
 /**
- * A number from 0 to 1, another one for each text: the machine has no randomness, so that it can be replayed.
+ * Hashes a string to a number from 0 to 1. The state machine uses no randomness, so that it can be replayed.
  */
-function lotOf(text: string): number {
+function hashToFraction(text: string): number {
   let hash = 0x811c9dc5;
   for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
-  hash = Math.imul(hash ^ hash >>> 15, 0x2c1b3c6d); // keys often differ in their last character alone
+  hash = Math.imul(hash ^ hash >>> 15, 0x2c1b3c6d); // keys often differ only in their last character
   return ((hash ^ hash >>> 13) >>> 0) / 2 ** 32;
 }

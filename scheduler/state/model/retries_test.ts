@@ -4,7 +4,7 @@ import type { Key } from "../../../protocol/messages/types/common.ts";
 import type { RetryPolicy } from "../../../protocol/messages/types/retry_policy.ts";
 import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
-import { pauseOf } from "./retries.ts";
+import { retryDelayOf } from "./retries.ts";
 
 const POLICY: RetryPolicy = { delay: 10, factor: 2, max_delay: 30, jitter: 0 };
 
@@ -23,7 +23,7 @@ function passTime(fixture: SchedulerFixture, seconds: number): void {
   fixture.flush();
 }
 
-Deno.test("A failed task with a policy waits, longer each time, and is not idle meanwhile", () => {
+Deno.test("A failed task with a policy backs off for longer each time, and the scheduler is not idle meanwhile", () => {
   const fixture = fixtureWith({});
   for (const seconds of [10, 20, 30]) {
     fixture.fail("x", 'TypeError("no")');
@@ -88,12 +88,12 @@ Deno.test("A task runs again in time although the clock was set back", () => {
   assertEquals(fixture.stateOf("x"), "processing");
 });
 
-Deno.test("pauseOf spreads tasks over the share of the wait that is left to chance", () => {
+Deno.test("retryDelayOf spreads retry delays over the jitter range", () => {
   const policy = { ...POLICY, jitter: 0.5 };
-  const pauses = Array.from({ length: 1000 }, (_, i) => pauseOf(policy, `task-${i}` as Key, 1));
+  const pauses = Array.from({ length: 1000 }, (_, i) => retryDelayOf(policy, `task-${i}` as Key, 1));
   assert(pauses.every((pause) => pause > 5 && pause <= 10));
   const tenths = new Set(pauses.map((pause) => Math.floor(pause * 2)));
   assertEquals(tenths.size, 10);
-  assertEquals(pauseOf(policy, "x" as Key, 2) === 2 * pauseOf(policy, "x" as Key, 1), false);
-  assertEquals(pauseOf({ ...POLICY, delay: 0 }, "x" as Key, 5), 0);
+  assertEquals(retryDelayOf(policy, "x" as Key, 2) === 2 * retryDelayOf(policy, "x" as Key, 1), false);
+  assertEquals(retryDelayOf({ ...POLICY, delay: 0 }, "x" as Key, 5), 0);
 });

@@ -1,7 +1,6 @@
 /**
- * Spans: tasks that a program has put under a common name (`distributed/spans.py`). Workers get the id of a
- * span, and measure by it. What the scheduler knows of a span can only be seen in a dump of its state: also
- * in Dask, no client can ask for it.
+ * Spans: tasks that user code has grouped under a common name (`distributed/spans.py`). Workers get the span
+ * id, and tag their metrics with it. As in Dask, clients can't query spans; they appear only in state dumps.
  *
  * @module
  */
@@ -12,17 +11,15 @@ import type { TaskFinished } from "../../../protocol/messages/streams/worker_sch
 import type { SchedulerMachine } from "./machine.ts";
 import type { TaskState } from "./task_state.ts";
 
-/** Number of spans that are remembered; Dask keeps all of them. */
+/** Maximum number of spans to keep; Dask keeps all of them. */
 const SPANS_MAX = 1000;
-/** Number of descriptions of collections that are kept of a span. */
+/** Maximum number of collection descriptions kept per span. */
 const COLLECTIONS_MAX = 100;
 
-/** Kinds of steps that are measured of a span: workers name them. */
+/** Maximum number of distinct actions that are timed per span. Workers choose the action names. */
 const ACTIONS_MAX = 100;
 
-/**
- * What a program says of a span: its name and its id, with those of the spans around it, the outermost first.
- */
+/** The `span` annotation of a task: the names and ids of the span and its ancestors, outermost first. */
 interface SpanAnnotation {
   readonly name: readonly string[];
   readonly ids: readonly string[];
@@ -30,19 +27,19 @@ interface SpanAnnotation {
 
 /** A span. */
 export class Span implements SpanAnnotation {
-  /** Its name, and those of the spans around it, the outermost first. */
+  /** Names of this span and its ancestors, outermost first. */
   readonly name: readonly string[];
-  /** Its id, and those of the spans around it. */
+  /** Ids of this span and its ancestors, outermost first. */
   readonly ids: readonly string[];
-  /** When its first task came, in seconds since the epoch. */
+  /** Arrival time of the span's first task, in seconds since the epoch. */
   readonly enqueued: number;
-  /** What the client said of the collections that it computes. */
+  /** The client's descriptions of the Dask collections that the span computes. */
   readonly collections: unknown[] = [];
   /** Number of results so far. */
   results = 0;
   /** Bytes of the results. */
   nbytes = 0;
-  /** Seconds that workers spent, by what they did. */
+  /** Seconds that workers spent, by action. */
   readonly durations: Record<string, number> = Object.create(null);
 
   #actions = 0;
@@ -54,12 +51,12 @@ export class Span implements SpanAnnotation {
     this.enqueued = enqueued;
   }
 
-  /** Its own id. */
+  /** Id of this span. */
   get id(): string {
-    return this.ids.at(-1) as string; // `isSpan`: it has one
+    return this.ids.at(-1) as string; // `isSpan` guarantees at least one id
   }
 
-  /** A task of it has a result. */
+  /** Adds the size and timings of a finished task. */
   addResult({ nbytes, startstops }: TaskFinished): void {
     this.results++;
     this.nbytes += Math.max(nbytes, 0);
@@ -71,10 +68,10 @@ export class Span implements SpanAnnotation {
 }
 
 /**
- * Puts new tasks into the spans that their annotations name. Those of a group of Python's tasks are in one
- * span, as in Dask.
+ * Adds new tasks to the spans that their annotations name. As in Dask, all Python tasks of a group are in one
+ * span.
  *
- * @param collections What the client says of the collections that the tasks compute.
+ * @param collections The client's descriptions of the collections that the tasks compute.
  */
 export function joinSpans(
   m: SchedulerMachine,
@@ -93,11 +90,14 @@ export function joinSpans(
     described.add(span);
     const room = COLLECTIONS_MAX - span.collections.length;
     for (const collection of collections.slice(0, room)) span.collections.push(collection);
-    assert(span.collections.length <= COLLECTIONS_MAX, "A span keeps more than there is room for");
+    assert(
+      span.collections.length <= COLLECTIONS_MAX,
+      "The number of a span's collections exceeds its limit",
+    );
   }
 }
 
-/** Returns the span of a task. The group of a function has all of its tasks, whatever their spans. */
+/** Returns the span of a task. Native tasks are grouped by function, so one group can cover several spans. */
 export function spanOfTask(m: SchedulerMachine, ts: TaskState): Span | null { // hot: per task
   if (m.spans.size === 0 || ts.group.function === null) return ts.group.span;
   const annotation = ts.annotations["span"];
@@ -111,7 +111,7 @@ function spanOf(m: SchedulerMachine, annotation: SpanAnnotation): Span {
   m.spans.set(id, span = new Span(annotation, m.now));
   const [oldest = id] = m.spans.keys();
   if (m.spans.size > SPANS_MAX) m.spans.delete(oldest);
-  assert(m.spans.size <= SPANS_MAX, "More spans are remembered than there is room for");
+  assert(m.spans.size <= SPANS_MAX, "The number of spans exceeds its limit");
   return span;
 }
 

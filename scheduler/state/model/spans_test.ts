@@ -28,7 +28,7 @@ function graph(
   };
 }
 
-Deno.test("Tasks of a span tell workers its id, and it keeps what became of them", () => {
+Deno.test("Tasks of a span send its id to workers, and the span records their results", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A, 2);
   const span = { name: ["flow", "load"], ids: ["1", "2"] };
@@ -46,7 +46,7 @@ Deno.test("Tasks of a span tell workers its id, and it keeps what became of them
   ]);
 });
 
-Deno.test("All tasks of a group are in one span, and what a client says of collections is kept once", () => {
+Deno.test("All tasks of a group are in one span, which keeps the client's collection descriptions once", () => {
   const fixture = new SchedulerFixture();
   const submit = (message: PythonGraph) =>
     fixture.state.handleClientMessage(ALICE, message as never, fixture.now++);
@@ -64,7 +64,7 @@ Deno.test("All tasks of a group are in one span, and what a client says of colle
   ]);
 });
 
-Deno.test("The oldest spans are forgotten, and groups begin anew without one", () => {
+Deno.test("The oldest spans are forgotten, and a reset group has no span", () => {
   const fixture = new SchedulerFixture({ validate: false });
   for (let i = 0; i < 1001; i++) {
     const own = { span: { name: ["s"], ids: [`${i}`] } };
@@ -77,7 +77,7 @@ Deno.test("The oldest spans are forgotten, and groups begin anew without one", (
   assertEquals(fixture.state.tasks.get("x-0" as Key)?.group.span, null);
 });
 
-Deno.test("What is no span is none", () => {
+Deno.test("A malformed span annotation is ignored", () => {
   const fixture = new SchedulerFixture();
   const odd = [5, {}, { name: "a" }, { name: ["a"], ids: [1] }, { name: ["a", 1], ids: ["1", "2"] }];
   const more = [{ name: ["a"], ids: ["1", "2"] }, { name: [], ids: [] }, { name: ["a"], ids: ["1"] }];
@@ -88,7 +88,7 @@ Deno.test("What is no span is none", () => {
   assertEquals(spans, [...new Array(7).fill(undefined), "1"]);
 });
 
-Deno.test("A span measures what has a name, and not more than a hundred kinds of steps", () => {
+Deno.test("A span times only named actions, and at most a hundred distinct ones", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   const span = { name: ["flow"], ids: ["1"] };

@@ -1,7 +1,8 @@
 /**
- * Stimuli of a scheduler, as plain data: they can be recorded, replayed, generated and simulated.
+ * The inputs of the scheduler's state machine, as plain data: they can be recorded, replayed, generated and
+ * simulated.
  *
- * A stimulus with `ask` is answered in {@linkcode Effects.answers} under that number, by the same call of
+ * A stimulus with an `ask` id is answered in {@linkcode Effects.answers} under that id, by the same call of
  * `handle` or by a later one.
  *
  * @module
@@ -26,248 +27,246 @@ import type { WorkerInfo } from "./worker_state.ts";
 
 /** A client registers. The answer has a refusal if it was not registered. */
 export interface AddClient {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "add-client";
-  /** Number of the answer. */
-  readonly ask: number;
-  /** Its name. */
-  readonly client: ClientId;
-  /** With what it can come back if its link breaks. Default: it can't. */
-  readonly session?: ClientSession;
-  /** Key of the task whose client it is. Default: it is that of a program. */
-  readonly task?: Key;
-  /** Whether it may only observe. Default: false. */
-  readonly mayOnlyLook?: boolean;
-}
-
-/** The link of a client broke, without a goodbye. */
-export interface ClientAway {
-  /** Kind. */
-  readonly op: "client-away";
-  /** Its name. */
-  readonly client: ClientId;
-}
-
-/** Somebody says that he is a client whose link broke. The answer has a refusal if he does not prove it. */
-export interface ResumeClient {
-  /** Kind. */
-  readonly op: "resume-client";
-  /** Number of the answer. */
+  /** Id under which the answer is returned. */
   readonly ask: number;
   /** Name of the client. */
   readonly client: ClientId;
-  /** SHA-256 of the secret that he has. */
+  /** Credentials for reconnecting after the connection breaks. Default: the client can't reconnect. */
+  readonly session?: ClientSession;
+  /** Key of the task that opened this client. Default: none, for a client outside the cluster. */
+  readonly task?: Key;
+  /** Whether the client has read-only access. Default: false. */
+  readonly mayOnlyLook?: boolean;
+}
+
+/** A client's connection broke without a graceful close. */
+export interface ClientAway {
+  /** Operation name. */
+  readonly op: "client-away";
+  /** Name of the client. */
+  readonly client: ClientId;
+}
+
+/** A peer asks to resume a disconnected client's session. The answer has a refusal if its proof is wrong. */
+export interface ResumeClient {
+  /** Operation name. */
+  readonly op: "resume-client";
+  /** Id under which the answer is returned. */
+  readonly ask: number;
+  /** Name of the client. */
+  readonly client: ClientId;
+  /** SHA-256 of the session secret that the peer presented. */
   readonly proof: string;
-  /** Identity of his certificate; null without TLS. */
+  /** Identity in the peer's certificate; null without TLS. */
   readonly owner: string | null;
-  /** Whether it may only observe now. Default: false. */
+  /** Whether the client has read-only access on the new connection. Default: false. */
   readonly mayOnlyLook?: boolean;
 }
 
 /** A client left: all keys that it wanted are released. */
 export interface RemoveClient {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "remove-client";
-  /** Its name. */
+  /** Name of the client. */
   readonly client: ClientId;
-  /** Whether it signed off. Otherwise its program may still run, and not know. */
+  /** Whether the client closed gracefully. If not, it may still be running, unaware of its removal. */
   readonly saidGoodbye?: boolean;
 }
 
-/**
- * A client's message. The graph of a Python client was turned into tasks before (`scheduler/python/`).
- */
+/** A client's message. A Python client's graph has already been turned into tasks (`scheduler/python/`). */
 export type ClientMessage = Exclude<ClientStreamMessage, PickledGraph> | PythonGraph | FailedGraph;
 
 /** A client's messages on its stream, in order. Ignored if the client is not registered. */
 export interface ClientMessages {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "client-messages";
-  /** Its name. */
+  /** Name of the client. */
   readonly client: ClientId;
-  /** Parsed by `protocol/messages/`. They can be late, or contradict the state. */
+  /** Parsed by `protocol/messages/`. They can be stale, or contradict the state. */
   readonly messages: readonly ClientMessage[];
 }
 
 /** A worker registers. The answer has a refusal if it was not registered. */
 export interface AddWorker {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "add-worker";
-  /** Number of the answer. */
+  /** Id under which the answer is returned. */
   readonly ask: number;
-  /** Its description of itself. */
+  /** The worker's registration data. */
   readonly worker: WorkerInfo;
 }
 
 /** A worker left, or has to leave. */
 export interface RemoveWorker {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "remove-worker";
-  /** Its address. */
+  /** Address of the worker. */
   readonly worker: Address;
-  /** Whether this is not a failure of the tasks that it was running. Default: false. */
+  /** Whether the removal was planned, so that the worker's tasks are not blamed for it. Default: false. */
   readonly expected?: boolean;
-  /** Whether it is told to shut down. Default: true. */
+  /** Whether the worker is told to shut down. Default: true. */
   readonly close?: boolean;
-  /** Whether the other workers are told; needless if they are all removed, too. Default: true. */
+  /** Whether the other workers are notified; needless if they are all removed, too. Default: true. */
   readonly announce?: boolean;
-  /** What caused it. */
+  /** Stimulus id, for stories and the log. */
   readonly stimulusId: string;
 }
 
 /** A worker's messages on its stream, in order. Ignored if the worker is not registered. */
 export interface WorkerMessages {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "worker-messages";
-  /** Its address. */
+  /** Address of the worker. */
   readonly worker: Address;
-  /** Parsed by `protocol/messages/`. They can be late, or contradict the state. */
+  /** Parsed by `protocol/messages/`. They can be stale, or contradict the state. */
   readonly messages: readonly WorkerStreamMessage[];
 }
 
 /** A worker's heartbeat: its metrics, and the seconds that its tasks have been running. */
 export interface Heartbeat {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "heartbeat";
-  /** Number of the answer. */
+  /** Id under which the answer is returned. */
   readonly ask: number;
-  /** Its address. */
+  /** Address of the worker. */
   readonly worker: Address;
-  /** Its metrics. */
+  /** The worker's metrics. */
   readonly metrics: WorkerMetrics;
-  /** Seconds by key. */
+  /** Seconds that each running task has run, by key. */
   readonly executing: Readonly<Record<string, number>>;
-  /** What it measured since the last one. Default: nothing. */
+  /** Measurements since the previous heartbeat. Default: none. */
   readonly digests?: Digests | undefined;
 }
 
 /** A worker lacks results that it should hold. They are computed again, or are lost. */
 export interface Lacking {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "lacking";
-  /** Its address. */
+  /** Address of the worker. */
   readonly worker: Address;
   /** Keys of the missing results. */
   readonly keys: readonly Key[];
 }
 
-/** Workers took values for a request that failed, or was given up. Those that are of no task are freed. */
+/** Workers received values for a scatter that failed or was abandoned. Values with unknown keys are freed. */
 export interface UnwantedData extends Pick<UpdateData, "who_has" | "nbytes" | "frees"> {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "unwanted-data";
 }
 
 /** The scheduler itself can't fetch results from a worker. They are computed elsewhere, if possible. */
 export interface Unreachable {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "unreachable";
-  /** Its address. */
+  /** Address of the worker. */
   readonly worker: Address;
   /** Keys of the results. */
   readonly keys: readonly Key[];
-  /** Why, as a sentence. */
+  /** The cause, as a sentence. */
   readonly reason: string;
 }
 
 /** Cancels all tasks of all clients. */
 export interface CancelAll {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "cancel-all";
-  /** What caused it. */
+  /** Stimulus id, for stories and the log. */
   readonly stimulusId: string;
 }
 
 /** A task can't be sent to the worker that has to run it, so it fails. */
 export interface Unsendable {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "unsendable";
   /** Address of the worker. */
   readonly worker: Address;
   /** Key of the task. */
   readonly key: Key;
-  /** Number of the assignment. */
+  /** Run id of the assignment. */
   readonly runId: number;
-  /** Why. */
+  /** Why the task can't be sent. */
   readonly reason: string;
 }
 
 /** Runs failed tasks again. The answer has their keys. */
 export interface Retry {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "retry";
-  /** Number of the answer. */
+  /** Id under which the answer is returned. */
   readonly ask: number;
   /** Failed tasks; others are ignored. */
   readonly keys: readonly Key[];
 }
 
 /**
- * Empties workers, so that no result is lost, and removes them. Answered when each is retired or can't be;
- * the answer has those that were retired.
+ * Drains workers, so that no result is lost, and removes them. Answered when each worker is retired or has
+ * proved impossible to drain; the answer lists the retired workers.
  */
 export interface Retire {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "retire";
-  /** Number of the answer. */
+  /** Id under which the answer is returned. */
   readonly ask: number;
-  /** Which workers, and what happens to them. */
+  /** Which workers to retire, and whether to close and remove them. */
   readonly options: RetireOptions;
-  /** What caused it. */
+  /** Stimulus id, for stories and the log. */
   readonly stimulusId: string;
 }
 
 /** Waits until enough workers run. The answer has their addresses, or null after the time-out. */
 export interface WaitForWorkers {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "wait-for-workers";
-  /** Number of the answer. */
+  /** Id under which the answer is returned. */
   readonly ask: number;
   /** Number of running workers to wait for. */
   readonly count: number;
-  /** Addresses, names or hosts that count; null: all workers do. */
+  /** Addresses, names or hosts of the workers that count; null for all. */
   readonly among: readonly string[] | null;
-  /** Seconds to wait; null: without end. */
+  /** Seconds to wait; null for no timeout. */
   readonly timeout: number | null;
-  /** Only workers that run tasks of this kind count. Default: all. */
+  /** Runtime of the workers that count. Default: all. */
   readonly runtime?: Runtime | undefined;
 }
 
 /** Waits until a worker has confirmed that it freed values. */
 export interface WaitUntilFreed {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "wait-until-freed";
-  /** Number of the answer. */
+  /** Id under which the answer is returned. */
   readonly ask: number;
-  /** The worker. */
+  /** Address of the worker. */
   readonly worker: Address;
-  /** The values. */
+  /** Keys of the values. */
   readonly keys: readonly Key[];
 }
 
 /** A request that an extension answers. */
 export interface Request {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "request";
-  /** Number of the answer. */
+  /** Id under which the answer is returned. */
   readonly ask: number;
-  /** Of a peer, parsed by `protocol/messages/`, or of the shell. */
+  /** A peer's request, parsed by `protocol/messages/`, or one that the shell made. */
   readonly request: ExtensionRequest;
 }
 
 /**
- * An answer is waited for no longer: it need not be given. Workers that are being emptied leave all the same,
- * as nothing else would let them take tasks again.
+ * The caller no longer waits for an answer. Draining workers still retire, because nothing else would let
+ * them take tasks again.
  */
 export interface Forget {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "forget";
-  /** Number of the answer. */
+  /** Id under which the answer is returned. */
   readonly ask: number;
 }
 
-/** Graphs of a Python client wait for a worker that makes their tasks. */
+/** A Python client's graphs are waiting for a Python worker to turn them into tasks. */
 export interface GraphsWait {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "graphs-wait";
   /** Name of the client. */
   readonly client: ClientId;
@@ -275,27 +274,27 @@ export interface GraphsWait {
   readonly count: number;
 }
 
-/** A Python worker makes the tasks of graphs, or no longer. */
+/** A Python worker starts or stops turning graphs into tasks. */
 export interface MakingGraphs {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "making-graphs";
   /** Address of the worker. */
   readonly worker: Address;
-  /** Whether it does. */
+  /** Whether the worker is doing so now. */
   readonly isMaking: boolean;
 }
 
-/** The clock was set ahead, or the computer slept, since the last call. It comes before other stimuli. */
+/** The clock jumped forward, or the computer slept, since the last call. Must precede other stimuli. */
 export interface ClockAhead {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "clock-ahead";
-  /** Seconds that don't count as time that has passed. */
+  /** Size of the jump in seconds; it does not count as elapsed time. */
   readonly seconds: number;
 }
 
 /** Time has passed: handles deadlines that are due. */
 export interface Tick {
-  /** Kind. */
+  /** Operation name. */
   readonly op: "tick";
 }
 

@@ -1,7 +1,7 @@
 /**
- * Tasks that no worker can run, and graphs of Python clients that no worker can turn into tasks. They begin
- * as soon as a worker comes that can. Until then they look like tasks that take long, so clients that wait
- * for them are told.
+ * Warns clients about tasks that no worker can run, and about Python graphs that no worker can turn into
+ * tasks. These start as soon as a suitable worker joins, but until then a client can't tell them from slow
+ * tasks.
  *
  * @module
  */
@@ -17,41 +17,41 @@ import type { Pool } from "./pool.ts";
 import type { GraphsWait } from "./stimulus.ts";
 import { State, type TaskState } from "./task_state.ts";
 
-/** Seconds after which a client is told. */
-const PATIENCE = 3;
-/** Number of tasks that are looked at. */
-const LOOKED_AT = 10_000;
-/** Number of dependents that are looked at to find who waits for a task. */
-const DEPENDENTS = 10;
+/** Seconds that a task must be unrunnable before its client is warned. */
+const WARN_AFTER_SECONDS = 3;
+/** Maximum number of unrunnable tasks that one check examines. */
+const EXAMINED_MAX = 10_000;
+/** Approximate limit on the dependents searched for a client that waits for a task. */
+const DEPENDENTS_MAX = 10;
 
-/** What is known of what was stranded. */
-export class Stranded {
-  /** Time of the next look, in seconds since the epoch; `Infinity` if nothing is new. */
-  lookAt = Infinity;
-  /** Whether tasks or graphs found no worker since a look was last planned. */
-  isNews = false;
-  /** Tasks that the last look found. */
+/** State of the warnings about unrunnable tasks and graphs. */
+export class UnrunnableWarnings {
+  /** Time of the next check, in seconds since the epoch; `Infinity` if nothing has changed. */
+  checkAt = Infinity;
+  /** Whether tasks or graphs became unrunnable since the last check was scheduled. */
+  hasChanged = false;
+  /** Unrunnable tasks that the last check found. */
   tasks: ReadonlySet<TaskState> = new Set();
-  /** Graphs that wait, by client. */
+  /** Number of waiting graphs, by client. */
   readonly graphs: Map<ClientState, number> = new Map();
-  /** What each client was told. */
-  told: ReadonlyMap<ClientState, string> = new Map();
+  /** The reasons in the last warning to each client. */
+  warned: ReadonlyMap<ClientState, string> = new Map();
 }
 
-/** The graphs of a client wait for a Python worker, or no longer. */
+/** Records how many of a client's graphs are waiting for a Python worker. */
 export function noteGraphs(m: SchedulerMachine, { client, count }: GraphsWait): void {
   const cs = m.clients.get(client);
   if (cs === undefined) return;
   if (count === 0) {
     m.stranded.graphs.delete(cs);
   } else {
-    assert(count > 0, "Fewer graphs wait than none");
+    assert(count > 0, "The number of waiting graphs is negative");
     m.stranded.graphs.set(cs, count);
-    m.stranded.isNews = true;
+    m.stranded.hasChanged = true;
   }
 }
 
-/** Tasks that no worker may run; without any worker, also those that wait until one has room. */
+/** Yields the tasks that no worker may run, and the queued tasks of pools that have no workers. */
 export function* strandedTasks(m: SchedulerMachine): Generator<TaskState, void, undefined> {
   for (const pool of m.pools) {
     yield* pool.unrunnable;
@@ -68,7 +68,7 @@ export function strandedCount(m: SchedulerMachine): number {
   return count;
 }
 
-/** Returns what waits, by reason. */
+/** Returns the numbers of unrunnable tasks and graphs, by reason. */
 export function strandedGroups(m: SchedulerMachine): WaitingFacts[] {
   const counts = new TextMap<string, { tasks: number; graphs: number }>();
   const countOf = (reason: string) => {
@@ -76,50 +76,50 @@ export function strandedGroups(m: SchedulerMachine): WaitingFacts[] {
     if (found === undefined) counts.set(reason, found = { tasks: 0, graphs: 0 });
     return found;
   };
-  for (const ts of strandedTasks(m).take(LOOKED_AT)) countOf(reasonOf(m, ts)).tasks++;
+  for (const ts of strandedTasks(m).take(EXAMINED_MAX)) countOf(reasonOf(m, ts)).tasks++;
   for (const count of m.stranded.graphs.values()) countOf(missing("python")).graphs += count;
   return Array.from(counts, ([reason, found]) => ({ reason, ...found }));
 }
 
-/** Tells clients what has waited since the last look. */
-export function tellStranded(m: SchedulerMachine, now: number): void { // hot: per batch
+/** Warns clients about tasks and graphs that have stayed unrunnable since the last check. */
+export function warnOfUnrunnable(m: SchedulerMachine, now: number): void { // hot: per batch
   const { stranded } = m;
-  if (stranded.lookAt === Infinity) {
-    if (!stranded.isNews) return;
-    stranded.isNews = false;
-    stranded.tasks = new Set(strandedTasks(m).take(LOOKED_AT));
-    stranded.lookAt = now + PATIENCE;
+  if (stranded.checkAt === Infinity) {
+    if (!stranded.hasChanged) return;
+    stranded.hasChanged = false;
+    stranded.tasks = new Set(strandedTasks(m).take(EXAMINED_MAX));
+    stranded.checkAt = now + WARN_AFTER_SECONDS;
   }
-  assert(!Number.isNaN(stranded.lookAt), "The next look at what waits is at no time");
-  if (now < stranded.lookAt) return;
-  const tasks = new Set(strandedTasks(m).take(LOOKED_AT));
-  const told = new Map<ClientState, string>();
+  assert(!Number.isNaN(stranded.checkAt), "The time of the next check for unrunnable tasks is NaN");
+  if (now < stranded.checkAt) return;
+  const tasks = new Set(strandedTasks(m).take(EXAMINED_MAX));
+  const warned = new Map<ClientState, string>();
   for (const [cs, notice] of noticesOf(m, tasks.intersection(stranded.tasks))) {
     const reasons = [...notice.keys()].join("; ");
-    told.set(cs, reasons);
-    if (stranded.told.get(cs) === reasons) continue;
+    warned.set(cs, reasons);
+    if (stranded.warned.get(cs) === reasons) continue;
     const text = `Waiting for a worker: ${
       Array.from(notice, ([reason, what]) => `${what}, as ${reason}`).join("; ")
     }`;
-    m.outbox.tellClient(cs, { op: "event", topic: "warn", event: [now, text] });
-    m.tell({ event: "client-waits", client: cs.id, text });
+    m.outbox.sendToClient(cs, { op: "event", topic: "warn", event: [now, text] });
+    m.emit({ event: "client-waits", client: cs.id, text });
   }
-  stranded.told = told;
-  stranded.lookAt = tasks.isSubsetOf(stranded.tasks) ? Infinity : now + PATIENCE;
+  stranded.warned = warned;
+  stranded.checkAt = tasks.isSubsetOf(stranded.tasks) ? Infinity : now + WARN_AFTER_SECONDS;
   stranded.tasks = tasks;
 }
 
-/** Returns by client and reason what waits. */
+/** Returns a description of the waiting tasks and graphs, by client and reason. */
 function noticesOf(m: SchedulerMachine, tasks: Iterable<TaskState>): Map<ClientState, Map<string, string>> {
   const found = new Map<ClientState, Map<string, string>>();
   const note = (cs: ClientState, reason: string, what: string) => {
-    if (m.clients.get(cs.id) !== cs) return; // an extension's own
+    if (m.clients.get(cs.id) !== cs) return; // an extension's internal client
     const notice = found.get(cs);
     if (notice === undefined) found.set(cs, new Map([[reason, what]]));
     else if (!notice.has(reason)) notice.set(reason, what);
   };
   for (const [cs, count] of m.stranded.graphs) {
-    assert(!cs.hasLeft, "Graphs wait of a client that has left");
+    assert(!cs.hasLeft, "A removed client still has waiting graphs");
     note(
       cs,
       missing("python"),
@@ -133,21 +133,21 @@ function noticesOf(m: SchedulerMachine, tasks: Iterable<TaskState>): Map<ClientS
   return found;
 }
 
-/** Returns the clients that want a task, or else those that want what needs it. */
+/** Returns the clients that want a task, or else those that want its nearest wanted dependent. */
 function whoWaits(ts: TaskState): Iterable<ClientState> {
   const tasks = new Set([ts]);
   for (const other of tasks) {
     if (other.whoWants.size > 0) return other.whoWants;
-    if (tasks.size < DEPENDENTS) { for (const dts of other.dependents) tasks.add(dts); }
+    if (tasks.size < DEPENDENTS_MAX) { for (const dts of other.dependents) tasks.add(dts); }
   }
   return [];
 }
 
-/** Says why no worker may run a task. */
+/** Returns the reason why no worker may run a task. */
 export function reasonOf(m: SchedulerMachine, ts: TaskState): string {
   assert(
     ts.state === State.NO_WORKER || ts.state === State.QUEUED,
-    "A task is said to lack a worker, and waits for none",
+    "An unrunnable task is in neither the state `no-worker` nor `queued`",
   );
   const { pool, restrictions, resources, looseRestrictions } = ts;
   if (pool === null || pool.workers.length === 0) return missing(pool?.runtime);
@@ -160,13 +160,13 @@ export function reasonOf(m: SchedulerMachine, ts: TaskState): string {
   if (areElsewhere(m, pool, only)) return lack(`does not run ${language}`, `runs ${language}`);
   const needed = resources === null ? "" : JSON.stringify(resources);
   if (names !== "" && needed !== "") {
-    return lack(`is not there with the resources ${needed}`, `has the resources ${needed}`);
+    return lack(`is not connected, or lacks the resources ${needed}`, `has the resources ${needed}`);
   }
-  if (names !== "") return lack("is not there, or takes no tasks", "takes tasks");
+  if (names !== "") return lack("is not connected, or accepts no tasks", "takes tasks");
   return needed !== "" ? `no worker has the resources ${needed}` : "no worker takes tasks";
 }
 
-/** Whether all workers with these names are in other pools. A name of a host can stand for many. */
+/** Whether all workers with these names are in other pools. A host name can match many workers. */
 function areElsewhere(m: SchedulerMachine, pool: Pool, names: readonly string[]): boolean {
   let isKnown = false;
   for (const name of names) {

@@ -19,7 +19,7 @@ class Fixture extends SchedulerFixture {
   }
 }
 
-Deno.test("A client is told once, after three seconds, that nobody can run its tasks", () => {
+Deno.test("A client is warned once, after three seconds, that no worker can run its tasks", () => {
   const fixture = new Fixture();
   assertEquals([fixture.waiting, fixture.state.nextDeadline], [[], null]);
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]], ["z"]]));
@@ -35,7 +35,7 @@ Deno.test("A client is told once, after three seconds, that nobody can run its t
   assert(fixture.advance(10) <= 1, "The scheduler still polls");
 });
 
-Deno.test("Nobody is told of tasks that found a worker in time", () => {
+Deno.test("No client is warned of tasks that found a worker in time", () => {
   const fixture = new Fixture();
   fixture.client(ALICE, updateGraph([["x"]]));
   fixture.addWorker(A);
@@ -45,7 +45,7 @@ Deno.test("Nobody is told of tasks that found a worker in time", () => {
   assertEquals(fixture.pass(), []);
 });
 
-Deno.test("Whoever waits for what needs a task is told why that can't run", () => {
+Deno.test("A client that waits for a dependent of an unrunnable task is told the reason", () => {
   const fixture = new Fixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"]], { workers: ["typo", "other"] }));
@@ -60,7 +60,7 @@ Deno.test("Whoever waits for what needs a task is told why that can't run", () =
   assertEquals(fixture.waiting[0]?.reason, 'none of the workers typo, other has the resources {"GPU":1}');
 });
 
-Deno.test("The client of a graph that nobody can turn into tasks is told, too", () => {
+Deno.test("A client is also warned if no worker can turn its graph into tasks", () => {
   const fixture = new Fixture();
   const wait = (count: number) =>
     fixture.state.handle([{ op: "graphs-wait", client: ALICE, count }], fixture.now++);
@@ -93,7 +93,7 @@ Deno.test("The reason why a task can't run names what it asks for, and at most f
   assertEquals(reason([..."ab"], null), "no worker takes tasks");
 });
 
-Deno.test("The reason names workers of the other language, for which a task was meant", () => {
+Deno.test("The reason says if a task is restricted to workers of the other language", () => {
   const fixture = new Fixture();
   const python = { address: B, name: "bob", status: "running", nthreads: 1, memory_limit: null } as const;
   fixture.state.addWorker({ ...python, runtime: "python" }, fixture.now++);
@@ -102,7 +102,7 @@ Deno.test("The reason names workers of the other language, for which a task was 
   assertEquals(fixture.waiting[0]?.reason, "the worker bob does not run TypeScript");
 });
 
-Deno.test("A client is told again if its tasks wait for another reason, and of one graph as of one", () => {
+Deno.test("A client is warned again if the reason changes, and a single graph is named in the singular", () => {
   const fixture = new Fixture();
   const { state } = fixture;
   state.handle([{ op: "graphs-wait", client: BOB, count: 1 }], fixture.now++);

@@ -1,6 +1,5 @@
 /**
- * What the scheduler keeps of a task, and what is the same for most tasks of a graph: how it is to run, and
- * what went wrong.
+ * The fields of a task that most tasks of a graph share, copy-on-write: its options and its failure history.
  *
  * @module
  */
@@ -19,13 +18,13 @@ export type ErrorPayload = ClientTaskErred["exception"];
  * share one record.
  */
 export interface TaskFailure {
-  /** The task that raised it. */
+  /** Key of the task that raised the error. */
   readonly culprit: Key;
   /** The error. */
   readonly exception: ErrorPayload;
   /** Python's traceback, or null. */
   readonly traceback: unknown;
-  /** Worker on which it was raised; absent if the scheduler raised it. */
+  /** Worker on which the error was raised; absent if the scheduler raised it. */
   readonly worker?: Address;
   /** Number of the culprit's runs so far. */
   readonly attempt?: number;
@@ -43,15 +42,15 @@ export class TaskDetails {
   isQueueable = true;
   producesData = false;
   isActor = false;
-  mayCarry = true;
+  mayInline = true;
   failures = 0;
   suspicious = 0;
   failure: TaskFailure | null = null;
   erredOn: Address[] | null = null;
   lost: LostValue | null = null;
-  shunned: Set<Address> | null = null;
+  unreachableHolders: Set<Address> | null = null;
 
-  /** Whether several tasks have this record, which must not change then. */
+  /** Whether several tasks share this record. If so, it must not be modified. */
   isShared = true;
 
   constructor(submitter: ClientId | null = null, annotations: Readonly<Record<string, unknown>> = EMPTY) {
@@ -60,12 +59,12 @@ export class TaskDetails {
   }
 }
 
-/** The details of tasks of which nothing special is known. */
+/** The default details, for tasks without options. */
 export const NO_DETAILS: TaskDetails = new TaskDetails();
 
 /**
- * A task with details. Tasks begin with those of their graph, all with the same record, as there can be
- * millions of them. A task gets a copy of its own when one of its details changes.
+ * Base class that gives a task copy-on-write details. The tasks of a graph start with one shared record,
+ * because there can be millions of them. A task gets its own copy when one of its details changes.
  */
 export class DetailedTask {
   #details: TaskDetails;
@@ -74,7 +73,7 @@ export class DetailedTask {
     this.#details = details;
   }
 
-  /** Returns the details, to change them. */
+  /** Returns the details for writing, copying them first if they are shared. */
   #own(): TaskDetails {
     if (this.#details.isShared) {
       this.#details = Object.assign(new TaskDetails(), this.#details, { isShared: false });
@@ -82,12 +81,12 @@ export class DetailedTask {
     return this.#details;
   }
 
-  /** The client whose graph made the task; null for a value. */
+  /** The client that submitted the task; null for a scattered value. */
   get submitter(): ClientId | null {
     return this.#details.submitter;
   }
 
-  /** Sent along with the task. */
+  /** Annotations that are sent to the worker with the task. */
   get annotations(): Readonly<Record<string, unknown>> {
     return this.#details.annotations;
   }
@@ -95,7 +94,7 @@ export class DetailedTask {
     if (value !== this.#details.annotations) this.#own().annotations = value;
   }
 
-  /** Number of times that it may still fail and run again. */
+  /** Number of retries left. */
   get retries(): number {
     return this.#details.retries;
   }
@@ -103,7 +102,7 @@ export class DetailedTask {
     if (value !== this.#details.retries) this.#own().retries = value;
   }
 
-  /** When it does so; null: at once, whatever the error. */
+  /** Which errors are retried, and after what delay; null to retry any error immediately. */
   get retryPolicy(): RetryPolicy | null {
     return this.#details.retryPolicy;
   }
@@ -111,7 +110,7 @@ export class DetailedTask {
     if (value !== this.#details.retryPolicy) this.#own().retryPolicy = value;
   }
 
-  /** Addresses, names or hosts of workers that may run it; `null` for all. */
+  /** Addresses, names or hosts of the workers that may run the task; `null` for all. */
   get restrictions(): readonly string[] | null {
     return this.#details.restrictions;
   }
@@ -127,7 +126,7 @@ export class DetailedTask {
     if (value !== this.#details.looseRestrictions) this.#own().looseRestrictions = value;
   }
 
-  /** Amounts of abstract resources that it needs while it runs; null for none. */
+  /** Amounts of abstract resources that the task needs while it runs; null for none. */
   get resources(): Readonly<Record<string, number>> | null {
     return this.#details.resources;
   }
@@ -135,7 +134,7 @@ export class DetailedTask {
     if (value !== this.#details.resources) this.#own().resources = value;
   }
 
-  /** Whether it may wait until a worker has room, as one of many alike. */
+  /** Whether the task may count as root-ish, and so be queued until a worker has room. */
   get isQueueable(): boolean {
     return this.#details.isQueueable;
   }
@@ -143,7 +142,7 @@ export class DetailedTask {
     if (value !== this.#details.isQueueable) this.#own().isQueueable = value;
   }
 
-  /** Whether it loads or makes data, as Dask says, and is queued even without many siblings. */
+  /** Whether Dask marked the task as a data producer, which is queued even without many siblings. */
   get producesData(): boolean {
     return this.#details.producesData;
   }
@@ -159,12 +158,12 @@ export class DetailedTask {
     if (value !== this.#details.isActor) this.#own().isActor = value;
   }
 
-  /** Whether inputs may be sent with it: not after it was too large for a message. */
-  get mayCarry(): boolean {
-    return this.#details.mayCarry;
+  /** Whether inputs may be inlined into the task's message; false once that message was too large. */
+  get mayInline(): boolean {
+    return this.#details.mayInline;
   }
-  set mayCarry(value: boolean) {
-    if (value !== this.#details.mayCarry) this.#own().mayCarry = value;
+  set mayInline(value: boolean) {
+    if (value !== this.#details.mayInline) this.#own().mayInline = value;
   }
 
   /** Number of runs that failed. */
@@ -175,7 +174,7 @@ export class DetailedTask {
     if (value !== this.#details.failures) this.#own().failures = value;
   }
 
-  /** Number of workers that died while they ran it. */
+  /** Number of workers that died while running the task. */
   get suspicious(): number {
     return this.#details.suspicious;
   }
@@ -183,7 +182,7 @@ export class DetailedTask {
     if (value !== this.#details.suspicious) this.#own().suspicious = value;
   }
 
-  /** Why it failed; null unless its state is `erred`. */
+  /** Why the task failed; null unless its state is `erred`. */
   get failure(): TaskFailure | null {
     return this.#details.failure;
   }
@@ -191,7 +190,7 @@ export class DetailedTask {
     if (value !== this.#details.failure) this.#own().failure = value;
   }
 
-  /** Workers on which it failed; they may still have data of it. */
+  /** Workers on which the task failed; they may still have state for it. */
   get erredOn(): Address[] | null {
     return this.#details.erredOn;
   }
@@ -199,7 +198,7 @@ export class DetailedTask {
     if (value !== this.#details.erredOn) this.#own().erredOn = value;
   }
 
-  /** The scattered value whose loss makes it impossible to run: this one, or one that it needs. */
+  /** The lost scattered value that makes the task impossible to compute: the task itself, or an input. */
   get lost(): LostValue | null {
     return this.#details.lost;
   }
@@ -207,11 +206,11 @@ export class DetailedTask {
     if (value !== this.#details.lost) this.#own().lost = value;
   }
 
-  /** Workers that had the result, and from which others could not fetch it; `null` for none. */
-  get shunned(): Set<Address> | null {
-    return this.#details.shunned;
+  /** Former holders from which others could not fetch the result; `null` for none. */
+  get unreachableHolders(): Set<Address> | null {
+    return this.#details.unreachableHolders;
   }
-  set shunned(value: Set<Address> | null) {
-    if (value !== this.#details.shunned) this.#own().shunned = value;
+  set unreachableHolders(value: Set<Address> | null) {
+    if (value !== this.#details.unreachableHolders) this.#own().unreachableHolders = value;
   }
 }

@@ -11,11 +11,14 @@ import type { TaskPrefix } from "./task_prefix.ts";
 import { State, STATE_NAMES } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
-/** What counts for the placement of all groups. */
+/** Placement settings that apply to all task groups. */
 export interface GroupRules {
-  /** A group that depends on this number of groups is not root-ish (`rootish-taskgroup`). */
+  /** A group that depends on at least this many groups is not root-ish (`rootish-taskgroup`). */
   readonly rootishGroups: number;
-  /** The same for the number of tasks in these groups (`rootish-taskgroup-dependencies`). */
+  /**
+   * A group whose dependency groups have at least this many tasks is not root-ish
+   * (`rootish-taskgroup-dependencies`).
+   */
   readonly rootishTasks: number;
   /** Assumed bytes of a result while its size is unknown (`default-data-size`). */
   readonly dataSize: number;
@@ -26,7 +29,7 @@ export const GROUP_RULES: GroupRules = { rootishGroups: 5, rootishTasks: 5, data
 
 const NO_GROUPS: readonly TaskGroup[] = [];
 
-/** The tasks of one function, or values of one name. */
+/** The tasks of one function, or the Python tasks or scattered values whose keys have the same group name. */
 export class TaskGroup {
   /** Hash of the tasks' function; `null` if they have none, such as values that clients stored on workers. */
   readonly function: FunctionHash | null;
@@ -36,30 +39,32 @@ export class TaskGroup {
   readonly counts: number[] = new Array<number>(STATE_NAMES.length).fill(0);
   /** Number of tasks created since the group was last empty, including forgotten ones, as in Dask. */
   size = 0;
-  /** Whether its tasks filled a part of a large graph. Then it counts as large before all have come. */
+  /**
+   * Whether the group filled one chunk of a large graph. It then counts as large before all chunks arrive.
+   */
   isLarge = false;
-  /** Bytes of the results that workers hold, without copies. Peers name them: the sum can be inexact. */
+  /** Bytes of the results in memory, each counted once. Peers report the sizes, so the sum can be inexact. */
   heldBytes = 0;
   /** Bytes of the largest result since the group was last empty. */
   largestBytes = 0;
-  /** Whether a task has left its thread since the group was last empty. */
+  /** Whether a task has seceded since the group was last empty. */
   hasSeceded = false;
-  /** Number of tasks whose results are waited for. */
+  /** Number of tasks whose results other tasks are waiting for. */
   waitedFor = 0;
-  /** What counts for its placement. */
+  /** Placement settings. */
   readonly rules: GroupRules;
   /** Groups that the tasks depend on, at most {@linkcode GroupRules.rootishGroups} of them. */
   dependencies: readonly TaskGroup[] = NO_GROUPS;
   /**
-   * Worker of the last task, if its siblings go to the same worker. Without queuing `placement.ts` writes it,
-   * else `siblings.ts`.
+   * Worker of the last placed task, if its siblings should follow it there. Written by `placement.ts` when
+   * queuing is off, else by `siblings.ts`.
    */
   lastWorker: WorkerState | null = null;
-  /** Number of siblings that still go to that worker. */
+  /** Number of siblings that may still go to `lastWorker`. */
   lastWorkerTasksLeft = 0;
-  /** Whether it has no tasks, and is there only because it knows how long they took. */
+  /** Whether the group has no tasks, and is kept only for its learned durations. */
   isKept = false;
-  /** The span that its tasks are in; null for none. */
+  /** The span of the group's tasks; null for none. */
   span: Span | null = null;
 
   /** Name of the group; the same as {@linkcode TaskGroup.name} if the tasks have a function. */
@@ -77,7 +82,7 @@ export class TaskGroup {
     this.rules = rules;
   }
 
-  /** The function part of the tasks' keys. */
+  /** The prefix of the tasks' keys. */
   get name(): string {
     return this.prefix.name;
   }
@@ -97,14 +102,14 @@ export class TaskGroup {
 
   /** Counts a change of state. */
   moveTask(from: State, to: State): void { // hot: per transition
-    assert(from !== State.FORGOTTEN, "A forgotten task goes to another state");
+    assert(from !== State.FORGOTTEN, "A forgotten task cannot change its state");
     const left = (this.counts[from] ?? 0) - 1;
-    assert(left >= 0, "A task leaves a state in which its group has none");
+    assert(left >= 0, "A group's task count for a state became negative");
     this.counts[from] = left;
     this.counts[to] = (this.counts[to] ?? 0) + 1;
   }
 
-  /** Notes that a task depends on a task of `other`. */
+  /** Records that a task of this group depends on a task of `other`. */
   addDependency(other: TaskGroup): void { // hot: per dependency
     const { dependencies } = this;
     if (dependencies.length >= this.rules.rootishGroups || dependencies.includes(other)) return;
@@ -113,9 +118,9 @@ export class TaskGroup {
 
   /** Resets the group after the last task was forgotten. */
   reset(): void {
-    assert(this.taskCount === 0, () => `Group ${this.name} begins anew, and has ${this.taskCount} tasks`);
-    assert(this.waitedFor === 0, "A group without tasks is waited for");
-    this.counts[State.FORGOTTEN] = 0; // all tasks are there
+    assert(this.taskCount === 0, () => `Cannot reset group ${this.name}: it has ${this.taskCount} tasks`);
+    assert(this.waitedFor === 0, "An empty group still has tasks with waiters");
+    this.counts[State.FORGOTTEN] = 0; // all other counts are already zero
     this.size = 0;
     this.isLarge = false;
     this.heldBytes = 0;

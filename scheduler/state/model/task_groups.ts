@@ -1,8 +1,8 @@
 /**
- * Sorts tasks into groups.
+ * Assigns tasks to groups.
  *
- * Dask groups by a part of the key. Here most tasks name their function, which is more exact: two anonymous
- * functions are two groups with separate durations.
+ * Dask groups tasks by a part of the key. Native tasks are grouped by their function, which is more exact:
+ * two anonymous functions are two groups with separate durations.
  *
  * @module
  */
@@ -17,11 +17,11 @@ import { TaskPrefix } from "./task_prefix.ts";
 import { State, STATE_NAMES } from "./task_state.ts";
 
 /** Maximum number of groups without tasks that are kept for their learned durations. */
-const REMEMBERED = 4096;
-/** Stands for names that there is no room for. */
+const HISTORY_MAX = 4096;
+/** Bucket for the deaths of task names beyond the limit of tracked names. */
 const OTHERS = "(others)";
 
-/** The groups that have tasks, and some that had tasks. */
+/** All groups that have tasks, and recently emptied groups that are kept for their durations. */
 export class TaskGroups {
   readonly #defaultDurations: Readonly<Record<string, number>>;
   readonly #unknownDuration: number | undefined;
@@ -29,27 +29,26 @@ export class TaskGroups {
   /** Groups by function, including kept ones without tasks. */
   readonly #ofFunctions: Map<FunctionHash, TaskGroup> = new Map();
   readonly #ofNames: Map<string, TaskGroup> = new TextMap();
-  /** Durations of the tasks without a function, by the function part of their keys. */
+  /** Durations of the tasks without a function, by key prefix. */
   readonly #prefixes: Map<string, TaskPrefix> = new TextMap();
   /**
-   * Functions whose group had no tasks and was kept; the one that was emptied last is at the end. Some have
-   * tasks again: most programs use a function again and again, so it is not taken out for that.
+   * Functions whose group became empty and was kept, oldest first. An entry stays when its group gets tasks
+   * again, because most clients reuse a function many times.
    */
   readonly #emptied: Set<FunctionHash> = new Set();
-  /** The last of them. */
+  /** The newest entry of `#emptied`. */
   #latest: FunctionHash | undefined;
   /** Number of groups that have no tasks and are kept. */
   #kept = 0;
-  /** Number of tasks of groups that ended. */
+  /** Number of tasks in groups that were dropped. */
   #forgotten = 0;
-  /** Number of times that workers died while they ran tasks of a name. */
+  /** Number of worker deaths, by the name of the tasks that were running. */
   readonly #deaths: Map<string, number> = new TextMap();
 
   /**
-   * @param defaultDurations Seconds that a task is assumed to take before the first one has run, by the
-   * function part of its key.
-   * @param unknownDuration The same for all others. Default: 0.5.
-   * @param rules What counts for the placement of all groups.
+   * @param defaultDurations Assumed seconds per task until the first one has run, by key prefix.
+   * @param unknownDuration Assumed seconds per task for all other prefixes. Default: 0.5.
+   * @param rules Placement settings for all groups.
    */
   constructor(
     defaultDurations: Readonly<Record<string, number>>,
@@ -79,25 +78,30 @@ export class TaskGroups {
     return count;
   }
 
-  /** Number of times that workers died while they ran tasks of a name, by that name. */
+  /** Number of worker deaths, by the name of the tasks that were running. */
   get deaths(): ReadonlyMap<string, number> {
     return this.#deaths;
   }
 
-  /** A worker died while it ran a task of this group. */
+  /** Counts a worker that died while running a task of this group. */
   noteDeath({ name }: TaskGroup): void {
-    const known = this.#deaths.has(name) || this.#deaths.size < REMEMBERED ? name : OTHERS;
+    const known = this.#deaths.has(name) || this.#deaths.size < HISTORY_MAX ? name : OTHERS;
     this.#deaths.set(known, (this.#deaths.get(known) ?? 0) + 1);
-    assert(this.#deaths.size <= REMEMBERED + 1, "Deaths are counted for more names than there is room for");
+    assert(
+      this.#deaths.size <= HISTORY_MAX + 1,
+      "The number of task names with worker deaths exceeds its limit",
+    );
   }
 
-  /** How long tasks took, also of groups that have none any more; several can have one name. */
+  /**
+   * Yields the duration statistics of all prefixes, including those without tasks. Names need not be unique.
+   */
   *prefixes(): Generator<TaskPrefix, void, undefined> {
     for (const { prefix } of this.#ofFunctions.values()) yield prefix;
     yield* this.#prefixes.values();
   }
 
-  /** Whether some task names the function. */
+  /** Whether any known task uses the function. */
   hasFunction(hash: FunctionHash): boolean {
     return this.#ofFunctions.get(hash)?.isKept === false;
   }
@@ -109,7 +113,7 @@ export class TaskGroups {
       group = new TaskGroup(hash, this.#newPrefix(keySplit(key)), undefined, this.#rules);
       this.#ofFunctions.set(hash, group);
     } else if (group.isKept) {
-      assert(group.taskCount === 0, "A group was kept for its durations alone, and has tasks");
+      assert(group.taskCount === 0, "A group that is marked as empty has tasks");
       group.isKept = false;
       this.#kept--;
     }
@@ -117,8 +121,7 @@ export class TaskGroups {
   }
 
   /**
-   * Returns the group for a new task `key` without a function: all such tasks whose keys begin alike, as in
-   * Dask.
+   * Returns the group for a new task `key` without a function. As in Dask, the start of the key selects it.
    */
   ofName(key: Key): TaskGroup {
     const text = keyText(key);
@@ -134,7 +137,7 @@ export class TaskGroups {
   #prefixOf(name: string): TaskPrefix {
     let prefix = this.#prefixes.get(name);
     if (prefix === undefined) {
-      if (this.#prefixes.size >= REMEMBERED) this.#prefixes.clear();
+      if (this.#prefixes.size >= HISTORY_MAX) this.#prefixes.clear();
       this.#prefixes.set(name, prefix = this.#newPrefix(name));
     }
     return prefix;
@@ -146,7 +149,7 @@ export class TaskGroups {
     return new TaskPrefix(name, seconds, this.#unknownDuration);
   }
 
-  /** The last task of a group was forgotten. */
+  /** Drops a group whose last task was forgotten. */
   drop(group: TaskGroup): void {
     this.#forgotten += group.size;
     group.reset();
@@ -154,14 +157,14 @@ export class TaskGroups {
       this.#ofNames.delete(group.groupName);
       return;
     }
-    assert(group.prefix.processing === 0, () => `Workers are busy with forgotten tasks of ${group.name}`);
+    assert(group.prefix.processing === 0, () => `Dropped group ${group.name} still has processing tasks`);
     if (group.prefix.hasLearned) this.#keep(group, group.function);
     else this.#ofFunctions.delete(group.function);
   }
 
-  /** Keeps a group without tasks, in place of the one that has had none for longest if there are many. */
+  /** Keeps an empty group for its durations, evicting the oldest one if there are too many. */
   #keep(group: TaskGroup, hash: FunctionHash): void {
-    assert(this.#ofFunctions.get(hash) === group, "A group is kept, and can't be found");
+    assert(this.#ofFunctions.get(hash) === group, "The group to keep is not registered under its function");
     group.isKept = true;
     this.#kept++;
     if (this.#latest !== hash) {
@@ -169,12 +172,12 @@ export class TaskGroups {
       this.#emptied.add(hash);
       this.#latest = hash;
     }
-    if (this.#emptied.size > REMEMBERED) this.#dropOldest();
+    if (this.#emptied.size > HISTORY_MAX) this.#dropOldest();
   }
 
   #dropOldest(): void {
     for (const oldest of this.#emptied) {
-      if (this.#emptied.size <= REMEMBERED) return;
+      if (this.#emptied.size <= HISTORY_MAX) return;
       this.#emptied.delete(oldest);
       if (this.hasFunction(oldest)) continue;
       this.#ofFunctions.delete(oldest);

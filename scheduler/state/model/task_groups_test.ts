@@ -7,7 +7,7 @@ import { keys } from "../../../tests/support/scheduler_fixture.ts";
 import { TaskGroups } from "./task_groups.ts";
 import { State } from "./task_state.ts";
 
-Deno.test("TaskGroups remembers the durations of 4096 functions without tasks, those dropped last", () => {
+Deno.test("TaskGroups remembers the durations of the 4096 most recently dropped functions", () => {
   const groups = new TaskGroups({});
   for (let i = 0; i < 4097; i++) {
     const group = groups.ofFunction(`f${i}` as FunctionHash, "f" as Key);
@@ -32,7 +32,7 @@ Deno.test("TaskGroups keeps functions of one name apart, and joins their counts 
   assertEquals([counts?.["released"], counts?.["waiting"], counts?.["forgotten"]], [1, 1, undefined]);
 });
 
-Deno.test("TaskGroups groups values by the function part of their keys, apart from functions", () => {
+Deno.test("TaskGroups groups values by key prefix, separately from functions", () => {
   const groups = new TaskGroups({});
   const values = groups.ofName("load-1" as Key);
   assertEquals(values.function, null);

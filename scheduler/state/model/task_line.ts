@@ -1,5 +1,5 @@
 /**
- * Tasks in the order in which they came.
+ * An insertion-ordered set of tasks.
  *
  * @module
  */
@@ -7,8 +7,8 @@
 import { IndexedLine } from "../../../internal/collections/indexed_line.ts";
 import type { TaskState } from "./task_state.ts";
 
-/** Tasks that a worker was given, or that wait until one has room. A task can't be in two such lines. */
-export class TaskLine extends IndexedLine<TaskState> {
+/** A worker's assigned tasks, or queued tasks, in insertion order. A task can be in only one such set. */
+export class OrderedTaskSet extends IndexedLine<TaskState> {
   /** Returns up to `count` tasks, from the last one backwards. */
   latest(count: number): TaskState[] {
     const tasks: TaskState[] = [];

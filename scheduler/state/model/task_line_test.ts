@@ -4,7 +4,7 @@ import { AssertionError } from "../../../internal/assert.ts";
 import type { Key } from "../../../protocol/messages/types/common.ts";
 import { NO_DETAILS } from "./task_details.ts";
 import { TaskGroup } from "./task_group.ts";
-import { TaskLine } from "./task_line.ts";
+import { OrderedTaskSet } from "./task_line.ts";
 import { TaskPrefix } from "./task_prefix.ts";
 import { TaskState } from "./task_state.ts";
 
@@ -17,12 +17,12 @@ function tasksOf(count: number): TaskState[] {
   );
 }
 
-Deno.test("TaskLine keeps its tasks in the order in which they came, as a Set does", () => {
+Deno.test("OrderedTaskSet keeps its tasks in insertion order, as a Set does", () => {
   const tasks = tasksOf(300);
   const numbers = fc.array(fc.nat(tasks.length - 1), { maxLength: 1000, size: "max" });
   fc.assert(
     fc.property(numbers, (steps) => {
-      const [line, model] = [new TaskLine(), new Set<TaskState>()];
+      const [line, model] = [new OrderedTaskSet(), new Set<TaskState>()];
       for (const number of steps) { // adds a task that is not there, and removes one that is
         const ts = tasks[number] as TaskState;
         assertEquals(line.has(ts), model.has(ts));
@@ -44,17 +44,17 @@ Deno.test("TaskLine keeps its tasks in the order in which they came, as a Set do
   );
 });
 
-Deno.test("TaskLine takes no task that stands in another line", () => {
+Deno.test("OrderedTaskSet refuses a task that is in another OrderedTaskSet", () => {
   const ts = new TaskState("x" as Key, null, null, group, [0, 0, 0], 0, NO_DETAILS);
-  const [line, other] = [new TaskLine(), new TaskLine()];
+  const [line, other] = [new OrderedTaskSet(), new OrderedTaskSet()];
   line.add(ts);
   assertEquals([other.has(ts), other.delete(ts)], [false, false]);
   assertThrows(() => other.add(ts), AssertionError, "two lines");
 });
 
-Deno.test("TaskLine does not move all tasks for each one that leaves a line with gaps", () => {
+Deno.test("OrderedTaskSet does not compact its array on every deletion", () => {
   const tasks = tasksOf(200_000); // it would take minutes
-  const line = new TaskLine();
+  const line = new OrderedTaskSet();
   for (const ts of tasks) line.add(ts);
   const [left, gone] = [tasks.filter((_, i) => i % 2 === 0), tasks.filter((_, i) => i % 2 === 1)];
   for (const ts of gone) line.delete(ts);

@@ -7,35 +7,37 @@
 import { assert } from "../../../internal/assert.ts";
 import { Histogram } from "../../../internal/collections/histogram.ts";
 
-/** Upper limit for reported seconds. */
+/** Upper limit for a reported duration, in seconds. */
 const SECONDS_MAX = 1e9;
 /** Assumed seconds of a task while its duration is unknown. */
 const UNKNOWN_SECONDS = 0.5;
 
-/** A sum of durations that has to be told when one of them changes. */
+/** A running sum of durations, which must be corrected when one of them changes. */
 export interface DurationSum {
-  /** The tasks of `prefix` are now expected to take `more` seconds longer, each. */
+  /** Each task of `prefix` is now expected to take `more` seconds longer. */
   correct(prefix: TaskPrefix, more: number): void;
 }
 
 /** The durations of the tasks of one or more groups. */
 export class TaskPrefix {
-  /** The function part of the tasks' keys. */
+  /** The prefix of the tasks' keys. */
   readonly name: string;
   /** Running average of the seconds that a task takes, -1 if unknown. */
   durationAverage: number;
   /** Longest time that a running task was reported to take so far, -1 if unknown. */
   maxExecTime: number = -1;
-  /** Number of tasks that workers are busy with, long-running ones excluded. */
+  /** Number of processing tasks, excluding long-running ones. */
   processing = 0;
-  /** How long tasks ran that have a result. */
+  /** Run times of the tasks that finished. */
   readonly runs: Histogram = new Histogram();
-  /** How long they waited before, from when their inputs were there: for a worker, a thread, the inputs. */
+  /**
+   * Times that finished tasks waited after they became ready: for a worker, a thread, and input transfers.
+   */
   readonly waits: Histogram = new Histogram();
 
-  /** Assumed seconds of a task while nothing is known. */
+  /** Assumed seconds per task while no duration is known. */
   readonly unknown: number;
-  /** Running sums that its duration is in; mostly null. */
+  /** Running sums that include this duration; usually null. */
   #sums: Set<DurationSum> | null = null;
 
   /** @param durationAverage Seconds that a task takes, -1 if unknown. */
@@ -62,7 +64,7 @@ export class TaskPrefix {
     const duration = Math.max(Math.round(seconds * 1e6), 0) / 1e6;
     const before = this.duration;
     this.durationAverage = this.durationAverage < 0 ? duration : 0.5 * duration + 0.5 * this.durationAverage;
-    assert(this.durationAverage >= 0, "Tasks take less than no time");
+    assert(this.durationAverage >= 0, "The average task duration is negative");
     this.#correctSums(before);
   }
 
@@ -75,12 +77,12 @@ export class TaskPrefix {
     this.#correctSums(before);
   }
 
-  /** Has `sum` told of each change of its duration. Idempotent. */
+  /** Subscribes `sum` to changes of the duration. Idempotent. */
   addSum(sum: DurationSum): void {
     (this.#sums ??= new Set()).add(sum);
   }
 
-  /** Tells `sum` nothing more. */
+  /** Unsubscribes `sum`. */
   removeSum(sum: DurationSum): void {
     if (this.#sums?.delete(sum) === true && this.#sums.size === 0) this.#sums = null;
   }

@@ -1,22 +1,22 @@
 /**
- * Ready tasks in the order in which they run.
+ * The priority queue of ready tasks.
  *
  * @module
  */
 
 import { assert } from "../../../internal/assert.ts";
 import { Heap } from "../../../internal/collections/heap.ts";
-import { TaskLine } from "./task_line.ts";
+import { OrderedTaskSet } from "./task_line.ts";
 import { runsBefore, type TaskState } from "./task_state.ts";
 
 /**
- * Tasks that wait until a worker has room. Most of them come in the order in which they run, as those of a
- * graph do. They stand in a line, and only the others are in a heap: to take a task out of a heap of a
- * million, 40 tasks have to be compared.
+ * Tasks that wait until a worker has room. Most arrive in priority order, as the tasks of a graph do. These
+ * go into a FIFO list, and only the rest into a heap: popping from a heap of a million tasks takes 40
+ * comparisons.
  */
 export class TaskQueue {
-  /** Sorted. */
-  readonly #line: TaskLine = new TaskLine();
+  /** Tasks that arrived in priority order. */
+  readonly #line: OrderedTaskSet = new OrderedTaskSet();
   readonly #others: Heap<TaskState> = new Heap(runsBefore);
 
   /** Number of tasks. */
@@ -32,19 +32,19 @@ export class TaskQueue {
     else this.#others.push(ts);
   }
 
-  /** Returns the task that runs first, which stays; `undefined` if there is none. */
+  /** Returns the task with the highest priority without removing it; `undefined` if the queue is empty. */
   peek(): TaskState | undefined { // hot: per task
     const { first } = this.#line;
     const other = this.#others.peek();
     return first === undefined || (other !== undefined && runsBefore(other, first)) ? other : first;
   }
 
-  /** Whether a task is here. */
+  /** Whether a task is in the queue. */
   has(ts: TaskState): boolean {
     return this.#line.has(ts) || this.#others.has(ts);
   }
 
-  /** Removes a task. Returns whether it was here. */
+  /** Removes a task. Returns whether it was in the queue. */
   remove(ts: TaskState): boolean { // hot: per task
     return this.#line.delete(ts) || this.#others.remove(ts);
   }

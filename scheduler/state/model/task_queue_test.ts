@@ -45,7 +45,7 @@ Deno.test("TaskQueue gives the first task, whatever was pushed and removed in be
   );
 });
 
-Deno.test("TaskQueue keeps the order of a long line while its front is taken out", () => {
+Deno.test("TaskQueue keeps the order of a long queue while tasks are removed from its front", () => {
   const queue = new TaskQueue();
   let added = 0;
   for (let taken = 0; taken < 10_000; taken++) {

@@ -1,5 +1,5 @@
 /**
- * Sets of tasks that can be as large as the scheduler has tasks.
+ * Sets of tasks that stay fast with millions of members.
  *
  * @module
  */
@@ -7,15 +7,15 @@
 import { IndexedLine } from "../../../internal/collections/indexed_line.ts";
 import type { TaskState } from "./task_state.ts";
 
-/** Shared by sets without such tasks, which are most. */
+/** Shared empty value of `#others`, which most sets never need. */
 const NOTHING: Set<TaskState> = new Set();
 
 /**
- * A set of tasks. Most tasks are in one such set at a time, and stand there in a line; only those that are in
- * several are looked up in a table.
+ * A set of tasks. Most tasks are in only one set of a kind, and store their index in its array. Only tasks
+ * that are in several sets need a hash table.
  */
 abstract class TaskSet extends IndexedLine<TaskState> {
-  /** Tasks that stand in the line of another set. */
+  /** Members whose stored index belongs to another set. */
   #others: Set<TaskState> = NOTHING;
 
   /** Number of tasks. */
@@ -27,7 +27,7 @@ abstract class TaskSet extends IndexedLine<TaskState> {
     return super.has(ts) || (this.#others.size > 0 && this.#others.has(ts));
   }
 
-  /** Adds a task, unless it is here. */
+  /** Adds a task, unless it is already a member. */
   override add(ts: TaskState): void { // hot: per task
     if (this.placeOf(ts) === -1 && !(this.#others.size > 0 && this.#others.has(ts))) super.add(ts);
     else if (!super.has(ts)) this.#addOther(ts);
@@ -42,12 +42,12 @@ abstract class TaskSet extends IndexedLine<TaskState> {
     return super.delete(ts) || (this.#others.size > 0 && this.#others.delete(ts));
   }
 
-  /** Removes all. */
+  /** Removes all tasks. */
   clear(): void {
     for (const ts of this) this.delete(ts);
   }
 
-  /** The tasks: first those in the line. */
+  /** Yields the tasks in the array, then those in the hash table. */
   override *[Symbol.iterator](): Generator<TaskState, void, undefined> {
     yield* super[Symbol.iterator]();
     yield* this.#others;

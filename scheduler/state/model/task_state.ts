@@ -41,7 +41,7 @@ export const State = {
   PROCESSING: 5,
   /** A worker holds the result. */
   MEMORY: 6,
-  /** It, or a dependency, failed. */
+  /** The task or one of its dependencies failed. */
   ERRED: 7,
   /** No longer known. */
   FORGOTTEN: 8,
@@ -66,15 +66,15 @@ export const STATE_NAMES = [
 /** Name of a state. */
 export type StateName = typeof STATE_NAMES[number];
 
-/** Shared by all tasks that take no results, so that their messages need not be kept for it. */
+/** Shared by all tasks without inputs, so that they keep no part of their message in memory. */
 const NO_REFERENCES: readonly Reference[] = [];
 
-/** A second in ticks. */
+/** Number of ticks per second. */
 const TICKS = 16_384;
 
 /**
- * Returns a time as a small number, which costs a task less than one with a fraction. It begins anew after 72
- * hours.
+ * Converts a time to a 32-bit integer, which takes less memory per task than a float. It wraps around after
+ * 72 hours.
  */
 export function tickOf(time: number): number { // hot: per task
   return (time * TICKS) | 0;
@@ -94,26 +94,28 @@ function framesOf(args: TaskArguments | OpaqueSpec | null): readonly Uint8Array[
   return args instanceof Uint8Array ? [args] : args?.frames ?? [];
 }
 
-/** What the program gave as a priority, negated, then the number of the graph, then the place in it. */
+/**
+ * A task's priority: the negated user priority, the generation of its graph, and its position in the graph.
+ */
 export type Rank = readonly [urgency: number, generation: number, order: number];
 
-/** One task. Only transitions and stimuli of this folder write its fields. */
+/** One task. Only transitions and handlers in `scheduler/state/` write its fields. */
 export class TaskState extends DetailedTask {
   /** Cluster-wide unique name. */
   readonly key: Key;
   /** The run spec without function and references; null for a value that a client stored on workers. */
   readonly #work: TaskArguments | OpaqueSpec | null;
-  /** The places of other tasks' results in the arguments. */
+  /** Where the results of other tasks go in the arguments. */
   readonly references: readonly Reference[];
-  /** Pool of the workers that can run it; `null` for a value. */
+  /** Pool of the workers that can run the task; `null` for a scattered value. */
   readonly pool: Pool | null;
   /** Group of similar tasks. */
   readonly group: TaskGroup;
-  /** First part of its {@linkcode Rank}: a smaller one runs first. */
+  /** First part of the {@linkcode Rank}: the negated user priority. Smaller runs first. */
   readonly urgency: number;
-  /** Second part of it. */
+  /** Second part of the rank: the generation of the task's graph. */
   readonly generation: number;
-  /** Third part of it. */
+  /** Third part of the rank: the position within the generation. */
   readonly order: number;
   /** Orders tasks of equal priority: the one that was created earlier runs first. */
   readonly sequence: number;
@@ -121,15 +123,17 @@ export class TaskState extends DetailedTask {
   state: State = State.RELEASED;
   /** Recommended next state, or `NONE`. Owned by `Recommendations`. */
   recommended: State = State.NONE;
-  /** Place in the pool's queue or among the tasks of its worker, -1 if it is in neither. Owned by these. */
+  /**
+   * Index in the pool's queue or in its worker's `processing`; -1 if in neither. Owned by these collections.
+   */
   heapIndex: number = -1;
-  /** Place among the tasks of the first client that wants it, -1 if it has none. Owned by `WantedTasks`. */
+  /** Index in `wantsWhat` of the first client that wants the task, or -1. Owned by `WantedTasks`. */
   wantedPlace: number = -1;
-  /** Place among the results of the first worker that holds it, -1 if it has none. Owned by `HeldTasks`. */
+  /** Index in `hasWhat` of the first worker that holds the result, or -1. Owned by `HeldTasks`. */
   heldPlace: number = -1;
-  /** Tasks whose results it takes. */
+  /** Tasks whose results this task takes as inputs. */
   dependencies: Members<TaskState> = NONE;
-  /** Tasks that take its result. */
+  /** Tasks that take this task's result as an input. */
   dependents: Members<TaskState> = NONE;
   /** Dependencies whose results are missing. */
   waitingOn: Members<TaskState> = NONE;
@@ -139,19 +143,23 @@ export class TaskState extends DetailedTask {
   whoWants: Members<ClientState> = NONE;
   /** Workers that hold the result. */
   whoHas: Members<WorkerState> = NONE;
-  /** Worker that was told to run it. */
+  /** Worker to which the task is assigned. */
   processingOn: WorkerState | null = null;
-  /** Worker that has it though it still waits, because its input is made there (`followers.ts`). */
+  /**
+   * Worker to which this still-waiting task was sent ahead, as its input is computed there (`followers.ts`).
+   */
   sentAheadTo: WorkerState | null = null;
-  /** When its inputs were there, by {@linkcode tickOf}. */
+  /** Time at which the task became ready, in ticks ({@linkcode tickOf}). */
   readyAt = 0;
-  /** Number of the last assignment to a worker. */
+  /** Id of the latest assignment to a worker. */
   runId: number = -1;
   /** Bytes of the result, -1 if unknown. */
   nbytes: number = -1;
   /** Pickle of the result's type, from the last run. */
   type: Uint8Array | null = null;
-  /** The result, while workers hold it, if tasks can carry it (`carried_inputs.ts`). */
+  /**
+   * Copy of a small result, kept while workers hold it, for inlining into dependents (`carried_inputs.ts`).
+   */
   smallResult: FrameText | null = null;
 
   #alone: Members<TaskState> | null = null;
@@ -170,16 +178,19 @@ export class TaskState extends DetailedTask {
     this.key = key;
     assert(
       (runSpec === null) === (pool === null),
-      "A task has something to run if and only if it has a pool",
+      "A task must have a run spec if and only if it has a pool",
     );
     const isOfFunction = runSpec !== null && isNative(runSpec);
-    assert(isOfFunction === (group.function !== null), "A task is in a group of another function");
+    assert(
+      isOfFunction === (group.function !== null),
+      "A task must have a function if and only if its group has one",
+    );
     this.#work = isOfFunction ? runSpec[1] : runSpec;
     this.references = isOfFunction && runSpec[2].length > 0 ? runSpec[2] : NO_REFERENCES;
     this.pool = pool;
     this.group = group;
-    // Numbers here, as an array for each of a million tasks would cost memory, and time to compare.
-    this.urgency = rank[0]; // a pattern would walk through the array
+    // Separate fields, because an array for each of a million tasks would cost memory and comparison time.
+    this.urgency = rank[0]; // destructuring would use the slower array iterator
     this.generation = rank[1];
     this.order = rank[2];
     this.sequence = sequence;
@@ -188,20 +199,20 @@ export class TaskState extends DetailedTask {
 
   /** Changes the state, and the counts of the group. */
   setState(state: State): void {
-    assert(this.state !== State.FORGOTTEN, "A forgotten task goes to another state");
-    assert(state !== State.NONE, "A task goes to no state");
+    assert(this.state !== State.FORGOTTEN, "A forgotten task cannot change its state");
+    assert(state !== State.NONE, "`NONE` is not a valid task state");
     this.group.moveTask(this.state, state);
     this.state = state;
   }
 
-  /** The set of this one alone, shared by all tasks that have a link to no other. */
+  /** Singleton set of this task, shared by all tasks that link only to it. */
   get alone(): Members<TaskState> {
     return this.#alone ??= new Members([this]);
   }
 
   /**
-   * Whether a client that submits `row` means this task: with the same function, arguments and inputs. Values
-   * have none of these, and the tasks of Python programs are not compared.
+   * Whether `row` defines this same task: the same function, arguments and inputs. Always true for scattered
+   * values and Python tasks, which are not compared.
    */
   isDefinedAs(hash: FunctionHash, [, args, references]: TaskRow): boolean {
     const work = this.#work;
@@ -214,12 +225,14 @@ export class TaskState extends DetailedTask {
     return references.every(([key], i) => key === this.references[i]?.[0]);
   }
 
-  /** Whether it is a value that a client stored on workers, which can't be computed again. */
+  /** Whether this is a scattered value, which can't be recomputed. */
   get isData(): boolean {
     return this.#work === null;
   }
 
-  /** What to run; null for a value. It is made anew for each message: most tasks are sent once. */
+  /**
+   * The run spec; null for a scattered value. Built on each access, because most tasks are sent only once.
+   */
   get runSpec(): RunSpec | null { // hot: per task
     const hash = this.group.function;
     return hash === null
@@ -227,14 +240,14 @@ export class TaskState extends DetailedTask {
       : [hash, this.#work as TaskArguments, this.references];
   }
 
-  /** Bytes of the arguments; for a task of Python, those of its pickle with its buffers. */
+  /** Bytes of the arguments; for a Python task, of its pickle and buffers. */
   get argumentBytes(): number { // hot: per task
     const work = this.#work;
     if (work instanceof Uint8Array) return work.byteLength;
     return work instanceof Pickled ? work.totalBytes : work?.nbytes ?? 0;
   }
 
-  /** Its rank, as it is sent. */
+  /** The priority as it is sent to workers. */
   get priority(): Rank {
     return [this.urgency, this.generation, this.order];
   }
@@ -251,7 +264,7 @@ export class TaskState extends DetailedTask {
 
   /** Sets the size of the result, and updates the sums of its holders. */
   setNbytes(nbytes: number): void {
-    assert(nbytes >= 0, "A result has less than no bytes");
+    assert(nbytes >= 0, "A result's size is negative");
     const difference = nbytes - (this.nbytes >= 0 ? this.nbytes : 0);
     for (const ws of this.whoHas.list) ws.nbytes += difference;
     if (this.whoHas.size > 0) this.group.heldBytes += difference;
@@ -271,11 +284,11 @@ export class TaskState extends DetailedTask {
   /** Notes that `other`'s result is missing. */
   addWaitingOn(other: TaskState): void {
     assert(this.dependencies.has(other), "A task waits for one that it does not depend on");
-    assert(other.whoHas.size === 0, "A task waits for a result that is there");
+    assert(other.whoHas.size === 0, "A task waits for a result that is already in memory");
     this.waitingOn = withMember(this.waitingOn, other);
   }
 
-  /** Notes that `other`'s result is there, or will never be. Returns whether it was waited for. */
+  /** Stops waiting for `other`'s result. Returns whether this task was waiting for it. */
   removeWaitingOn(other: TaskState): boolean {
     if (!this.waitingOn.has(other)) return false;
     this.waitingOn = withoutMember(this.waitingOn, other);
@@ -284,7 +297,7 @@ export class TaskState extends DetailedTask {
 
   /** Notes that `other` waits for, or runs with, this result. */
   addWaiter(other: TaskState): void {
-    assert(this.dependents.has(other), "A task waits for another that it does not depend on");
+    assert(this.dependents.has(other), "A waiter is not a dependent of the task");
     if (this.waiters.size === 0) this.group.waitedFor++;
     this.waiters = withMember(this.waiters, other);
   }
@@ -303,15 +316,15 @@ export class TaskState extends DetailedTask {
     this.waiters = NONE;
   }
 
-  /** Forgets a task on which this one depends; that one keeps its dependents. */
+  /** Removes a dependency, without updating the `dependents` of `other`. */
   removeDependency(other: TaskState): void {
-    assert(this.dependencies.has(other), "A task loses a dependency that it does not have");
+    assert(this.dependencies.has(other), "The dependency to remove does not exist");
     this.dependencies = withoutMember(this.dependencies, other);
   }
 
-  /** Forgets a task that depends on this one; that one keeps its dependencies. */
+  /** Removes a dependent, without updating the `dependencies` of `other`. */
   removeDependent(other: TaskState): void {
-    assert(this.dependents.has(other), "A task loses a dependent that it does not have");
+    assert(this.dependents.has(other), "The dependent to remove does not exist");
     this.dependents = withoutMember(this.dependents, other);
   }
 
@@ -350,12 +363,12 @@ export class TaskState extends DetailedTask {
     this.smallResult = null;
   }
 
-  /** Forgets all clients that want it. */
+  /** Forgets all clients that want the result. */
   clearWanters(): void {
     this.whoWants = NONE;
   }
 
-  /** Whether a dependency was forgotten, so that it can't run. */
+  /** Whether a dependency was forgotten, so that the task can't run. */
   get hasLostDependencies(): boolean {
     return this.lost !== null;
   }
@@ -369,7 +382,8 @@ export class TaskState extends DetailedTask {
 /** Returns the tasks, and all that depend on them. */
 export function withDependents(tasks: Iterable<TaskState>): Set<TaskState> {
   const found = new Set(tasks);
-  for (const ts of found) for (const dts of ts.dependents) found.add(dts); // a set also walks what is added
+  // also visits tasks added during the loop
+  for (const ts of found) for (const dts of ts.dependents) found.add(dts);
   return found;
 }
 
@@ -391,14 +405,14 @@ export function inputBytes(ts: TaskState): number { // hot: per task
   return nbytes;
 }
 
-/** Arguments with more bytes take longer to send than a batch does. */
+/** Argument size, in bytes, above which sending the arguments costs more than the overhead of a batch. */
 const LARGE_ARGUMENT_BYTES = 64 * 1024;
 
 /**
- * Whether a task is not sent to a worker for the sake of others that go there. An actor stays where it is
- * made. A task whose worker died may be the reason, and take others with it. With large arguments, a shared
- * batch saves next to nothing, and its first task would wait for all of them.
+ * Whether a task must not be batched onto a worker with related tasks. An actor stays where it is created. A
+ * task whose worker died may have caused the crash, and could take the others down. With large arguments, a
+ * shared batch saves almost nothing, and its first task would wait for the whole transfer.
  */
-export function goesAlone(ts: TaskState): boolean { // hot: per task
+export function mustNotBeBatched(ts: TaskState): boolean { // hot: per task
   return ts.isActor || ts.suspicious > 0 || ts.argumentBytes > LARGE_ARGUMENT_BYTES;
 }

@@ -21,7 +21,7 @@ function turn(sequence: number, ...[urgency, generation, order]: Rank): TaskStat
   return { urgency, generation, order, sequence } as TaskState;
 }
 
-Deno.test("runsBefore goes by each part of the priority in turn, then by who was made first", () => {
+Deno.test("runsBefore compares each part of the priority, then the creation order", () => {
   const inOrder = [
     turn(9, -1, 5, 5),
     turn(8, 0, 1, 0),
@@ -46,7 +46,7 @@ Deno.test("State has Dask's names", () => {
   }
 });
 
-Deno.test("A task counts for a guess of bytes until its size is known, and holders account for changes", () => {
+Deno.test("A task has a default size until its size is known, and its holders' totals follow changes", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.addWorker(B);
@@ -63,7 +63,7 @@ Deno.test("A task counts for a guess of bytes until its size is known, and holde
   fixture.state.validateState();
 });
 
-Deno.test("A task is made once, and either has something to run and a pool, or is a value", () => {
+Deno.test("A task is created once, and has either a run spec and a pool, or neither", () => {
   const { machine } = new SchedulerFixture().state;
   const group = machine.groups.ofName("v" as Key);
   const ts = machine.addTask("v" as Key, null, group, [0, 0, 0], NO_DETAILS);
@@ -71,11 +71,11 @@ Deno.test("A task is made once, and either has something to run and a pool, or i
   assertThrows(
     () => machine.addTask("v" as Key, null, group, [0, 0, 0], NO_DETAILS),
     AssertionError,
-    "made twice",
+    "created twice",
   );
 });
 
-Deno.test("TaskPrefix averages what tasks took, and expects twice of what runs longer", () => {
+Deno.test("TaskPrefix averages durations, and expects twice the elapsed time of an overrunning task", () => {
   const prefix = new TaskPrefix("f", -1);
   assertEquals([prefix.duration, prefix.hasLearned], [0.5, false]);
   prefix.addExecTime(0);

@@ -45,7 +45,7 @@ export function isRootish(ts: TaskState): boolean {
 /** Whether a task has few inputs and is tied to no worker. It may still need resources. */
 export function isMovable(ts: TaskState): boolean {
   return ts.dependencies.size <= MOVABLE_INPUTS_MAX && !ts.isActor && ts.restrictions === null &&
-    ts.shunned === null;
+    ts.unreachableHolders === null;
 }
 
 /** Whether a task has few inputs, and any worker with a thread may run it. */

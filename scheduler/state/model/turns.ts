@@ -1,18 +1,17 @@
 /**
- * Clients take turns.
+ * Fair sharing between clients: interleaves their tasks by the priorities that it assigns.
  *
- * Dask orders tasks by the priority that the program gave, then by generation, then by the place in the
- * graph. A later graph is of a later generation, so a client with ten tasks waits for all of another with ten
- * thousand.
+ * Dask orders tasks by user priority, then by generation, then by position in the graph. A later graph has a
+ * later generation, so a client with ten tasks waits for all ten thousand of an earlier client.
  *
- * Here, all tasks to which programs gave the same priority lie on one line, and a graph begins behind the
- * last one of its client, but not before what runs now. So the graphs of several clients lie side by side. A
- * graph at the end of the line begins a generation, as in Dask; those of a client that is alone all do. The
- * numbers stay Dask's, (priority, generation, place), and a worker needs no others to run the tasks of
- * clients in turn.
+ * Here, all tasks with the same user priority have positions on one line. A graph starts after its own
+ * client's previous graph, but not before the tasks that are running now. So the graphs of different clients
+ * overlap, and their tasks alternate. A graph at the end of the line starts a generation, as in Dask; with a
+ * single client, every graph does. Priorities keep Dask's form (priority, generation, position), so workers
+ * need no further information.
  *
- * The first tasks that a task submits come before all of its generation, at places below zero. So a recursion
- * goes into depth, and few tasks wait at a time (`docs/decisions/0122-subtasks-come-first.md`).
+ * The first subtasks that a task submits get negative positions, ahead of the rest of its generation. So
+ * recursion proceeds depth-first, and few parent tasks wait at a time.
  *
  * @module
  */
@@ -22,18 +21,20 @@ import type { ClientState } from "./client_state.ts";
 import type { Rank, TaskState } from "./task_state.ts";
 import { isRootish } from "./task_traits.ts";
 
-/** Number of generations, and of lines, that are remembered. What lies before them counts as their begin. */
-const REMEMBERED = 1000;
+/** Maximum number of lines, and of generations per line. Older generations count as the start of the line. */
+const HISTORY_MAX = 1000;
 
-/** Number of ended tasks that tell what runs now. Workers can be at very different places of a line. */
+/**
+ * Number of recently ended tasks used to estimate the running position. Workers can be far apart on a line.
+ */
 const RECENT = 128;
 
-/** Number of tasks that a task may submit out of turn. More would keep other clients waiting. */
+/** Maximum number of subtasks per task that jump the queue. More would keep other clients waiting. */
 export const LEAD = 64;
 
-/** The places out of turn that a task has left. */
+/** The range of queue-jumping positions that a task has left for its subtasks. */
 interface Lead {
-  /** Each run of the task has its own. */
+  /** Each run of the task gets a new range. */
   readonly runId: TaskState["runId"];
   readonly urgency: number;
   readonly generation: number;
@@ -41,35 +42,35 @@ interface Lead {
   readonly end: number;
 }
 
-/** Where a graph begins. */
+/** The position of a graph in the task order. */
 export interface Place {
-  /** Returns the priority of the task with this number in the graph. */
+  /** Returns the priority of the task at index `order` in the graph. */
   priority(order: number): Rank;
-  /** Reserves places for the graph's `count` tasks. The client's next graph begins behind them. */
+  /** Reserves positions for the graph's `count` tasks. The client's next graph starts after them. */
   occupy(count: number): void;
 }
 
-/** What {@linkcode Turns} asks of the scheduler. */
+/** The part of the scheduler's state that {@linkcode FairShare} reads. */
 interface Work {
   /** Whether no task runs or is queued. */
   readonly isIdle: boolean;
 }
 
-/** The order of all tasks. */
-export class Turns {
+/** Assigns priorities to graphs, so that clients share the cluster fairly. */
+export class FairShare {
   readonly #work: Work;
-  /** Lines by the first number of the priority of their tasks. */
+  /** One line for each user priority (`urgency`). */
   readonly #lines = new Map<number, PriorityLine>();
   /** The line that was used last. */
   #line: PriorityLine | undefined;
-  /** Of tasks, and of their clients: all clients of a task share one. */
+  /** Queue-jumping ranges by task and by client. All clients opened by a task share that task's range. */
   readonly #leads = new WeakMap<TaskState | ClientState, Lead>();
 
   constructor(work: Work) {
     this.#work = work;
   }
 
-  /** Lets the first tasks of a client come before `parent`, the task that it belongs to. */
+  /** Lets the first tasks of a client run ahead of `parent`, the task that opened the client. */
   giveLead(cs: ClientState, parent: TaskState): void {
     const { runId, urgency, generation, order } = parent;
     const end = Math.min(order, 0);
@@ -78,18 +79,18 @@ export class Turns {
     this.#leads.set(parent, lead).set(cs, lead);
   }
 
-  /** Returns the first number of the priority of a client's tasks that were given none: that of its task. */
+  /** Returns the default `urgency` of a client's tasks: that of the task that opened the client, or 0. */
   urgencyOf(cs: ClientState): number {
     return this.#leads.get(cs)?.urgency ?? 0;
   }
 
   /**
-   * Finds a place for a graph.
+   * Finds the position for a graph.
    *
-   * @param urgency First number of the priority of its tasks.
-   * @param generation Generation that it begins, if it comes after all others.
-   * @param isJoined Whether it lies beside the others of that generation, as Python's graphs do, and not
-   * behind them.
+   * @param urgency Negated user priority of its tasks.
+   * @param generation Generation that the graph starts if it goes at the end of the line.
+   * @param isJoined Whether the graph overlaps the other graphs of its generation, as Python graphs do,
+   * instead of following them.
    */
   place(
     cs: ClientState,
@@ -113,14 +114,14 @@ export class Turns {
     };
   }
 
-  /** A task ended: those behind it come next. */
+  /** Records that a task ended, which advances the estimate of the running position. */
   ended(ts: TaskState): void { // hot: per task
     const { urgency, generation, order } = ts;
-    if (order < 0 || !Number.isInteger(generation)) return; // a task submitted it: it is on no line
+    if (order < 0 || !Number.isInteger(generation)) return; // a subtask that jumped the queue is on no line
     this.#lineOf(urgency).noteEnd(generation, order, isRootish(ts));
   }
 
-  /** A client gave up a task that had not ended: what it submits next need not wait behind that. */
+  /** Records that a client released an unfinished task, so that its next graph need not wait behind it. */
   gaveUp(cs: ClientState, { urgency }: TaskState): void {
     this.#lineOf(urgency).ends.delete(cs);
   }
@@ -129,7 +130,7 @@ export class Turns {
     if (this.#line?.urgency === urgency) return this.#line;
     let line = this.#lines.get(urgency);
     if (line === undefined) {
-      if (this.#lines.size >= REMEMBERED) this.#lines.clear();
+      if (this.#lines.size >= HISTORY_MAX) this.#lines.clear();
       this.#lines.set(urgency, line = new PriorityLine(urgency));
     }
     this.#line = line;
@@ -137,24 +138,24 @@ export class Turns {
   }
 }
 
-/** Tasks to which programs gave the same priority. */
+/** The positions of all tasks that have the same user priority. */
 class PriorityLine {
   readonly urgency: number;
-  /** Numbers of its generations, and the positions at which they begin. */
+  /** The generations on this line, and the positions at which they start. */
   readonly #generations: number[] = [];
   readonly #starts: number[] = [];
-  /** Position behind all tasks. */
+  /** Position after the last task. */
   #end = 0;
   /** Position before which no task is left to run. */
   #done = 0;
-  /** Positions behind the tasks of each client. */
+  /** Position after the last task of each client. */
   readonly ends = new WeakMap<ClientState, number>();
-  /** Rings with the generations of the tasks that ended last, and with their places in these. */
+  /** Ring buffers with the generation and order of the most recently ended tasks. */
   readonly #endedGenerations: number[] = [];
   readonly #endedOrders: number[] = [];
-  /** Index in the rings for the next one. */
+  /** Next write index in the ring buffers. */
   #next = 0;
-  /** Number of their last entries that count. */
+  /** Number of valid entries in the ring buffers, counted from the newest. */
   #recent = 0;
 
   constructor(urgency: number) {
@@ -163,14 +164,17 @@ class PriorityLine {
 
   /** Returns the position at which a graph begins. */
   begin(cs: ClientState, generation: number, isJoined: boolean): number {
-    assert(!cs.hasLeft, "A client gets a turn after it has left");
+    assert(!cs.hasLeft, "Cannot order a graph for a removed client");
     const from = this.#currentFrom(Math.max(this.ends.get(cs) ?? 0, this.#done));
     if (from < this.#end) return from;
     if (this.#generations.at(-1) !== generation) {
       this.#generations.push(generation);
       this.#starts.push(this.#end);
-      assert(this.#starts.length === this.#generations.length, "A generation begins nowhere");
-      if (this.#starts.length > REMEMBERED) {
+      assert(
+        this.#starts.length === this.#generations.length,
+        "The lists of generations and of their start positions differ in length",
+      );
+      if (this.#starts.length > HISTORY_MAX) {
         this.#generations.shift();
         this.#starts.shift();
       }
@@ -178,7 +182,7 @@ class PriorityLine {
     return isJoined ? this.#starts.at(-1) ?? 0 : this.#end;
   }
 
-  /** A client has tasks up to a position. */
+  /** Records that a client has tasks up to the position `end`. */
   occupy(cs: ClientState, end: number): void {
     this.ends.set(cs, Math.max(this.ends.get(cs) ?? 0, end));
     this.#end = Math.max(this.#end, end);
@@ -189,17 +193,19 @@ class PriorityLine {
     return [this.urgency, this.#generations[index] ?? 0, position - (this.#starts[index] ?? 0)];
   }
 
-  /** Whether no task is behind those of a client. */
+  /** Whether the last task on the line belongs to a client. */
   endsWith(cs: ClientState): boolean {
     return this.ends.get(cs) === this.#end;
   }
 
-  /** No task is left to run. The last one may have been a straggler from far back. */
+  /** Records that no task is left to run. The last one to end may have been a straggler from far back. */
   noteAllEnded(): void {
     this.#done = this.#end;
   }
 
-  /** A task has ended. One that could be queued began in its turn, so those before it no longer count. */
+  /**
+   * Records an ended task. A queueable task started in priority order, so it supersedes the earlier entries.
+   */
   noteEnd(generation: number, order: number, isQueueable: boolean): void { // hot: per task
     this.#recent = isQueueable ? 1 : Math.min(this.#recent + 1, RECENT);
     this.#endedGenerations[this.#next] = generation;
@@ -208,8 +214,8 @@ class PriorityLine {
   }
 
   /**
-   * Returns the position of what runs now, or `least` if that is later. Each recent task tells one: as if all
-   * that ended since had come right behind it. The earliest counts.
+   * Estimates the position of the running tasks, at least `least`. Each recently ended task gives one
+   * estimate: its own position, plus the number of tasks that ended since. The smallest estimate wins.
    */
   #currentFrom(least: number): number { // hot: per graph
     let current = this.#recent === 0 ? 0 : this.#end;
@@ -221,7 +227,7 @@ class PriorityLine {
     return Math.max(current, least);
   }
 
-  /** Returns the position behind a task. */
+  /** Returns the position just after a task. */
   #behind(generation: number, order: number): number {
     const index = lastUpTo(this.#generations, generation);
     return (this.#starts[index] ?? 0) + (this.#generations[index] === generation ? order + 1 : 0);

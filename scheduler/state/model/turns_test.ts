@@ -50,7 +50,7 @@ function sumOf(name: string, count: number): GraphRowSpec[] {
   return [...inputs.map((key): GraphRowSpec => [key, [], name]), [`${name}-sum`, inputs, `${name}-sum`]];
 }
 
-Deno.test("Turns let a client with ten tasks begin at once beside one with very many", () => {
+Deno.test("Fair sharing lets a client with ten tasks start at once beside one with very many", () => {
   const fixture = new Fixture();
   fixture.client(ALICE, updateGraph(sumOf("many", 200)));
   fixture.run(20);
@@ -62,7 +62,7 @@ Deno.test("Turns let a client with ten tasks begin at once beside one with very 
   assertEquals(fixture.ended.length, 212);
 });
 
-Deno.test("Turns let neither of two clients with many graphs wait", () => {
+Deno.test("Fair sharing starves neither of two clients with many graphs", () => {
   const fixture = new Fixture();
   for (const name of ["a", "b", "c"]) fixture.client(ALICE, updateGraph(sumOf(name, 100)));
   fixture.run(20);
@@ -79,7 +79,7 @@ Deno.test("Turns let neither of two clients with many graphs wait", () => {
   assert(fixture.placeOf("c-sum") < fixture.placeOf("d-sum"), "graphs of one client keep their order");
 });
 
-Deno.test("Turns let the queue pass what fills the workers, but not tasks of its own client", () => {
+Deno.test("Fair sharing lets queued tasks pass those that fill the workers, unless they are of the same client", () => {
   function startedBeside(...fillers: readonly ClientId[]): number {
     const fixture = new Fixture();
     const steps = (name: string) =>
@@ -93,7 +93,7 @@ Deno.test("Turns let the queue pass what fills the workers, but not tasks of its
   assertEquals([startedBeside(BOB), startedBeside(ALICE, BOB)], [4, 4]);
 });
 
-Deno.test("Turns don't let the queue pass another client's tasks that take its results", () => {
+Deno.test("Fair sharing does not let a queued task pass another client's tasks that take its results", () => {
   const fixture = new Fixture();
   const loads = sumOf("load", 100).slice(0, -1);
   fixture.client(BOB, updateGraph(loads));
@@ -104,7 +104,7 @@ Deno.test("Turns don't let the queue pass another client's tasks that take its r
   assert(count("load") - count("use") / 4 <= 6, `${count("load")} loads for ${count("use")} uses`);
 });
 
-Deno.test("Turns let the queue pass though a third client takes one of its results", () => {
+Deno.test("Fair sharing lets queued tasks pass although a third client takes one of their results", () => {
   const fixture = new Fixture();
   const third = "third" as ClientId;
   fixture.state.addClient(third, fixture.now);
@@ -115,7 +115,7 @@ Deno.test("Turns let the queue pass though a third client takes one of its resul
   assert(fixture.placeOf("load-sum") < 40);
 });
 
-Deno.test("Turns give a new client no head start because a straggler has ended lately", () => {
+Deno.test("Fair sharing gives a new client no head start because a straggler has just ended", () => {
   const fixture = new Fixture();
   fixture.client(ALICE, updateGraph(sumOf("many", 200)));
   for (const i of [...Array.from({ length: 100 }, (_, i) => i + 1), 0, 101]) fixture.finish(`many-${i}`);
@@ -123,7 +123,7 @@ Deno.test("Turns give a new client no head start because a straggler has ended l
   assertEquals(fixture.priority("new"), [0, 1, 102]);
 });
 
-Deno.test("Turns forget the places of a graph when all work is done, whichever task ended last", () => {
+Deno.test("Fair sharing forgets the positions of a graph when all work is done, whichever task ended last", () => {
   const fixture = new Fixture();
   fixture.client(ALICE, updateGraph(sumOf("old", 100).slice(0, -1)));
   for (let i = 1; i <= 100; i++) fixture.finish(`old-${i % 100}`);
@@ -132,7 +132,7 @@ Deno.test("Turns forget the places of a graph when all work is done, whichever t
   assertEquals(fixture.priority("new"), fixture.priority("many-0"));
 });
 
-Deno.test("Turns let the queue pass tasks that fill the workers and all fail", () => {
+Deno.test("Fair sharing lets queued tasks pass tasks that fill the workers and all fail", () => {
   const fixture = new Fixture();
   fixture.failing = /^step/;
   fixture.client(BOB, updateGraph(sumOf("load", 30)));
@@ -145,7 +145,7 @@ Deno.test("Turns let the queue pass tasks that fill the workers and all fail", (
   assert(length >= 16, `Only ${length} have ended`);
 });
 
-Deno.test("Turns give a client that is alone the numbers of Dask", () => {
+Deno.test("Fair sharing gives a single client the same priorities as Dask", () => {
   const fixture = new Fixture();
   for (const key of ["x", "y", "z"]) fixture.client(ALICE, updateGraph([[key], [`${key}-next`, [key]]]));
   assertEquals(["x", "x-next", "y", "y-next", "z"].map((key) => fixture.priority(key)), [
@@ -157,7 +157,7 @@ Deno.test("Turns give a client that is alone the numbers of Dask", () => {
   ]);
 });
 
-Deno.test("Turns let no client wait behind what it gave up", () => {
+Deno.test("Fair sharing does not make a client wait behind tasks that it released", () => {
   const fixture = new Fixture();
   fixture.client(ALICE, updateGraph(sumOf("a", 200)));
   fixture.client(BOB, updateGraph(sumOf("b", 200)));
@@ -169,7 +169,7 @@ Deno.test("Turns let no client wait behind what it gave up", () => {
   assert(fixture.placeOf("late") < 40);
 });
 
-Deno.test("Turns keep tasks of different priority apart", () => {
+Deno.test("Fair sharing keeps tasks of different priority apart", () => {
   const fixture = new Fixture();
   fixture.client(ALICE, updateGraph(sumOf("many", 200)));
   fixture.client(ALICE, updateGraph(sumOf("urgent", 20), { priority: 1 }));
@@ -180,7 +180,7 @@ Deno.test("Turns keep tasks of different priority apart", () => {
   assert(fixture.placeOf("few-sum") < 60);
 });
 
-Deno.test("Turns let no client pass its own tasks by releasing a result", () => {
+Deno.test("Fair sharing lets no client pass its own tasks by releasing a result", () => {
   const fixture = new Fixture();
   fixture.client(ALICE, updateGraph(Array.from({ length: 20 }, (_, i) => [`early-${i}`])));
   fixture.run(1);
@@ -189,7 +189,7 @@ Deno.test("Turns let no client pass its own tasks by releasing a result", () => 
   assertEquals([fixture.priority("early-19"), fixture.priority("late")], [[0, 1, 19], [0, 2, 0]]);
 });
 
-Deno.test("Turns put single tasks of one generation behind each other", () => {
+Deno.test("Fair sharing orders single tasks of one generation one after another", () => {
   const fixture = new Fixture();
   const names = ["x", "y", "z"];
   for (const key of names) fixture.client(ALICE, { ...updateGraph([[key]]), fifo_timeout: 60 });
@@ -203,7 +203,7 @@ function submitFrom(fixture: Fixture, parent: string, ...graphs: (readonly strin
   for (const keys of graphs) fixture.client(client, updateGraph(keys.map((key) => [key, [], "many"])));
 }
 
-Deno.test("Turns let what a task submits come before its siblings, the deepest first", () => {
+Deno.test("Fair sharing runs subtasks before their parent's siblings, the deepest first", () => {
   const fixture = new Fixture();
   fixture.client(ALICE, updateGraph(sumOf("many", 50)));
   submitFrom(fixture, "many-1", ["a"]);
@@ -215,7 +215,7 @@ Deno.test("Turns let what a task submits come before its siblings, the deepest f
   assertEquals(fixture.priority("c")?.[1], fixture.priority("many-0")?.[1]);
 });
 
-Deno.test("Turns let a task that submits very much take turns with other clients", () => {
+Deno.test("Fair sharing makes a task that submits very many subtasks alternate with other clients", () => {
   const fixture = new Fixture();
   fixture.client(ALICE, updateGraph(sumOf("many", 1)));
   const keys = Array.from({ length: 400 }, (_, i) => `many-sub-${i}`);
@@ -227,7 +227,7 @@ Deno.test("Turns let a task that submits very much take turns with other clients
   assert(fixture.placeOf("few-sum") < LEAD + 40);
 });
 
-Deno.test("Turns give a task that runs again all its places out of turn anew", () => {
+Deno.test("Fair sharing gives a task that runs again a new range of queue-jumping positions", () => {
   const fixture = new Fixture();
   fixture.client(ALICE, updateGraph([["parent"]]));
   submitFrom(fixture, "parent", Array.from({ length: LEAD }, (_, i) => `first-${i}`));
@@ -240,7 +240,7 @@ Deno.test("Turns give a task that runs again all its places out of turn anew", (
   assertEquals(fixture.priority("second")?.[2], -LEAD);
 });
 
-Deno.test("Turns give a subtask the priority of its task, unless it has one", () => {
+Deno.test("Fair sharing gives a subtask the priority of its parent, unless it has its own", () => {
   const fixture = new Fixture();
   fixture.client(ALICE, { ...updateGraph([["parent"]]), annotations: { priority: 5 } });
   submitFrom(fixture, "parent", ["plain"]);

@@ -1,5 +1,5 @@
 /**
- * Counts the tasks of a worker by the first number of their priority: smaller is more urgent.
+ * Counts the tasks of a worker by `urgency`, the negated user priority: smaller is more urgent.
  *
  * @module
  */
@@ -12,21 +12,21 @@ interface Level {
 }
 
 /**
- * Numbers of tasks by urgency. Mostly there is one urgency: it stands in the record itself, as in `Counts`.
- * The others are sorted, because a program can give each task a priority of its own.
+ * Task counts by urgency. Usually there is only one urgency, which is stored inline, as in `Counts`. The
+ * others are kept sorted, because user code can give each task its own priority.
  */
-export class Urgencies {
+export class UrgencyCounts {
   #first = 0;
   #ofFirst = 0;
-  /** The least urgent first. One of them may equal `#first`. */
+  /** Least urgent first. One entry may have the same urgency as `#first`. */
   readonly #others: Level[] = [];
 
-  /** The largest number; `-Infinity` without tasks. */
+  /** The urgency of the least urgent task; `-Infinity` without tasks. */
   get least(): number {
     return Math.max(this.#ofFirst > 0 ? this.#first : -Infinity, this.#others[0]?.urgency ?? -Infinity);
   }
 
-  /** Returns the number of tasks that are at least as urgent. It may stop counting at `enough`. */
+  /** Returns the number of tasks that are at least as urgent as `urgency`. May stop counting at `enough`. */
   countUpTo(urgency: number, enough: number = Infinity): number {
     let count = this.#first <= urgency ? this.#ofFirst : 0;
     for (let i = this.#others.length - 1; i >= 0 && count < enough; i--) {
@@ -37,14 +37,14 @@ export class Urgencies {
     return count;
   }
 
-  /** One task more. */
+  /** Counts a task. */
   add(urgency: number): void { // hot: per task
     if (this.#ofFirst === 0) this.#first = urgency;
     if (urgency === this.#first) this.#ofFirst++;
     else this.#changeOther(urgency, 1);
   }
 
-  /** One task less. */
+  /** Stops counting a task. */
   remove(urgency: number): void { // hot: per task
     if (urgency === this.#first && this.#ofFirst > 0) this.#ofFirst--;
     else this.#changeOther(urgency, -1);
@@ -61,7 +61,7 @@ export class Urgencies {
     if (others[low]?.urgency !== urgency) others.splice(low, 0, { urgency, count: 0 });
     const level = others[low] as Level;
     level.count += by;
-    assert(level.count >= 0, "A worker has fewer tasks of an urgency than none");
+    assert(level.count >= 0, "A worker's task count for a priority became negative");
     if (level.count === 0) others.splice(low, 1);
   }
 }

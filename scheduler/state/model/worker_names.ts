@@ -1,9 +1,9 @@
 /**
- * Workers by what programs call them.
+ * Finds workers by the names that clients use for them.
  *
- * Names can be numbers, as those of Dask's `LocalCluster`. In Python 7 and "7" are two names, so a number is
- * kept in its canonical form (`protocol/msgpack/keys.ts`). TypeScript and command lines have only texts: a
- * text also finds the worker with that number, unless another worker has the text itself as its name.
+ * Names can be numbers, as in Dask's `LocalCluster`. In Python, 7 and "7" are different names, so a number is
+ * stored in its canonical form (`protocol/msgpack/keys.ts`). TypeScript clients and command lines have only
+ * strings, so "7" also finds the worker named 7, unless another worker is named "7".
  *
  * @module
  */
@@ -16,17 +16,17 @@ import type { WorkerInfo, WorkerState } from "./worker_state.ts";
 
 /** Workers by address (with and without scheme), by name and by host. A host can have many. */
 export class WorkerNames extends TextMap<string, Set<WorkerState>> {
-  /** Enters a worker that joins. */
+  /** Adds a worker that joins. */
   add(ws: WorkerState): void {
     for (const name of namesOf(ws)) {
       const named = super.get(name);
-      assert(named?.has(ws) !== true, "A worker is entered twice under one name");
+      assert(named?.has(ws) !== true, "A worker is indexed twice under one name");
       if (named === undefined) this.set(name, new Set([ws]));
       else named.add(ws);
     }
   }
 
-  /** Takes out a worker that leaves. */
+  /** Removes a worker that leaves. */
   remove(ws: WorkerState): void {
     for (const name of namesOf(ws)) {
       const named = super.get(name);
@@ -35,17 +35,17 @@ export class WorkerNames extends TextMap<string, Set<WorkerState>> {
     }
   }
 
-  /** Returns the workers that are meant by an address, a name or a host. */
+  /** Returns the workers that match an address, a name or a host. */
   override get(name: string): Set<WorkerState> | undefined {
     return super.get(name) ?? super.get(MARK + name);
   }
 
-  /** Whether a worker is meant. */
+  /** Whether any worker matches an address, a name or a host. */
   override has(name: string): boolean {
     return this.get(name) !== undefined;
   }
 
-  /** Yields all by which a worker is found. */
+  /** Yields every string that matches a worker. */
   override *keys(): MapIterator<string> {
     for (const name of super.keys()) {
       yield name;
@@ -53,20 +53,20 @@ export class WorkerNames extends TextMap<string, Set<WorkerState>> {
     }
   }
 
-  /** Returns all workers that are meant by one of these. */
+  /** Returns all workers that match one of `names`. */
   among(names: Iterable<string>): Set<WorkerState> {
     const found = new Set<WorkerState>();
     for (const name of names) for (const ws of this.get(name) ?? []) found.add(ws);
     return found;
   }
 
-  /** Returns the worker with this name, which is neither a part of its address nor its host. */
+  /** Returns the worker with this name. Addresses and hosts don't match. */
   named(name: string): WorkerState | undefined {
     for (const ws of this.get(name) ?? []) if (ownName(ws) === name || ws.name === name) return ws;
     return undefined;
   }
 
-  /** Whether a worker with the name of this one is there. */
+  /** Whether a registered worker already has the name in `info`. */
   isTaken(info: WorkerInfo): boolean {
     const own = ownName({ name: info.name, info });
     const other = this.named(own);

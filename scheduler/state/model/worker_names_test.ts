@@ -6,7 +6,7 @@ import { SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 const SEVEN = canonicalKey(7) as string;
 const [NUMBER, TEXT] = ["tls://10.0.0.1:7000", "tls://10.0.0.2:7000"] as [Address, Address];
 
-Deno.test("WorkerNames keeps a number and its text apart, and finds either by text if it is alone", () => {
+Deno.test('WorkerNames keeps the names 7 and "7" apart, and finds either by string if it is the only one', () => {
   const fixture = new SchedulerFixture();
   const { workersByName: names } = fixture.state.machine;
   const add = (address: Address) => {

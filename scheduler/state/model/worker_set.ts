@@ -1,5 +1,5 @@
 /**
- * Workers of a pool that have something in common.
+ * A set of workers with a fast membership test.
  *
  * @module
  */
@@ -9,14 +9,14 @@ import type { Pool } from "./pool.ts";
 import type { WorkerState } from "./worker_state.ts";
 
 /**
- * A set of workers that is asked several times for each task. So each worker has a mark for each set that it
- * is in.
+ * A subset of a pool's workers. Membership is tested several times per task, so each worker has one bit for
+ * each set that it is in.
  */
 export class WorkerSet extends Set<WorkerState> {
   readonly #pool: Pool;
   readonly #mark: number;
 
-  /** @param mark A power of two, another one for each set of the pool. */
+  /** @param mark The bit for this set: a power of two that is unique within the pool. */
   constructor(pool: Pool, mark: number) {
     super();
     this.#pool = pool;
@@ -29,7 +29,7 @@ export class WorkerSet extends Set<WorkerState> {
 
   override add(ws: WorkerState): this { // hot: per task
     if (this.has(ws)) return this;
-    assert(ws.pool === this.#pool, "A worker is of another pool");
+    assert(ws.pool === this.#pool, "Cannot add a worker to a set of another pool");
     ws.marks |= this.#mark;
     return super.add(ws);
   }

@@ -17,10 +17,10 @@ import { UnmanagedMemory } from "./memory.ts";
 import type { Pool } from "./pool.ts";
 import type { Claims } from "./resource_demand.ts";
 import { Members } from "../../../internal/collections/members.ts";
-import { TaskLine } from "./task_line.ts";
+import { OrderedTaskSet } from "./task_line.ts";
 import type { TaskState } from "./task_state.ts";
 import { HeldTasks } from "./task_set.ts";
-import { Urgencies } from "./urgencies.ts";
+import { UrgencyCounts } from "./urgencies.ts";
 import { Workload } from "./workload.ts";
 
 /** The part of a worker's registration that the machine uses. */
@@ -41,32 +41,34 @@ export type WorkerInfo =
       | "extra"
     >
   >
-  /** Which tasks it runs. Default: those of this package. */
+  /** The runtime whose tasks the worker runs. Default: "deno". */
   & { readonly runtime?: Runtime }
-  /** Identity of its certificate: those with the same one may be one peer. Default: null, it is unknown. */
+  /**
+   * Identity in the worker's certificate; workers that share one may be one peer. Default: null, for unknown.
+   */
   & { readonly owner?: string | null };
 
-/** A worker was asked to give a task back. */
+/** A pending request to a worker to give a task back. */
 export interface Move {
-  /** The worker that would begin it earlier; null if the other one has said that it keeps the task. */
+  /** The worker that would start the task earlier; null if the current worker has refused to give it back. */
   readonly to: WorkerState | null;
-  /** Number of the look in which that was found. */
-  readonly look: number;
+  /** Number of the work-stealing scan that made the request. */
+  readonly scan: number;
 }
 
 /** An order to free a scattered value. */
 export interface FreeOrder {
-  /** Number of keys that the worker was told to free until then. */
+  /** The worker's `frees` count, including this order. */
   readonly number: number;
-  /** When it was given, in seconds since the epoch. */
+  /** Time of the order, in seconds since the epoch. */
   time: number;
-  /** Stimuli of this order, and of those before it, that the worker has not confirmed. */
+  /** Stimulus ids of this and earlier orders for the key that the worker has not confirmed. */
   readonly unconfirmed: string[];
-  /** Whether one of them freed a value that nobody had announced. */
+  /** Whether one of these orders freed a value that no client had registered. */
   readonly isUnannounced: boolean;
 }
 
-/** Facts about a worker. */
+/** Information about a worker. */
 export interface WorkerFacts {
   /** Address that peers dial. */
   readonly address: Address;
@@ -74,7 +76,7 @@ export interface WorkerFacts {
   readonly name: string;
   /** Host part of the address. */
   readonly host: string;
-  /** Number of tasks that it can run at once now. */
+  /** Number of tasks that the worker can currently run at once. */
   readonly nthreads: number;
   /** Bytes of memory, or null for no limit. */
   readonly memoryLimit: number | null;
@@ -86,29 +88,29 @@ export interface WorkerFacts {
   readonly metrics: WorkerMetrics | null;
   /** Abstract resources. */
   readonly resources: Readonly<Record<string, number>>;
-  /** Folder that it spills to. */
+  /** Directory that the worker spills to. */
   readonly localDirectory: string;
   /** Ports of HTTP services. */
   readonly services: Readonly<Record<string, number>>;
-  /** Its nanny, if any. */
+  /** Address of the worker's nanny, if any. */
   readonly nanny: Address | null;
-  /** Whether it has an actor, or makes one. */
+  /** Whether the worker hosts an actor, or is creating one. */
   readonly hasActors: boolean;
 }
 
 /**
- * Shared by workers that have had no such tasks, which are most. For each task that ends, the scheduler looks
- * into these sets, and a thousand empty ones would not fit into the processor's cache.
+ * Shared empty collections, which most workers never replace. The scheduler reads them whenever a task ends,
+ * and a thousand separate empty ones would not fit into the CPU cache.
  */
 const NO_TASKS: Set<TaskState> = new Set();
 const NO_NEEDS: Map<TaskState, number> = new Map();
 const NO_MOVES: Map<TaskState, Move> = new Map();
 
-/** One worker. Fields are written by this folder only. */
+/** One worker. Only code in `scheduler/state/` writes its fields. */
 export class WorkerState {
   /** Address that peers dial. */
   readonly address: Address;
-  /** The address as a list, for reports of results that this worker alone has. */
+  /** The address as a one-element list, reused in reports of results that only this worker holds. */
   readonly addresses: readonly [Address];
   /** Unique in the cluster. */
   readonly name: string;
@@ -116,62 +118,64 @@ export class WorkerState {
   readonly host: string;
   /** Pool of workers with the same runtime. */
   readonly pool: Pool;
-  /** Number of tasks that it can run at once now: 0 while cancelled tasks hold all threads. */
+  /** Number of tasks that the worker can currently run at once; 0 while cancelled tasks hold all threads. */
   nthreads: number;
-  /** Bytes, 0 for no limit. */
+  /** Memory limit in bytes; 0 for no limit. */
   readonly memoryLimit: number;
   /** Status; only a running worker gets tasks. */
   status: WorkerStatus;
-  /** The set of this one alone, shared by all results that no other worker has. */
+  /** Singleton set of this worker, shared as `whoHas` by all results that no other worker holds. */
   readonly alone: Members<WorkerState> = new Members([this]);
-  /** Tasks that were assigned to it. */
-  readonly processing: TaskLine = new TaskLine();
+  /** Tasks assigned to this worker. */
+  readonly processing: OrderedTaskSet = new OrderedTaskSet();
   /** Tasks in `processing` that left the thread pool. */
   longRunning: Set<TaskState> = NO_TASKS;
-  /** Tasks whose results it holds. */
+  /** Tasks whose results this worker holds. */
   readonly hasWhat: HeldTasks = new HeldTasks();
   /** The actors among `processing` and `hasWhat`. */
   readonly actors: Set<TaskState> = new Set();
-  /** Number of keys that it was told to free. */
+  /** Number of keys that this worker was told to free so far. */
   frees = 0;
-  /** The number of those that it has dealt with, by its last answer to `COUNT_OF_FREES`. */
+  /** Number of those orders that the worker has processed, from its last answer to `COUNT_OF_FREES`. */
   freesDone = 0;
-  /** Whether it is to be asked for that, after the messages in its outbox. */
-  isToCountFrees = false;
-  /** Scattered values that it was told to free, the latest last. */
+  /** Whether to send a `COUNT_OF_FREES` query after the messages in the outbox. */
+  needsFreeCount = false;
+  /** Recent orders to free scattered values, oldest first. */
   readonly freeing: Map<Key, FreeOrder> = new TextMap();
-  /** Number of the last forgotten order for an unannounced value. What it took before that may be gone. */
+  /**
+   * Number of the last expired order to free an unregistered value. Values received before it may be gone.
+   */
   doubtfulBefore = 0;
   /**
-   * Results that it was sent, with the id of that message, until it has answered. What else it says of them
-   * until then was true before.
+   * Results that the scheduler sent to this worker and that it has not acknowledged, with the stimulus id of
+   * the message. Until the acknowledgement, the worker's other reports about these keys are stale.
    */
   readonly handedOver: Map<Key, string> = new TextMap();
   /** Bytes of the results it holds. */
   nbytes = 0;
-  /** Results that it must fetch, with the number of its tasks that need each. */
+  /** Results that this worker must fetch, each with the number of its tasks that need the result. */
   needsWhat: Map<TaskState, number> = NO_NEEDS;
-  /** Tasks with several inputs that were sent to it ahead. It may fetch these inputs, too. */
+  /** Tasks with several inputs that were sent ahead to this worker, which may fetch those inputs, too. */
   readonly fetchingFollowers: Set<TaskState> = new Set();
-  /** Bytes that it must fetch. */
+  /** Bytes that this worker must fetch. */
   networkBytes = 0;
-  /** Bytes that it is to take over from workers that leave. Owned by `AskedCopies`. */
-  comingBytes = 0;
-  /** Marks of the sets of its pool that it is in. Owned by `WorkerSet`. */
+  /** Bytes that this worker was asked to take over from retiring workers. Owned by `ReplicaRequests`. */
+  incomingBytes = 0;
+  /** Bit mask of the pool's sets that contain this worker. Owned by `WorkerSet`. */
   marks = 0;
-  /** Time at which it last began or ended a task, as far as known, in seconds since the epoch. */
+  /** Time at which this worker last started or ended a task, as far as known, in seconds since the epoch. */
   progressAt: number;
-  /** Time at which it last got a task that was more urgent than all it had, and found no free thread. */
+  /** Time at which this worker last got a task more urgent than all its others while no thread was free. */
   overtakenAt = -Infinity;
-  /** Tasks in `processing` that it was asked to give back; it has begun those that it keeps. */
+  /** Tasks in `processing` that the worker was asked to give back. It keeps those that it has started. */
   recalled: Map<TaskState, Move> = NO_MOVES;
   /** Number of tasks in `processing` by prefix, without long-running tasks. */
   readonly prefixCounts: Workload = new Workload();
-  /** The same by the first number of their priority: smaller is more urgent. */
-  readonly urgencyCounts: Urgencies = new Urgencies();
-  /** Bytes of results that it has fetched from other workers. */
+  /** Number of tasks in `processing` by `urgency`, without long-running tasks. */
+  readonly urgencyCounts: UrgencyCounts = new UrgencyCounts();
+  /** Bytes of results that this worker has fetched from other workers. */
   fetchedBytes = 0;
-  /** Number of tasks that it gave back because threads of others were idle. */
+  /** Number of tasks that were stolen from this worker. */
   returnedTasks = 0;
   /** Time of its last message, in seconds since the epoch. */
   lastSeen: number;
@@ -179,19 +183,21 @@ export class WorkerState {
   metrics: WorkerMetrics | null;
   /** Seconds that each of its tasks had run at its last heartbeat. */
   executing: Readonly<Record<string, number>> = {};
-  /** When that came. */
+  /** Time of the last heartbeat, in seconds since the epoch. */
   reportedAt: number;
-  /** Memory of its process that is not of results. */
+  /** Process memory that does not hold results. */
   readonly unmanaged: UnmanagedMemory = new UnmanagedMemory();
-  /** Amounts of abstract resources that it has. */
+  /** Amounts of abstract resources that this worker has. */
   resources: Readonly<Record<string, number>>;
-  /** Tasks in `processing` that need some of them; null if there is none. */
+  /** Tasks in `processing` that need abstract resources; null if there are none. */
   claims: Claims<TaskState> | null = null;
-  /** Its registration. */
+  /** The worker's registration data. */
   readonly info: WorkerInfo;
-  /** Whether it makes the tasks of a Python client's graph. That is work, though it is no task. */
+  /**
+   * Whether this worker is turning a Python graph into tasks. That counts as work, though it is not a task.
+   */
   isMakingGraphs = false;
-  /** Whether it has left. */
+  /** Whether this worker was removed. */
   hasLeft = false;
   /** Messages to be sent. Owned by `Outbox`. */
   outbox: SchedulerCommand[] = [];
@@ -213,27 +219,27 @@ export class WorkerState {
     this.reportedAt = now;
   }
 
-  /** A task left the thread pool. */
+  /** Records that a task has seceded from the thread pool. */
   addLongRunning(ts: TaskState): void {
     assert(!this.longRunning.has(ts), "A task leaves the thread pool twice");
     if (this.longRunning === NO_TASKS) this.longRunning = new Set();
     this.longRunning.add(ts);
   }
 
-  /** It was asked to give a task back. */
+  /** Records that this worker was asked to give a task back. */
   addRecalled(ts: TaskState, move: Move): void {
-    assert(this.processing.has(ts), "A worker is asked for a task that it was not given");
+    assert(this.processing.has(ts), "Cannot recall a task that is not assigned to this worker");
     if (this.recalled === NO_MOVES) this.recalled = new Map();
     this.recalled.set(ts, move);
   }
 
-  /** It must fetch a result for `count` tasks. */
+  /** Records that this worker must fetch a result for `count` of its tasks. */
   setNeeded(ts: TaskState, count: number): void {
     if (this.needsWhat === NO_NEEDS) this.needsWhat = new Map();
     this.needsWhat.set(ts, count);
   }
 
-  /** Its name and address, for people. */
+  /** Name and address, for messages and logs. */
   get label(): string {
     return workerLabel(this.name, this.address);
   }
@@ -244,7 +250,7 @@ export class WorkerState {
   }
 }
 
-/** Facts about a worker. */
+/** Returns information about a worker as plain data. */
 export function factsOf(ws: WorkerState): WorkerFacts {
   const { info } = ws;
   return {

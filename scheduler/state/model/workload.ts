@@ -8,13 +8,15 @@
 import { Counts } from "./counts.ts";
 import type { DurationSum, TaskPrefix } from "./task_prefix.ts";
 
-/** With more prefixes a running sum is kept. It ends at half as many, and its errors of rounding with it. */
+/**
+ * Number of prefixes at which a running sum starts. The sum and its rounding errors are dropped at half this.
+ */
 const FEW_PREFIXES = 32;
 
 /**
- * Numbers of tasks by prefix. As in Dask, their seconds are added up when they are asked for. That happens
- * for each task, and in some graphs each task has a prefix of its own. So many prefixes get a running sum,
- * which they correct when they learn (`docs/decisions/0127-sums-of-many-prefixes.md`).
+ * Task counts by prefix. As in Dask, their durations are summed on demand. That happens for every task, and
+ * in some graphs each task has its own prefix. So with many prefixes a running sum is kept, which a prefix
+ * corrects whenever its expected duration changes.
  */
 export class Workload extends Counts<TaskPrefix> implements DurationSum {
   #isSummed = false;
@@ -25,7 +27,7 @@ export class Workload extends Counts<TaskPrefix> implements DurationSum {
     return this.#isSummed ? Math.max(this.#sum, 0) : this.#addUp(Infinity, Infinity);
   }
 
-  /** Whether the tasks keep so many threads busy for `seconds`. A longer task fills no more than one. */
+  /** Whether the tasks keep `nthreads` threads busy for `seconds`. A longer task fills only one thread. */
   fills(nthreads: number, seconds: number): boolean { // hot: per task
     const enough = nthreads * seconds;
     if (this.#isSummed && this.seconds < enough) return false;
@@ -33,8 +35,9 @@ export class Workload extends Counts<TaskPrefix> implements DurationSum {
   }
 
   /**
-   * So many threads have `average` seconds of work. Estimates how much earlier the first is done: a longer
-   * task keeps one thread, and the others share the rest. With very many prefixes that is taken as 0.
+   * Estimates how many seconds earlier than `average` the first of `nthreads` threads is free: each longer
+   * task occupies one thread, and the other threads share the rest. Returns 0 if there are very many
+   * prefixes.
    */
   leadOfFirstThread(nthreads: number, average: number): number { // hot: per task
     const { first, ofFirst, others } = this;
@@ -49,7 +52,7 @@ export class Workload extends Counts<TaskPrefix> implements DurationSum {
     return excess / Math.max(nthreads - long, 1);
   }
 
-  /** Adds up seconds until they are `enough`. A task that takes longer than `most` counts for so much. */
+  /** Sums the task durations, each capped at `most` seconds. Stops early once the sum reaches `enough`. */
   #addUp(most: number, enough: number): number { // hot: per task
     const { first, ofFirst, others } = this;
     let seconds = first === undefined ? 0 : Math.min(first.duration, most) * ofFirst;
@@ -62,10 +65,10 @@ export class Workload extends Counts<TaskPrefix> implements DurationSum {
   }
 
   /**
-   * One task more.
+   * Counts a task.
    *
-   * @param alike Number of workloads that may have the same prefixes. Each task that ends may have to correct
-   * all of their sums, so to add up as many prefixes costs no more.
+   * @param alike Number of workloads that may have the same prefixes. Each finished task may have to correct
+   * all their running sums, so summing up to this many prefixes on demand is no more expensive.
    */
   override add(prefix: TaskPrefix, alike = 1): void { // hot: per task
     super.add(prefix);
@@ -79,7 +82,7 @@ export class Workload extends Counts<TaskPrefix> implements DurationSum {
     }
   }
 
-  /** One task less. */
+  /** Stops counting a task. */
   override remove(prefix: TaskPrefix): void { // hot: per task
     super.remove(prefix);
     if (!this.#isSummed) return;

@@ -5,7 +5,7 @@ import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 import { TaskPrefix } from "./task_prefix.ts";
 import { Workload } from "./workload.ts";
 
-Deno.test("Workload knows its seconds while tasks come and go, and their prefixes learn", () => {
+Deno.test("Workload keeps its total duration correct while tasks come and go, and durations change", () => {
   for (let seed = 1; seed <= 20; seed++) {
     const random = new Random(seed);
     const prefixes = Array.from({ length: 10 * seed }, (_, i) => new TaskPrefix(`f${i}`, -1));
@@ -32,7 +32,7 @@ Deno.test("Workload knows its seconds while tasks come and go, and their prefixe
   }
 });
 
-Deno.test("A prefix tells no workload that has few prefixes again, or none of its tasks", () => {
+Deno.test("A prefix stops updating a workload that has few prefixes again, or none of its tasks", () => {
   const workload = new Workload();
   const prefixes = Array.from({ length: 100 }, (_, i) => new TaskPrefix(`f${i}`, -1));
   for (const prefix of prefixes) workload.add(prefix);
@@ -43,7 +43,7 @@ Deno.test("A prefix tells no workload that has few prefixes again, or none of it
   assertEquals([corrections, workload.seconds], [0, 3]);
 });
 
-Deno.test("To place a task, the scheduler does not look at the durations of all other functions", () => {
+Deno.test("Placing a task does not read the durations of all other functions", () => {
   const count = 1000;
   const fixture = new SchedulerFixture({ validate: false });
   for (const worker of [A, B]) fixture.addWorker(worker);
@@ -64,7 +64,7 @@ Deno.test("To place a task, the scheduler does not look at the durations of all 
   assert(looks < 50 * count, `${looks / count} looks for each task`);
 });
 
-Deno.test("Workload has a sum after tasks that were configured to take for ever", () => {
+Deno.test("Workload has a valid sum after tasks with an infinite default duration", () => {
   const workload = new Workload();
   const prefixes = Array.from(
     { length: 100 },

@@ -1,9 +1,9 @@
 /**
- * Small results that travel with a task which takes many of them. To find, fetch, note and free a result
- * costs a worker more than a short task does (`docs/decisions/0102-tasks-carry-small-inputs.md`).
+ * Inlines small results into the message of a task that has many inputs. Locating, fetching, tracking and
+ * freeing a result costs a worker more than running a short task.
  *
  * The scheduler does not count as a holder. `smallResult` is set only while workers hold the result, and must
- * be cleared whenever theirs may change.
+ * be cleared whenever their value may change.
  *
  * @module
  */
@@ -23,53 +23,54 @@ import { addReplica } from "./replicas.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
-/** Maximum bytes of a result that is kept: less than its task takes anyway. */
-const RESULT_BYTES = 256;
-/** A task that carries so many bytes takes no further result along. They are put together in one go. */
-const CARRIED_BYTES = 16 * 2 ** 20;
+/** Maximum bytes of a result that the scheduler keeps: less than the task's own record takes. */
+const RESULT_BYTES_MAX = 256;
+/** Maximum bytes inlined into one task, because they are concatenated in one blocking step. */
+const INLINED_BYTES_MAX = 16 * 2 ** 20;
 
-/** Keeps a result that came with the report of its task, if it is one small value. */
+/** Keeps a result that arrived inside `task-finished`, if it is a single small value. */
 // hot: per task
 export function noteSmallResult(m: SchedulerMachine, ts: TaskState, frame: Uint8Array | undefined): void {
-  assert(ts.smallResult === null, "A task has a result of an earlier run");
-  if (frame === undefined || frame.length > RESULT_BYTES || m.manyInputs === Infinity) return;
+  assert(ts.smallResult === null, "A task still has the small result of an earlier run");
+  if (frame === undefined || frame.length > RESULT_BYTES_MAX || m.manyInputs === Infinity) return;
   ts.smallResult = frameText(frame) ?? null;
 }
 
-/** Whether a task is sent with those of its inputs that are kept, if any. Python's have no function here. */
-export function canCarry(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
-  return ts.dependencies.size >= m.manyInputs && ts.mayCarry && ts.group.function !== null;
+/** Whether a task's small inputs are inlined into its message. Never true for Python tasks. */
+export function canInlineInputs(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
+  return ts.dependencies.size >= m.manyInputs && ts.mayInline && ts.group.function !== null;
 }
 
-/** Whether a task that waits for the result could carry it. */
-export function isToBeCarried(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
-  for (const dts of ts.waiters.list) if (canCarry(m, dts)) return true;
+/** Whether the result could be inlined into a task that is waiting for it. */
+export function mayBeInlined(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
+  for (const dts of ts.waiters.list) if (canInlineInputs(m, dts)) return true;
   return false;
 }
 
-/** A task with some of its inputs inside. */
-export interface CarryingTask {
-  /** What to run. */
+/** A task with some of its inputs inlined. */
+export interface TaskWithInlinedInputs {
+  /** The run spec, including the inlined inputs. */
   readonly spec: NativeSpec;
   /** The other inputs, which its worker has or fetches. */
   readonly others: readonly TaskState[];
 }
 
-/** Puts the small inputs of a task into its spec. Returns undefined if it goes as it is. */
-export function carryInputs(m: SchedulerMachine, ts: TaskState): CarryingTask | undefined { // hot: per task
-  if (!canCarry(m, ts) || ts.processingOn === null) return undefined;
+/** Inlines the small inputs of a task into its run spec. Returns undefined if none is inlined. */
+// hot: per task
+export function inlineInputs(m: SchedulerMachine, ts: TaskState): TaskWithInlinedInputs | undefined {
+  if (!canInlineInputs(m, ts) || ts.processingOn === null) return undefined;
   const { runSpec, dependencies: { list: inputs } } = ts;
-  assert(runSpec !== null && isNative(runSpec), "A task of a function has no arguments");
-  // A result that stands in two places is one object there, which it would not be as two values.
+  assert(runSpec !== null && isNative(runSpec), "A task with a function has no native run spec");
+  // Don't inline a result that is passed twice: it must arrive as one object, not as two copies.
   const repeated = repeatedKeys(ts);
   const frames: FrameText[] = [];
-  const places = new PlaceRuns();
+  const places = new PathRuns();
   const [references, others]: [Reference[], TaskState[]] = [[], []];
   let [next, nbytes] = [0, 0];
   for (const reference of ts.references) { // hot: per input
     const input = inputs[next]?.key === reference[0] ? inputs[next++] : undefined;
     const frame = input?.smallResult ?? null;
-    if (frame !== null && nbytes < CARRIED_BYTES && !repeated.has(reference[0])) {
+    if (frame !== null && nbytes < INLINED_BYTES_MAX && !repeated.has(reference[0])) {
       frames.push(frame);
       nbytes += frame.length;
       places.add(reference);
@@ -84,8 +85,8 @@ export function carryInputs(m: SchedulerMachine, ts: TaskState): CarryingTask | 
 }
 
 /**
- * Returns the keys that a task refers to out of turn. Its dependencies are nearly always in the order of
- * their first references, so these are the ones that it takes again.
+ * Returns the keys that a task references out of dependency order. Dependencies are nearly always in the
+ * order of their first references, so these are the keys that are referenced more than once.
  */
 function repeatedKeys({ references, dependencies: { list } }: TaskState): ReadonlySet<Key> {
   const repeated = new TextSet<Key>();
@@ -97,8 +98,8 @@ function repeatedKeys({ references, dependencies: { list } }: TaskState): Readon
   return repeated;
 }
 
-/** Collects places of results. Neighbours in an array, as a list of Futures has them, become one entry. */
-class PlaceRuns {
+/** Run-length encodes argument paths: adjacent array elements, as in a list of Futures, become one entry. */
+class PathRuns {
   readonly list: [count: number, ...path: (string | number)[]][] = [];
 
   add(reference: Reference): void { // hot: per input
@@ -111,7 +112,7 @@ class PlaceRuns {
   }
 }
 
-/** Whether a place is `distance` behind another in the same array. Paths begin at the second entry. */
+/** Whether `place` is `distance` elements after `other` in the same array. Paths start at index 1. */
 function follows(place: readonly unknown[], other: readonly unknown[], distance: number): boolean {
   const end = place.length - 1;
   if (other.length !== place.length) return false;
@@ -121,15 +122,15 @@ function follows(place: readonly unknown[], other: readonly unknown[], distance:
 }
 
 /**
- * A worker leaves with the last copies of results. If a task carries one now, its worker gets it. Those
- * tasks have all that they need, and would else begin anew.
+ * Rescues small results whose last holder is leaving: each is sent to the worker of a task into which it was
+ * inlined. Such a task already has all its inputs, and would otherwise be restarted.
  */
-export function handOverCarried(m: SchedulerMachine, lastCopies: readonly TaskState[]): void {
+export function handOverInlined(m: SchedulerMachine, lastCopies: readonly TaskState[]): void {
   const stimulus_id = `keep-results-${m.transitionCounter}`;
   const byWorker = new Map<WorkerState, [Key, Uint8Array][]>();
   for (const ts of lastCopies) {
     if (ts.smallResult === null || ts.isActor) continue;
-    const ws = ts.waiters.list.find((dts) => dts.processingOn?.hasLeft === false && canCarry(m, dts))
+    const ws = ts.waiters.list.find((dts) => dts.processingOn?.hasLeft === false && canInlineInputs(m, dts))
       ?.processingOn;
     if (ws === undefined || ws === null) continue;
     addReplica(m, ts, ws);
@@ -138,12 +139,14 @@ export function handOverCarried(m: SchedulerMachine, lastCopies: readonly TaskSt
     byWorker.set(ws, results);
     results.push([ts.key, frameOfText(ts.smallResult)]);
   }
-  for (const [ws, results] of byWorker) m.outbox.tellWorker(ws, { op: "keep-results", results, stimulus_id });
+  for (const [ws, results] of byWorker) {
+    m.outbox.sendToWorker(ws, { op: "keep-results", results, stimulus_id });
+  }
 }
 
 /**
- * A worker says that it has a result, or has not. Returns whether that was before it got the result from
- * {@linkcode handOverCarried}, so that it does not count.
+ * Whether a worker's report of having or lacking a result is stale, because it predates the worker's receipt
+ * of that result from {@linkcode handOverInlined}.
  */
 export function isBeforeHandOver(ws: WorkerState, key: Key, stimulusId: string): boolean { // hot: per input
   const awaited = ws.handedOver.get(key);

@@ -49,7 +49,7 @@ function submitAll(fixture: SchedulerFixture, inputs: readonly string[] = INPUTS
 
 const small = () => withResults({ x: 1, y: "two", z: [3] });
 
-Deno.test("A task with many inputs carries them, and neighbours have one entry for their places", () => {
+Deno.test("A task with many inputs has them inlined, and adjacent ones share one path entry", () => {
   const fixture = small();
   submitAll(fixture);
   assertEquals(partsOfSent(fixture), [[1, "two", [3]], [[3, 0]], []]);
@@ -67,14 +67,14 @@ Deno.test("A result that a task takes twice is fetched by the worker", () => {
   assertEquals(partsOfSent(fixture), [["two", [3]], [[1, 1], [1, 3]], [["x", 0], ["x", 2]]]);
 });
 
-Deno.test("A task carries nothing if it has few inputs, or the scheduler is told so", () => {
+Deno.test("Nothing is inlined if a task has few inputs, or if inlining is turned off", () => {
   const fixture = small();
   submitAll(fixture, ["x", "y"]);
   assertEquals(partsOfSent(fixture), [undefined, undefined, [["x", 0], ["y", 1]]]);
   assertEquals(withResults({ x: 1 }, Infinity).state.tasks.get("x" as Key)?.smallResult, null);
 });
 
-Deno.test("Workers are asked for results that no client wants, if a task could carry them", () => {
+Deno.test("Workers are asked for results that no client wants, if they could be inlined", () => {
   const fixture = withResults({});
   const graph = updateGraph([["x", ["w"]], ["y", ["w"]], ["z", ["w"]], ["few", ["w"]], ["w"]]);
   fixture.client(ALICE, graph);
@@ -88,7 +88,7 @@ Deno.test("Workers are asked for results that no client wants, if a task could c
   assertEquals(asked.toSorted(), keys(...INPUTS));
 });
 
-Deno.test("A result that is computed again, or that a client replaces, is not carried as it was", () => {
+Deno.test("A result that is recomputed or replaced by a client is not inlined with its old value", () => {
   const fixture = small();
   fixture.worker(A, { op: "release-worker-data", key: "x" as Key, stimulus_id: "lost" });
   finishWith(fixture, "x", encodeMsgpack(100));
@@ -97,7 +97,7 @@ Deno.test("A result that is computed again, or that a client replaces, is not ca
   assertEquals(partsOfSent(fixture), [[100, [3]], [[1, 0], [1, 2]], [["y", 1]]]);
 });
 
-Deno.test("A report with more or less than one value can't take the place of another worker's results", () => {
+Deno.test("A report that does not hold exactly one value can't displace another worker's inlined results", () => {
   const fixture = small();
   fixture.worker(A, { op: "release-worker-data", key: "x" as Key, stimulus_id: "lost" });
   finishWith(fixture, "x", Uint8Array.of(99, 99, 0x92)); // two values, and the head of a list
@@ -105,7 +105,7 @@ Deno.test("A report with more or less than one value can't take the place of ano
   assertEquals(partsOfSent(fixture), [["two", [3]], [[2, 1]], [["x", 0]]]);
 });
 
-Deno.test("A task goes on when the holder of what it carries dies: its worker gets these results", () => {
+Deno.test("A task continues when the holder of its inlined inputs dies, and its worker gets these results", () => {
   const fixture = withResults({ x: 1, y: "two", z: [3], other: 4 });
   submitAll(fixture);
   fixture.flush();
@@ -125,7 +125,7 @@ Deno.test("A task goes on when the holder of what it carries dies: its worker ge
   assertEquals(fixture.stateOf("all"), "waiting");
 });
 
-Deno.test("That a worker lacks a result counts only after it has answered the message with that result", () => {
+Deno.test("A worker's report of a missing result counts only after it has acknowledged receiving that result", () => {
   const fixture = small();
   submitAll(fixture);
   fixture.flush();

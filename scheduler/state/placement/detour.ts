@@ -1,7 +1,7 @@
 /**
- * What becomes of tasks whose inputs are on workers that others can't reach (`reach.ts`). A task runs where
- * it can have all of its inputs. If there is no such place, the inputs are computed again elsewhere. If that
- * can't be, it fails, and says why: no task waits for ever.
+ * Reroutes tasks whose inputs are on workers that others can't reach (`reach.ts`). A task runs on a worker
+ * that can get all of its inputs. If there is none, the inputs are recomputed elsewhere. If that is
+ * impossible too, the task fails with the reason, so that no task waits forever.
  *
  * @module
  */
@@ -18,37 +18,39 @@ import type { WorkerState } from "../model/worker_state.ts";
 import { poolOf } from "../model/task_traits.ts";
 import { possibleWorkers } from "./constraints.ts";
 
-/** How a task can run. */
+/** How a task with unreachable inputs can run. */
 export type Detour =
-  /** On one of these workers. */
+  /** The task can run on one of these workers. */
   | { readonly workers: Set<WorkerState> }
-  /** When these inputs were computed again, elsewhere. */
+  /** The task can run after these inputs are recomputed elsewhere. */
   | { readonly again: readonly TaskState[] }
-  /** Not at all: not even on this worker. */
+  /** The task can't run, and fails on this worker with this error. */
   | { readonly worker: WorkerState; readonly error: InputUnreachable };
 
-/** Returns how a ready task can run; null if nothing is in its way, or no worker may run it now. */
+/** Returns how a ready task can run; null if it needs no rerouting, or no worker may run it now. */
 export function findDetour(m: SchedulerMachine, ts: TaskState): Detour | null {
-  assert(ts.waitingOn.size === 0, "A task that waits for inputs looks for a way to them");
-  const doubtful = [...ts.dependencies].filter((dts) => [...dts.whoHas].every((ws) => m.reach.isDoubted(ws)));
-  if (doubtful.length === 0 && ts.shunned === null) return null;
-  const allowed = makersOf(m, ts);
+  assert(ts.waitingOn.size === 0, "Cannot reroute a task that is still waiting for inputs");
+  const doubtful = [...ts.dependencies].filter((dts) =>
+    [...dts.whoHas].every((ws) => m.reach.hasFetchFailures(ws))
+  );
+  if (doubtful.length === 0 && ts.unreachableHolders === null) return null;
+  const allowed = allowedWorkers(m, ts);
   const [first] = allowed;
   if (first === undefined) return null;
   const able = allowed.filter((ws) => [...ts.dependencies].every((dts) => m.reach.canHave(ws, dts)));
   const isOtherFree = allowed.some((ws) => !able.includes(ws) && hasFreeThread(ws));
-  // The holder itself is the last choice: others could not fetch from it what is computed there next. But it
-  // is better than to wait for others: they may never end what they do.
+  // The unreachable holder is the last choice, because others could not fetch the new result either. But it
+  // is better than waiting for busy workers, whose tasks may never end.
   const others = able.filter((ws) => !doubtful.some((dts) => dts.whoHas.has(ws)));
   if (others.some(hasFreeThread) || (others.length > 0 && !isOtherFree)) return { workers: new Set(others) };
   if (able.length > 0 && !isOtherFree) return { workers: new Set(able) };
   const again = inputsToComputeAgain(m, ts, allowed);
   assert(
     again === null || again.length > 0,
-    "A task is to wait for inputs to be computed again, and none is",
+    "A task must wait for recomputed inputs, but none is listed",
   );
-  // Others may have overtaken the task while it waited for an input. Then the order on its worker does not
-  // tell what runs there, and only to ask for the task does.
+  // Other tasks may have overtaken this one while it waited for an input. Then the order on its worker does
+  // not show which tasks are running; only recalling the task does.
   const seemsToRun = ts.processingOn !== null && mayRun(ts, ts.processingOn);
   if (again !== null && (seemsToRun || !again.some(isInUse))) return { again };
   if (able.length > 0) return { workers: new Set(others.length > 0 ? others : able) };
@@ -56,15 +58,15 @@ export function findDetour(m: SchedulerMachine, ts: TaskState): Detour | null {
 }
 
 /**
- * Returns the inputs that a worker lacks, if all of them can be computed where it can fetch them. Of several
- * workers, one with a free thread is chosen, and then one that lacks few.
+ * Returns the inputs that a candidate worker can't fetch, if all of them can be recomputed within its reach.
+ * Prefers a worker with a free thread, and then the one that lacks the fewest inputs.
  */
 function inputsToComputeAgain(
   m: SchedulerMachine,
   ts: TaskState,
   allowed: readonly WorkerState[],
 ): readonly TaskState[] | null {
-  assert(allowed.length > 0, "Inputs are to be computed for a task that nobody may run");
+  assert(allowed.length > 0, "Cannot recompute inputs for a task that no worker may run");
   const free = allowed.filter(hasFreeThread);
   for (const workers of free.length > 0 ? [free, allowed] : [allowed]) {
     let fewest: readonly TaskState[] | null = null;
@@ -79,8 +81,8 @@ function inputsToComputeAgain(
 }
 
 /**
- * Whether a task may run with a result where that is. It would begin anew if the result was dropped. A task
- * that waits there behind others does not count: nobody knows when they end.
+ * Whether a running task may be using a result on one of its holders. Dropping the result would restart that
+ * task. A task that is waiting there behind others does not count, because its start time is unknown.
  */
 function isInUse({ whoHas, waiters }: TaskState): boolean {
   for (const ts of waiters) {
@@ -89,9 +91,9 @@ function isInUse({ whoHas, waiters }: TaskState): boolean {
   return false;
 }
 
-/** Whether a worker may have begun a task that it was given: it begins ready ones in their order. */
+/** Whether a worker may have started an assigned task, given that it starts ready tasks in order. */
 function mayRun(ts: TaskState, { processing, longRunning, nthreads }: WorkerState): boolean {
-  assert(processing.has(ts), "A task may run on a worker that does not have it");
+  assert(processing.has(ts), "The task is not assigned to this worker");
   if (longRunning.has(ts)) return true;
   let ahead = 0;
   for (const one of processing) {
@@ -101,15 +103,12 @@ function mayRun(ts: TaskState, { processing, longRunning, nthreads }: WorkerStat
   return ahead < nthreads;
 }
 
-/**
- * Whether a task that was given to a worker could run elsewhere, if need be with inputs that are computed
- * again.
- */
+/** Whether an assigned task could run on another worker, if necessary after recomputing its inputs. */
 export function canRunElsewhere(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
   if (decideOtherWorker(m, ts, ws) !== null) return true;
   const detour = findDetour(m, ts);
   if (detour === null || "error" in detour) return false;
-  // A busy worker is better than one that begins nothing, but not than another busy one.
+  // Moving to a busy worker helps only if the current worker starts no tasks at all.
   return "again" in detour || (threadsInUse(ws) === 0 && detour.workers.difference(new Set([ws])).size > 0);
 }
 
@@ -118,12 +117,13 @@ function hasFreeThread({ busy, nthreads }: WorkerState): boolean {
 }
 
 /**
- * Returns the workers that may run a task now; if possible, none that could not give its result to others.
+ * Returns the workers that may run a task now. Avoids, if possible, those from which its result could not be
+ * fetched before.
  */
-function makersOf(m: SchedulerMachine, ts: TaskState): WorkerState[] {
-  assert(!ts.isData, "Workers are looked for that could compute a value");
+function allowedWorkers(m: SchedulerMachine, ts: TaskState): WorkerState[] {
+  assert(!ts.isData, "Expected a task with a function, but got scattered data");
   const allowed = [...possibleWorkers(m, ts) ?? poolOf(ts).running];
-  const others = allowed.filter(({ address }) => ts.shunned?.has(address) !== true);
+  const others = allowed.filter(({ address }) => ts.unreachableHolders?.has(address) !== true);
   return others.length > 0 ? others : allowed;
 }
 
@@ -131,38 +131,40 @@ function unreachableInputs(m: SchedulerMachine, ts: TaskState, ws: WorkerState):
   return [...ts.dependencies].filter((dts) => !m.reach.canHave(ws, dts));
 }
 
-/** Whether a result can be computed on a worker from which `reader` can fetch it, with all that it needs. */
+/** Whether a result and the inputs that it needs can be recomputed on a worker that `reader` can reach. */
 export function canComputeAgain(m: SchedulerMachine, ts: TaskState, reader: Reader): boolean {
   if (ts.isData) return false;
-  const maker = makersOf(m, ts).find((ws) => isNew(ts, ws) && m.reach.failure(reader, ws) === undefined);
+  const maker = allowedWorkers(m, ts).find((ws) =>
+    isNew(ts, ws) && m.reach.failure(reader, ws) === undefined
+  );
   if (maker === undefined) return false;
   const needed = new Set([ts]);
-  for (const one of needed) { // grows
+  for (const one of needed) { // also visits tasks added during the loop
     const isPossible = !one.isData && !one.hasLostDependencies && one.state !== State.ERRED;
-    if (!isPossible || !makersOf(m, one).some((ws) => isNew(one, ws))) return false;
+    if (!isPossible || !allowedWorkers(m, one).some((ws) => isNew(one, ws))) return false;
     for (const dts of one.dependencies) if (!m.reach.canHave(maker, dts)) needed.add(dts);
   }
   return true;
 }
 
-function isNew({ whoHas, shunned }: TaskState, ws: WorkerState): boolean {
-  return !whoHas.has(ws) && shunned?.has(ws.address) !== true;
+function isNew({ whoHas, unreachableHolders }: TaskState, ws: WorkerState): boolean {
+  return !whoHas.has(ws) && unreachableHolders?.has(ws.address) !== true;
 }
 
 /** Drops a result that others can't fetch from its holders, so that it is computed elsewhere. */
 export function computeAgain(m: SchedulerMachine, ts: TaskState): void {
-  assert(!ts.isData, "A value is to be computed again");
-  assert(ts.state === State.MEMORY, "A result is to be computed again that is not there");
-  ts.shunned ??= new Set();
-  for (const { address } of ts.whoHas) ts.shunned.add(address);
+  assert(!ts.isData, "Scattered data cannot be recomputed");
+  assert(ts.state === State.MEMORY, "Cannot recompute a result that is not in memory");
+  ts.unreachableHolders ??= new Set();
+  for (const { address } of ts.whoHas) ts.unreachableHolders.add(address);
   m.recommendations.add(ts, State.RELEASED);
 }
 
-/** The scheduler can't fetch results from a worker. Clients, which ask it to, could not, either. */
-export function outOfReach(m: SchedulerMachine, ws: WorkerState, { keys, reason }: Unreachable): void {
-  assert(!ws.hasLeft, "A worker is out of reach after it has left");
+/** Handles results that the scheduler can't fetch from a worker, and so can't relay to clients either. */
+export function handleUnreachable(m: SchedulerMachine, ws: WorkerState, { keys, reason }: Unreachable): void {
+  assert(!ws.hasLeft, "The scheduler reported a removed worker as unreachable");
   if (m.reach.add(null, ws, reason, m.now)) {
-    m.tell({ event: "worker-unreachable", worker: ws.address, reason });
+    m.emit({ event: "worker-unreachable", worker: ws.address, reason });
   }
   for (const key of keys) {
     const ts = m.tasks.get(key);
@@ -173,10 +175,10 @@ export function outOfReach(m: SchedulerMachine, ws: WorkerState, { keys, reason 
 
 function errorOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState): InputUnreachable {
   const [input] = unreachableInputs(m, ts, ws);
-  assert(input !== undefined, "A task fails for want of an input, and its worker can have all of them");
+  assert(input !== undefined, "A task fails for an unreachable input, but its worker can fetch all inputs");
   const [holder] = input.whoHas;
-  assert(holder !== undefined, "An input is out of reach, and nowhere");
+  assert(holder !== undefined, "An unreachable input has no holder");
   const reason = m.reach.failure(ws, holder);
-  assert(reason !== undefined, "An input is out of reach for no reason");
+  assert(reason !== undefined, "An unreachable input has no recorded fetch failure");
   return new InputUnreachable(ts.key, input.key, holder.address, reason);
 }

@@ -67,7 +67,7 @@ Deno.test("An input that the only other worker can't fetch is computed there", (
   assertEquals(placeOf(fixture, "y"), B);
 });
 
-Deno.test("An input is not taken from tasks that run with it, if what needs it can run there, too", () => {
+Deno.test("An input in use by running tasks is kept, if its dependent can run on that worker, too", () => {
   const fixture = withResultOnA([B]);
   fixture.client(ALICE, updateGraph([["running", ["x"]]], { workers: [A] }));
   fixture.client(ALICE, updateGraph([["y", ["x"], "g"]], { workers: [B], allow_other_workers: true }));
@@ -76,7 +76,7 @@ Deno.test("An input is not taken from tasks that run with it, if what needs it c
   assertEquals([placeOf(fixture, "running"), placeOf(fixture, "y")], [A, A]);
 });
 
-Deno.test("A scattered input keeps its place: what needs it runs there, or says why it can't", () => {
+Deno.test("A scattered input is not moved: its dependent runs there, or fails with the reason", () => {
   const fixture = withResultOnA([B], true);
   fixture.client(ALICE, updateGraph([["y", ["x"]], ["pinned", ["x"], "g"]], { workers: [B] }));
   fixture.client(ALICE, updateGraph([["free", ["x"]]]));
@@ -90,7 +90,7 @@ Deno.test("A scattered input keeps its place: what needs it runs there, or says 
   assertEquals([placeOf(fixture, "free"), fixture.stateOf("x")], [A, "memory"]);
 });
 
-Deno.test("An input that only its holder may compute fails what needs it elsewhere, at once the next time", () => {
+Deno.test("An input that only its holder may compute fails dependents elsewhere, immediately the next time", () => {
   const fixture = withResultOnA([B], false, true);
   fixture.client(ALICE, updateGraph([["y", ["x"]]], { workers: [B] }));
   fail(fixture, B);
@@ -99,7 +99,7 @@ Deno.test("An input that only its holder may compute fails what needs it elsewhe
   assertEquals([fixture.stateOf("z"), fixture.stateOf("x")], ["erred", "memory"]);
 });
 
-Deno.test("A task does not fail for want of an input while it is open whether the input's worker still lives", () => {
+Deno.test("A task does not fail for an unreachable input while that input's worker may be dead", () => {
   const fixture = withResultOnA([B], true);
   fixture.client(ALICE, updateGraph([["y", ["x"]]], { workers: [B] }));
   assertEquals(failUnheard(fixture, B, A), []); // seconds after the last message of A
@@ -108,7 +108,7 @@ Deno.test("A task does not fail for want of an input while it is open whether th
   assertEquals(fixture.stateOf("y"), "erred");
 });
 
-Deno.test("A failure counts for five minutes", () => {
+Deno.test("A fetch failure is remembered for five minutes", () => {
   const fixture = withResultOnA([B], true);
   fixture.client(ALICE, updateGraph([["y", ["x"]]], { workers: [B] }));
   fail(fixture, B);
@@ -142,11 +142,14 @@ Deno.test("A worker that can't reach several others is the one to blame", () => 
   assertEquals([reach.failure(a, c), reach.failure(null, a)], [undefined, undefined]);
 });
 
-Deno.test("A worker is not believed about results that it was not to fetch", () => {
+Deno.test("A worker's fetch failure is ignored for results that it was not told to fetch", () => {
   const fixture = withResultOnA([B, C]);
   fixture.state.takeEvents();
   assertEquals(fail(fixture, B), [`${B} free-keys x`]);
-  assertEquals([fixture.state.takeEvents(), fixture.state.machine.reach.isWhole(fixture.now)], [[], true]);
+  assertEquals([fixture.state.takeEvents(), fixture.state.machine.reach.isFullyConnected(fixture.now)], [
+    [],
+    true,
+  ]);
 });
 
 Deno.test("retire of a worker that others can't reach has its results computed elsewhere", () => {
@@ -253,7 +256,7 @@ Deno.test("A task of a worker that pauses goes to a busy one if no idle one can 
   assertEquals(placeOf(fixture, "y"), A);
 });
 
-Deno.test("What the scheduler can't fetch is computed elsewhere, for clients could not fetch it, either", () => {
+Deno.test("A result that the scheduler can't fetch is recomputed elsewhere, since clients could not get it either", () => {
   const fixture = withResultOnA([B]);
   fixture.give(A, "v");
   fixture.client(ALICE, updateGraph([["copied"]], { workers: [A] }));
@@ -294,7 +297,7 @@ function withChainOnA(isGiven: boolean): SchedulerFixture {
   return fixture;
 }
 
-Deno.test("An input is computed elsewhere with all that it needs, if all of that can be", () => {
+Deno.test("An input is recomputed elsewhere with its own inputs, if all of them can be recomputed", () => {
   const fixture = withChainOnA(false);
   fail(fixture, B);
   for (const key of ["first", "x", "y"]) {
@@ -306,7 +309,7 @@ Deno.test("An input is computed elsewhere with all that it needs, if all of that
   assertEquals([given.stateOf("x"), given.stateOf("y")], ["memory", "erred"]);
 });
 
-Deno.test("An input stays with a task that left its thread, but not with one that waits for a thread", () => {
+Deno.test("An input is kept for a seceded task, but not for one that waits for a thread", () => {
   for (const hasLeft of [true, false]) {
     const fixture = withResultOnA([B]);
     const at = { workers: [A] };
@@ -325,7 +328,7 @@ Deno.test("An input stays with a task that left its thread, but not with one tha
   }
 });
 
-Deno.test("An input is computed again although a task runs with it, if what needs it can't run there", () => {
+Deno.test("An input is recomputed although a running task uses it, if its dependent can't run there", () => {
   const fixture = withResultOnA([B]);
   fixture.client(ALICE, updateGraph([["running", ["x"]]], { workers: [A] }));
   fixture.client(ALICE, updateGraph([["y", ["x"], "g"]], { workers: [B] }));
@@ -359,7 +362,9 @@ Deno.test("Single inputs are computed again, if possible for a worker that has a
       fixture.state.machine.reach.add(reader, holder, "no way", fixture.now);
     }
     fixture.client(ALICE, updateGraph([["y", ["x", "w"], "g"]], { workers: [B, C] }));
-    const found = ["x", "w"].filter((key) => fixture.state.tasks.get(key as Key)?.shunned !== null);
+    const found = ["x", "w"].filter((key) =>
+      fixture.state.tasks.get(key as Key)?.unreachableHolders !== null
+    );
     assertEquals(found, [...again], `busy: ${busy.join()}`);
   }
 });
@@ -372,7 +377,7 @@ Deno.test("A task waits while no worker takes tasks, whatever can't be fetched",
   assertEquals([fixture.stateOf("x"), fixture.stateOf("y")], ["memory", "no-worker"]);
 });
 
-Deno.test("A task runs where its input can be fetched, rather than where that is and others can't fetch", () => {
+Deno.test("A task prefers a worker that can fetch its input to the unreachable holder", () => {
   const fixture = withResultOnA([B, C]);
   const [a, b] = [A, B].map((address) => fixture.state.workers.get(address));
   assert(a !== undefined && b !== undefined);

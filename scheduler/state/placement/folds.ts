@@ -1,8 +1,8 @@
 /**
- * Finds folds, such as `sum = add(sum, load(i))`, that have fallen behind the tasks that make their inputs.
+ * Detects folds, such as `sum = add(sum, load(i))`, that lag behind the tasks that produce their inputs.
  *
- * A queued task that waits on a worker takes the thread between two steps. So a fold would make one step for
- * each task of that thread, while all threads make inputs.
+ * A queued task that is already waiting on a worker takes the thread between two steps of the fold. The fold
+ * would then advance by one step for each task of that thread, while all threads produce inputs.
  *
  * @module
  */
@@ -10,16 +10,18 @@
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
-/** Number of further steps whose inputs must be there for a fold to count as late. */
+/** Number of further steps whose inputs must be ready for a fold to count as lagging. */
 const LATE_STEPS = 2;
-/** Shorter tasks would lose too much by a round trip between each two. */
+/** Minimum seconds of a task that is held back. Shorter tasks would lose too much to the extra round trip. */
 const LONG_SECONDS = 0.01;
-/** Smaller inputs may pile up: the thread would be idle while a step fetches one. */
+/**
+ * Minimum bytes of a fold's inputs. Smaller ones may pile up, as the thread would idle while a step fetches.
+ */
 const BYTES_MIN = 64 * 1024;
-/** Maximum number of a worker's tasks that are looked at: the last ones. */
+/** Maximum number of a worker's most recent tasks that are examined. */
 const EXAMINED_MAX = 32;
 
-/** Whether a queued task would hold up a late fold by waiting on this worker. */
+/** Whether a queued task would delay a lagging fold if it were sent to this worker. */
 export function delaysFold(queued: TaskState, ws: WorkerState): boolean { // hot: per task
   const { largestBytes, prefix } = queued.group;
   return largestBytes >= BYTES_MIN && queued.dependents.size > 0 && prefix.durationAverage >= LONG_SECONDS &&

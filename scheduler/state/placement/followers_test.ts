@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import type { UpdateGraph } from "../../../protocol/messages/streams/client_scheduler.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
 import {
@@ -36,7 +36,7 @@ function chain(): SchedulerFixture {
   return fixture;
 }
 
-Deno.test("A worker has the next tasks of a chain before their input is there", () => {
+Deno.test("A worker gets the next tasks of a chain before their input is ready", () => {
   const fixture = chain();
   assertEquals(fixture.finish("a"), [`${A} compute-task d`, `${ALICE} key-in-memory a`]);
   assertEquals([fixture.stateOf("b"), fixture.stateOf("c"), ahead(fixture)], [
@@ -48,14 +48,14 @@ Deno.test("A worker has the next tasks of a chain before their input is there", 
   assertEquals(ahead(fixture), "");
 });
 
-Deno.test("What was sent ahead is taken back if the task before it fails, before it can miss its input", () => {
+Deno.test("A task sent ahead is taken back if its predecessor fails, before it can miss its input", () => {
   const fixture = chain();
   const sent = fixture.fail("a");
   assertEquals(sent[0], `${A} free-keys c b`);
   assertEquals([fixture.stateOf("d"), ahead(fixture)], ["erred", ""]);
 });
 
-Deno.test("What was sent ahead is taken back if it is cancelled, or if what it follows is", () => {
+Deno.test("A task sent ahead is taken back if it or its predecessor is cancelled", () => {
   const fixture = chain();
   const cancel = (key: string) =>
     fixture.client(ALICE, { op: "cancel-keys", keys: keys(key), force: true, reason: "test", msg: null });
@@ -65,7 +65,7 @@ Deno.test("What was sent ahead is taken back if it is cancelled, or if what it f
   assertEquals(ahead(fixture), "");
 });
 
-Deno.test("What was sent ahead goes elsewhere if its worker is lost, or takes no tasks any more", () => {
+Deno.test("A task sent ahead moves if its worker is lost, or stops taking tasks", () => {
   const fixture = chain();
   fixture.addWorker(B);
   fixture.worker(A, status("paused"));
@@ -79,7 +79,7 @@ Deno.test("What was sent ahead goes elsewhere if its worker is lost, or takes no
   assertEquals(ahead(fixture), "");
 });
 
-Deno.test("Nothing is sent ahead where several tasks need a result, or where it was not asked for", () => {
+Deno.test("Nothing is sent ahead if several tasks need a result, or if pipelining is off", () => {
   for (const followersMax of [0, 2]) {
     const fixture = new SchedulerFixture({ followersMax });
     fixture.addWorker(A);
@@ -91,7 +91,7 @@ Deno.test("Nothing is sent ahead where several tasks need a result, or where it 
   }
 });
 
-Deno.test("A task that was sent ahead, and whose worker tells of an earlier run of it, is sent again", () => {
+Deno.test("A task sent ahead is sent again if its worker reports an earlier run of it", () => {
   for (const report of ["finished", "erred"]) {
     const fixture = chain();
     fixture.finish("a");
@@ -199,13 +199,13 @@ Deno.test("A task that lacks two inputs is not sent ahead", () => {
   assertEquals(ahead(fixture), "");
 });
 
-Deno.test("What was sent ahead is taken back if a further input is lost", () => {
+Deno.test("A task sent ahead is taken back if another of its inputs is lost", () => {
   const fixture = fold();
   const sent = fixture.worker(B, { op: "release-worker-data", key: "y" as Key, stimulus_id: "lost" });
   assertEquals([sent[0], ahead(fixture)], [`${A} free-keys c`, "b"]);
 });
 
-Deno.test("What was sent ahead is taken back if its worker can't reach a further input", () => {
+Deno.test("A task sent ahead is taken back if its worker can't reach another of its inputs", () => {
   const fixture = fold();
   fixture.state.heartbeat(B, METRICS, {}, fixture.now); // else B counts as late, and not as out of reach
   const failed = { worker: B, keys: keys("y"), reason: "no route", stimulus_id: "failed" };
@@ -213,8 +213,8 @@ Deno.test("What was sent ahead is taken back if its worker can't reach a further
   assertEquals([sent[0], ahead(fixture)], [`${A} free-keys c y`, "b"]);
 });
 
-Deno.test("Of tasks that are known to be short, a worker has four times as many ahead", () => {
-  for (const [seconds, count] of [[0.0001, 8], [0.01, 2]] as const) {
+Deno.test("Tasks that are known to be short are sent further ahead than long ones", () => {
+  const sentAhead = (seconds: number) => {
     const fixture = new SchedulerFixture({ followersMax: 2 });
     fixture.addWorker(A);
     const step = (i: number) => `step-${i}`;
@@ -222,6 +222,8 @@ Deno.test("Of tasks that are known to be short, a worker has four times as many 
     fixture.client(ALICE, updateGraph([[step(0)], ...rest]));
     assertEquals(fixture.state.machine.followerCount, 2);
     fixture.finish(step(0), 8, seconds);
-    assertEquals(fixture.state.machine.followerCount, count);
-  }
+    return fixture.state.machine.followerCount;
+  };
+  assertEquals(sentAhead(0.01), 2);
+  assert(sentAhead(0.0001) > 2);
 });

@@ -1,8 +1,8 @@
 /**
- * Lets a queued task go to a worker that the tasks of other clients keep full.
+ * Prevents starvation of queued tasks: lets one go to a worker that other clients' tasks keep full.
  *
- * Tasks that are not root-ish all go to their workers at once. These have no room until nearly all are done,
- * so the queue would miss its turns (`turns.ts`).
+ * Tasks that are not root-ish are all sent to workers immediately. Those workers have no room until nearly
+ * all of them are done, so queued tasks would not get their fair share (`turns.ts`).
  *
  * @module
  */
@@ -11,26 +11,32 @@ import type { Pool } from "../model/pool.ts";
 import { runsBefore, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
-/** Maximum number of tasks that are looked at, of a worker or among dependents: the last ones. */
+/** Maximum number of a worker's most recent tasks, or of a task's dependents, that are examined. */
 const EXAMINED_MAX = 256;
 
-/** A task has ended. Notes its worker if that is still full, and it was the turn of another client. */
+/**
+ * Called when a task ends. If its worker is still full, and another client's queued task should have run
+ * first, records that the worker owes the queue a slot.
+ */
 export function noteMissedTurn(ts: TaskState, ws: WorkerState): void { // hot: per task
   const { notFull, queued, owingTurns } = ws.pool;
   const first = notFull.has(ws) ? undefined : queued.peek();
   if (first !== undefined && first.submitter !== ts.submitter && runsBefore(first, ts)) owingTurns.push(ws);
 }
 
-/** Removes and returns a worker that owes a turn and may get `ts`; null if there is none. */
+/** Removes and returns a worker that owes the queue a slot and may get `ts`; null if there is none. */
 export function takeOwedTurn(ts: TaskState, { owingTurns, running }: Pool): WorkerState | null {
-  if (ts.suspicious > 0) return null; // if it ends a full worker, all tasks there are suspects
+  if (ts.suspicious > 0) return null; // if it crashes a full worker, all tasks there become suspects
   for (let ws = owingTurns.pop(); ws !== undefined; ws = owingTurns.pop()) {
     if (running.has(ws) && hasRoomFor(ts, ws)) return ws;
   }
   return null;
 }
 
-/** Tasks of its client, and of those that take its result, fill a worker: they may free such results. */
+/**
+ * Whether a worker has room for `ts`. Only tasks of the clients that submitted `ts` or its dependents count
+ * as load, because they may free such results.
+ */
 function hasRoomFor(ts: TaskState, { processing, longRunning, nthreads }: WorkerState): boolean {
   const clients = new Set([ts, ...ts.dependents.list.slice(-EXAMINED_MAX)].map(({ submitter }) => submitter));
   const fills = (other: TaskState) => clients.has(other.submitter) && !longRunning.has(other);

@@ -1,5 +1,6 @@
 /**
- * Which tasks may go to another worker than `placement.ts` chose, and which workers are compared for them.
+ * Helpers for the heuristics that override the worker which `placement.ts` chose: whether tasks may move, and
+ * which workers to compare.
  *
  * @module
  */
@@ -11,11 +12,11 @@ import type { WorkerState } from "../model/worker_state.ts";
 
 /** Whether work stealing is on, and all workers reach each other. */
 export function mayMoveTasks(m: SchedulerMachine): boolean {
-  return m.stealingInterval !== Infinity && m.reach.isWhole(m.now);
+  return m.stealingInterval !== Infinity && m.reach.isFullyConnected(m.now);
 }
 
-/** Returns the running workers; of many, those whose turn it is. */
-export function workersInTurn({ running, workers, placements }: Pool): Iterable<WorkerState> {
+/** Returns the running workers; in a large pool, a rotating window of `MANY_WORKERS` of them. */
+export function rotatingWorkers({ running, workers, placements }: Pool): Iterable<WorkerState> {
   if (workers.length <= MANY_WORKERS) return running;
   const begin = placements % workers.length;
   const next = workers.slice(begin, begin + MANY_WORKERS);

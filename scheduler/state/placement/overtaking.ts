@@ -1,15 +1,16 @@
 /**
- * Finds a thread for a task whose priority is higher than that of the tasks which keep all workers busy.
+ * Finds a thread for an urgent task: one whose user priority is higher than that of the tasks which keep all
+ * workers busy.
  *
- * A worker begins such a task before all that wait there. So its load says little: what counts is when a
- * running task ends (`docs/decisions/0145-urgent-tasks-find-a-thread.md`). Urgent tasks of the queue get
- * their first worker from `decideWorkerOvertaking` in `placement.ts`.
+ * A worker starts such a task before all others that are waiting there. So the worker's load says little;
+ * what matters is when one of its running tasks ends. Urgent tasks in the queue get their first worker from
+ * `decideWorkerOvertaking` in `placement.ts`.
  *
  * @module
  */
 
 import type { SchedulerMachine } from "../model/machine.ts";
-import { mayMoveTasks, workersInTurn } from "./movable.ts";
+import { mayMoveTasks, rotatingWorkers } from "./movable.ts";
 import { noteRecall, secondsToFetch } from "../model/moving_costs.ts";
 import { MANY_WORKERS } from "./placement.ts";
 import type { Pool } from "../model/pool.ts";
@@ -19,20 +20,27 @@ import { Thief } from "./thieves.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { isMovableAnywhere } from "../model/task_traits.ts";
 
-/** A task moves only if it would begin earlier by this share of its duration: estimates are rough. */
+/**
+ * Minimum gain in start time for a move, as a fraction of the task's duration, because estimates are rough.
+ */
 const GAIN_SHARE = 0.5;
-/** Seconds that a task must have waited, and must gain besides, to be asked back. */
+/** Minimum seconds that a task must have waited, and must also gain, to be recalled. */
 const RECALL_SECONDS = 0.05;
-/** The share of its usual time that a running task is expected to take at least. */
+/** Minimum expected remaining time of a running task, as a fraction of its usual duration. */
 const REST_MIN = 0.25;
-/** Maximum number of a worker's tasks that are looked at: those that it got last. */
+/** Maximum number of a worker's most recent tasks that are examined. */
 const EXAMINED_MAX = 32;
-/** Maximum number of tasks for which one look compares workers. */
+/** Maximum number of tasks for which one scan compares workers. */
 const COMPARED_MAX = 64;
-/** A move between busy workers adds to the work. Its transfers may take this share of the task's time. */
+/**
+ * Maximum transfer time of a move between busy workers, as a fraction of the task's time. It is extra work.
+ */
 const TRANSFER_SHARE = 0.01;
 
-/** Whether a busy worker of this package has a task of a lower priority than `ts`, and few as urgent. */
+/**
+ * Whether a busy Deno worker has a task of lower priority than `ts`, and few tasks of equal or higher
+ * priority.
+ */
 export function overtakes({ urgency }: TaskState, ws: WorkerState): boolean { // hot: per task
   const { pool, urgencyCounts } = ws;
   if (urgency >= pool.leastUrgent || urgency >= urgencyCounts.least) return false;
@@ -40,14 +48,14 @@ export function overtakes({ urgency }: TaskState, ws: WorkerState): boolean { //
   return pool.runtime === "deno" && !hasFreeThread(ws) && urgencyCounts.countUpTo(urgency, many) < many;
 }
 
-/** Notes a task that a worker is about to get, if it overtakes there. */
+/** Marks a worker for the next scan if the task that it is about to get overtakes others there. */
 export function noteOvertaking(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per task
   if (!overtakes(ts, ws)) return;
   if (ws.urgencyCounts.countUpTo(ts.urgency, 1) === 0) ws.overtakenAt = m.now;
   ws.pool.overtaken.add(ws);
 }
 
-/** Returns the worker for a task that overtakes on `chosen`: that one, or one that would begin it earlier. */
+/** Returns the worker for a task that overtakes on `chosen`: `chosen`, or one that would start it earlier. */
 export function spreadUrgent(m: SchedulerMachine, ts: TaskState, chosen: WorkerState): WorkerState {
   if (!mayMoveTasks(m) || !isMovableAnywhere(ts)) return spread(m, ts, chosen);
   const { duration } = ts.group.prefix;
@@ -57,7 +65,7 @@ export function spreadUrgent(m: SchedulerMachine, ts: TaskState, chosen: WorkerS
     chosen;
 }
 
-/** Returns the urgent tasks that workers are to give back, and notes them as recalled. */
+/** Returns the urgent tasks that workers should give back, and marks them as recalled. */
 export function urgentTasksToMove(m: SchedulerMachine, { overtaken }: Pool): Map<WorkerState, TaskState[]> {
   const leaving = new Map<WorkerState, TaskState[]>();
   const promised = new Map<WorkerState, number>();
@@ -69,14 +77,14 @@ export function urgentTasksToMove(m: SchedulerMachine, { overtaken }: Pool): Map
     );
     overtaken.delete(ws);
     if (urgent.length === 0 || ws.busy <= ws.nthreads) continue;
-    overtaken.add(ws); // the others come first next time
+    overtaken.add(ws); // move to the end, so that the next scan starts with the others
     const tasks: TaskState[] = [];
     for (const ts of urgent) {
       if (!isDue(m, ts, ws)) continue;
       if (left-- <= 0) break;
       const others = [...candidates(m, ts, ws, secondsWaited(m, ws))];
       if (recall(m, ts, ws, others, promised)) tasks.unshift(ts);
-      else if (others.length > 0) break; // those before it would gain even less
+      else if (others.length > 0) break; // earlier tasks would gain even less
     }
     if (tasks.length > 0) leaving.set(ws, tasks);
   }
@@ -88,17 +96,18 @@ function secondsWaited(m: SchedulerMachine, ws: WorkerState): number {
   return m.now - Math.max(ws.overtakenAt, ws.progressAt);
 }
 
-/** Whether a task has waited long enough to look for another worker. */
+/** Whether a task has waited long enough to be considered for another worker. */
 function isDue(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
-  // At least as long as elsewhere before. Else it could always leave just before a thread is free.
+  // Wait at least as long as on earlier workers, or the task could keep leaving just before a thread is free.
   const before = m.urgentWaits.get(ts) ?? 0;
   return secondsWaited(m, ws) >= Math.max(before, ts.group.prefix.duration, RECALL_SECONDS);
 }
 
 /**
- * Notes a task as recalled if it would wait less than half as long at one of `others`. Returns whether it is.
+ * Marks a task as recalled if it would wait less than half as long on one of `others`. Returns whether it
+ * did.
  *
- * @param promised Seconds of urgent work that workers gain or lose by this look.
+ * @param promised Seconds of urgent work that each worker gains or loses in this scan.
  */
 function recall(
   m: SchedulerMachine,
@@ -107,8 +116,8 @@ function recall(
   others: readonly WorkerState[],
   promised: Map<WorkerState, number>,
 ): boolean {
-  const startAfterLook = (worker: WorkerState) => startOn(m, ts, worker) + (promised.get(worker) ?? 0);
-  const to = earliest(others, (startAfterLook(ws) - delayBy(ts, ws)) / 2 - RECALL_SECONDS, startAfterLook);
+  const startAfterScan = (worker: WorkerState) => startOn(m, ts, worker) + (promised.get(worker) ?? 0);
+  const to = earliest(others, (startAfterScan(ws) - delayBy(ts, ws)) / 2 - RECALL_SECONDS, startAfterScan);
   if (to === undefined) return false;
   promised.set(ws, (promised.get(ws) ?? 0) - delayBy(ts, ws));
   promised.set(to, (promised.get(to) ?? 0) + delayBy(ts, to));
@@ -127,7 +136,7 @@ function takesTasks(ws: WorkerState): boolean {
   return ws.nthreads > 0 && ws.pool.running.has(ws);
 }
 
-/** Yields some workers besides `ws` to which a task could move in a small part of `seconds`. */
+/** Yields some workers other than `ws` to which a task could move in a small fraction of `seconds`. */
 function* candidates(
   m: SchedulerMachine,
   ts: TaskState,
@@ -135,7 +144,7 @@ function* candidates(
   seconds: number,
 ): Iterable<WorkerState> {
   const resultBytes = ts.dependents.size === 0 ? 0 : ts.group.largestBytes;
-  for (const other of new Set([...ws.pool.idle.values().take(MANY_WORKERS), ...workersInTurn(ws.pool)])) {
+  for (const other of new Set([...ws.pool.idle.values().take(MANY_WORKERS), ...rotatingWorkers(ws.pool)])) {
     const isCheap = (shareOfInputs(ts, other) + resultBytes) / m.bandwidth <= TRANSFER_SHARE * seconds;
     if (other !== ws && (isCheap || hasFreeThread(other)) && isWorthFetching(m, ts, other, seconds)) {
       yield other;
@@ -165,7 +174,7 @@ function earliest(
   return found;
 }
 
-/** Estimates the seconds until a worker would begin a task, behind those that are as urgent. */
+/** Estimates the seconds until a worker would start a task, after its tasks of equal or higher priority. */
 function startOn(m: SchedulerMachine, ts: TaskState, ws: WorkerState): number {
   if (!takesTasks(ws)) return Infinity;
   if (!overtakes(ts, ws)) return new Thief(m, ws).startOf(ts);
@@ -173,15 +182,18 @@ function startOn(m: SchedulerMachine, ts: TaskState, ws: WorkerState): number {
   const ahead = count === 0 ? 0 : delayByUrgent(ts, ws, count);
   const running = m.now - ws.progressAt;
   const fetching = secondsToFetch(m, ts, ws);
-  // If a task has ended since urgent ones came, they have its thread.
+  // If a task has ended since urgent tasks arrived, they are running on its thread.
   if (count > 0 && ws.overtakenAt < ws.progressAt) return Math.max(ahead, running) + fetching;
   const usual = usualSeconds(ws);
   const untilFree = (Math.max(usual - running, 0) + REST_MIN * usual) / ws.nthreads;
-  const overdue = Math.max(running - usual, 0); // it is expected to need as long again
+  const overdue = Math.max(running - usual, 0); // an overdue task is expected to need as long again
   return untilFree + overdue + ahead + fetching;
 }
 
-/** Sums up the `count` tasks of a worker that are as urgent as `ts`. Those not looked at count like it. */
+/**
+ * Sums the delay from a worker's `count` tasks that are at least as urgent as `ts`. Tasks that are not
+ * examined are assumed to take as long as `ts`.
+ */
 function delayByUrgent(ts: TaskState, ws: WorkerState, count: number): number {
   const seen = lastTasks(ws).filter(({ urgency }) => urgency <= ts.urgency);
   const usual = usualSeconds(ws);
@@ -195,14 +207,15 @@ function delayBy({ group }: TaskState, ws: WorkerState, usual = usualSeconds(ws)
   return Math.min(duration, Math.max(duration, usual) / Math.max(ws.nthreads, 1));
 }
 
-/** Seconds that the oldest task of a worker usually takes. That one most likely runs. */
+/** Usual duration in seconds of a worker's oldest task, which is the one most likely to be running. */
 function usualSeconds({ processing, longRunning }: WorkerState): number {
   const oldest = longRunning.size === 0
     ? processing.first
     : Iterator.from(processing).take(EXAMINED_MAX).find((ts) => !longRunning.has(ts));
   if (oldest === undefined) return 0;
   const { runs, duration } = oldest.group.prefix;
-  return runs.mean || duration; // one straggler raises `duration`, and would never be overdue by it
+  // prefer the mean: one straggler raises `duration`, and would never look overdue
+  return runs.mean || duration;
 }
 
 /** Returns the tasks that a worker got last and that need a thread, the latest first. */

@@ -86,7 +86,7 @@ Deno.test("Urgent tasks go to the worker whose task is nearly done, unless that 
   }
 });
 
-Deno.test("An urgent task stays with the worker on which urgent ones have a thread", () => {
+Deno.test("An urgent task stays on the worker where urgent tasks already have a thread", () => {
   const batch = new Batch();
   batch.client(ALICE, updateGraph([["other"]], { priority: 1, workers: [A] }));
   batch.progress(900, A);

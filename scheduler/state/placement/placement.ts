@@ -1,6 +1,7 @@
 /**
- * Chooses a worker for a task (`distributed/scheduler.py`, `decide_worker*`, `check_idle_saturated`). If that
- * one is busy, `spreading.ts` may choose another.
+ * Chooses a worker for a task (`distributed/scheduler.py`, `decide_worker*`, `check_idle_saturated`).
+ * `constraints.ts` says which workers may run the task. If the chosen worker is busy, `spreading.ts` may
+ * choose another.
  *
  * @module
  */
@@ -12,40 +13,43 @@ import { takeOwedTurn } from "./missed_turns.ts";
 import type { Pool } from "../model/pool.ts";
 import { roundsOf } from "../model/resource_demand.ts";
 import { joinSiblings, leadSiblings, mayGoTogether } from "./siblings.ts";
-import { goesAlone, State, type TaskState } from "../model/task_state.ts";
+import { mustNotBeBatched, State, type TaskState } from "../model/task_state.ts";
 import { warmWorker } from "./warm_worker.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { isRootish, poolOf } from "../model/task_traits.ts";
 import { possibleWorkers, validWorkers } from "./constraints.ts";
 
-/** Maximum number of workers that are compared for a task; with more, they take turns. */
+/** Maximum number of workers that are compared for a task. In larger pools the candidates rotate. */
 export const MANY_WORKERS = 20;
 
 /** Maximum number of short tasks per thread of a worker. */
 const MAX_SHORT_TASKS_PER_THREAD = 256;
-/** The same for a Python worker, which needs half a millisecond for the shortest task. */
+/** Maximum number of short tasks per thread of a Python worker, whose shortest task takes about 0.5 ms. */
 const MAX_PYTHON_TASKS_PER_THREAD = 32;
 /**
- * About the most bytes of arguments that a worker gets ahead; its tasks count as large as the next one. It
- * begins no task of a batch until it has read them all. With more it would look stuck, and they would be
- * stolen for another worker, which would then look stuck, too.
+ * Approximate cap on the argument bytes queued at a worker, estimated from the size of the next task. A
+ * worker starts no task of a batch until it has read the whole batch. With more bytes it would look stuck,
+ * and the tasks would be stolen by another worker, which would then look stuck, too.
  */
-const AHEAD_BYTES = 4 * 2 ** 20;
+const QUEUED_ARGUMENT_BYTES_MAX = 4 * 2 ** 20;
 /**
- * After a result of so many bytes, tasks of its group join their partners, and Python workers get them by
- * Dask's rule.
+ * Result size, in bytes, from which the tasks of a group are co-located with their partners (`joinPartner`),
+ * and Python workers get no more of them than by Dask's rule.
  */
 const LARGE_BYTES = 2 ** 20;
-/** That rule also holds for a task with more dependents: these would be looked through again and again. */
+/**
+ * Maximum number of dependents of a task that a Python worker gets beyond Dask's rule; they are scanned
+ * often.
+ */
 const FEW_DEPENDENTS = 8;
-/** Inputs with more dependents than that which a task can have, and still count as a link of a chain. */
+/** Maximum number of widely shared inputs (over `FEW_DEPENDENTS` dependents) that a chain step may have. */
 const SHARED_INPUTS_MAX = 7;
-/** Maximum number of inputs of a task that count as partners. */
+/** Maximum number of inputs of a task for these inputs to count as partners. */
 const PARTNERS_MAX = 4;
-/** If it takes so many times as long to make a result as to move it, the move does not matter. */
-const MAKING_FACTOR = 10;
+/** Ignore the transfer cost of a result if computing it takes this many times longer than moving it. */
+const COMPUTE_TO_TRANSFER_RATIO = 10;
 
-/** Number of threads of a worker that begin new tasks; a worker that pauses begins none. */
+/** Number of a worker's threads that start new tasks; 0 unless the worker is running. */
 export function threadsInUse(ws: WorkerState): number {
   return ws.status === "running" ? ws.nthreads : 0;
 }
@@ -60,61 +64,65 @@ function delayOf(m: SchedulerMachine, ws: WorkerState): number {
 /** Seconds of work that a worker has, transfers included. */
 export function occupancy(m: SchedulerMachine, ws: WorkerState): number {
   const { seconds } = ws.prefixCounts;
-  assert(seconds >= 0, "A worker has less than no work");
-  assert(ws.networkBytes >= 0, "A worker fetches less than nothing");
+  assert(seconds >= 0, "A worker's occupancy is negative");
+  assert(ws.networkBytes >= 0, "A worker's bytes to fetch are negative");
   return seconds + ws.networkBytes / m.bandwidth;
 }
 
 /** Seconds of work that all workers of a pool have. */
 export function totalOccupancy(m: SchedulerMachine, pool: Pool): number {
   const { seconds } = pool.prefixCounts;
-  assert(seconds >= 0, "All workers together have less than no work");
-  assert(pool.networkBytes >= 0, "All workers together fetch less than nothing");
+  assert(seconds >= 0, "A pool's occupancy is negative");
+  assert(pool.networkBytes >= 0, "A pool's bytes to fetch are negative");
   return seconds + pool.networkBytes / m.bandwidth;
 }
 
 /**
- * Whether a worker takes no further root-ish task. Dask's rule is `ceil(saturation × nthreads)` tasks. A
- * round trip lies between the end of a short task and the arrival of the next, so by that rule the threads
- * mostly wait if tasks take 100 µs. So a worker may hold more tasks, if all of them are known to be done
- * within `workerQueueTime`. That time is too short for the reasons to hold tasks back: memory, workers that
- * join, more urgent tasks downstream. A task of unknown or long duration fills one thread, so the first tasks
- * are sent by Dask's rule, and their durations are learned.
+ * Whether a worker takes no further root-ish task.
  *
- * @param candidate The task that it would get, if that is known.
+ * Dask's rule is `ceil(saturation × nthreads)` tasks. But a round trip separates the end of one task from the
+ * arrival of the next, so under that rule threads are mostly idle if tasks take 100 µs. So a worker may hold
+ * more tasks if all of them are expected to finish within `workerQueueTime`. That is too short for the
+ * reasons for queuing to matter: memory, workers that join, and more urgent tasks downstream. A task of
+ * unknown or long duration fills one thread, so the first tasks are sent by Dask's rule until their duration
+ * is learned.
+ *
+ * @param candidate The task that the worker would get, if known.
  */
 export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: TaskState): boolean {
   if (m.workerSaturation === Infinity) return false;
   const { nthreads } = ws;
   const busy = ws.claims === null ? ws.busy : ws.busy - countBehindSeceded(ws);
-  assert(busy >= 0, "A worker has more tasks that left their threads than tasks");
+  assert(busy >= 0, "A worker's number of busy tasks is negative");
   if (nthreads === 0) return true;
   const next = candidate ?? ws.pool.queued.peek();
   if (busy >= nthreads && next !== undefined && delaysFold(next, ws)) return true;
   if (busy < Math.max(Math.ceil(m.workerSaturation * nthreads), 1)) return false;
-  // All tasks of a worker that died are suspects. If they stayed together, all would fail for one.
+  // All tasks of a dead worker are suspects. If they stayed together, one bad task would fail them all.
   if (candidate !== undefined && candidate.suspicious > 0) return true;
   const most = ws.pool.runtime === "python" ? pythonTasksPerThread(m, ws, next) : MAX_SHORT_TASKS_PER_THREAD;
   if (busy >= nthreads * most) return true;
-  if (next !== undefined && (busy * next.argumentBytes >= AHEAD_BYTES || hasItsShare(ws, next))) return true;
+  if (
+    next !== undefined && (busy * next.argumentBytes >= QUEUED_ARGUMENT_BYTES_MAX || hasItsShare(ws, next))
+  ) return true;
   return ws.prefixCounts.fills(nthreads, m.workerQueueTime);
 }
 
 /**
- * Whether a worker has its share of the tasks of a group. Else the first one that reports could get them
- * all, and with their results all later work on these.
+ * Whether a worker has its fair share of a group's tasks. Without this limit, the first worker to report
+ * could get all of them, and then all later work on their results.
  */
 function hasItsShare(ws: WorkerState, { group }: TaskState): boolean { // hot: per task
   const { pool } = ws;
-  if (pool.queued.size === 0) return false; // tasks that arrive are dealt out evenly
-  const share = group.taskCount * ws.nthreads / pool.nthreads - 1; // without the task whose end made room
-  // Workers count their tasks only by prefix. `busy` saves most of these look-ups.
+  if (pool.queued.size === 0) return false; // newly arriving tasks are distributed evenly anyway
+  const share = group.taskCount * ws.nthreads / pool.nthreads - 1; // minus the task that just ended
+  // Workers count their tasks only by prefix. Testing `busy` first saves most of these lookups.
   return ws.busy >= share && ws.prefixCounts.of(group.prefix) >= share;
 }
 
 /**
- * Returns the number of tasks that may wait for the resources of one that has seceded. They must not keep
- * queued tasks out: that one may be waiting for these.
+ * Returns the number of a worker's tasks that may be waiting for resources held by a seceded task. They must
+ * not block queued tasks, because the seceded task may be waiting for those.
  */
 function countBehindSeceded(ws: WorkerState): number {
   const { claims, pool } = ws;
@@ -123,20 +131,21 @@ function countBehindSeceded(ws: WorkerState): number {
 }
 
 /**
- * Returns how many short tasks a Python worker may have per thread, if it is to take `next`. Programs in
- * Python count on queuing to save memory, and tasks of one name can be unlike. So results of the very group
- * must have shown that they are small (`docs/decisions/0099-python-workers-are-fed-ahead.md`).
+ * Returns how many short tasks per thread a Python worker may hold, if `next` is the candidate. Python code
+ * relies on queuing to save memory, and tasks with the same name can differ widely. So this very group must
+ * already have produced results, all of them small.
  */
 // hot: per task
 function pythonTasksPerThread(m: SchedulerMachine, ws: WorkerState, next: TaskState | undefined): number {
   if (next === undefined || m.allowedFailures === 0) return 0;
   const { group: { largestBytes, counts, hasSeceded }, dependents } = next;
-  // They only look short. All would begin before their subtasks arrive, each in a thread of its own.
+  // Tasks that secede only look short. All would start before their subtasks arrive, each in its own thread.
   if (hasSeceded) return 0;
   if (counts[State.MEMORY] === 0 || largestBytes >= LARGE_BYTES || dependents.size > FEW_DEPENDENTS) return 0;
-  // As in Dask, chains end before further ones begin.
+  // As in Dask, finish chains before starting new ones.
   if (dependents.list.some((dependent) => isNextInChain(dependent, next))) return 0;
-  // One that was full gets many tasks at once later. They are neighbours, whose results are used together.
+  // Refill a full worker only when half of its tasks are done, so that it gets adjacent tasks, whose results
+  // are used together.
   return ws.pool.notFull.has(ws) ? MAX_PYTHON_TASKS_PER_THREAD : MAX_PYTHON_TASKS_PER_THREAD / 2;
 }
 
@@ -166,7 +175,7 @@ export function checkIdleSaturated(m: SchedulerMachine, ws: WorkerState): void {
   }
   if (isWorkerFull(m, ws)) pool.notFull.delete(ws);
   else pool.notFull.add(ws);
-  assert(!pool.idle.has(ws) || !pool.saturated.has(ws), "A worker is idle, and has more than its share");
+  assert(!pool.idle.has(ws) || !pool.saturated.has(ws), "A worker is both idle and saturated");
 }
 
 function compareWithOthers(m: SchedulerMachine, ws: WorkerState, tasks: number): void {
@@ -186,8 +195,7 @@ function compareWithOthers(m: SchedulerMachine, ws: WorkerState, tasks: number):
 }
 
 /**
- * Whether some worker may have tasks that are less urgent than `ts`. Less urgent is what the program gave a
- * lower priority, not what it submitted later.
+ * Whether some worker may have tasks with a lower user priority than `ts`. Submission order does not count.
  */
 // hot: per stimulus
 export function mayOvertake({ priority }: TaskState, pool: Pool): boolean {
@@ -195,8 +203,8 @@ export function mayOvertake({ priority }: TaskState, pool: Pool): boolean {
 }
 
 /**
- * Returns a worker for a task that is more urgent than what fills the workers: what they have not begun waits
- * until it is done. A worker is full for it only by tasks that are as urgent.
+ * Returns a worker for a task with a higher user priority than the tasks that fill the workers. It runs
+ * before their unstarted tasks, so only tasks of equal or higher priority count towards a worker's limit.
  */
 function decideWorkerOvertaking(m: SchedulerMachine, ts: TaskState): WorkerState | null {
   const pool = poolOf(ts);
@@ -216,7 +224,9 @@ function decideWorkerOvertaking(m: SchedulerMachine, ts: TaskState): WorkerState
   return best;
 }
 
-/** Returns a worker for a root-ish task; `null` if all are full. Workers without work take turns. */
+/**
+ * Returns a worker for a root-ish task; `null` if all are full. Workers without tasks are used round-robin.
+ */
 export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerState | null {
   if (m.workerSaturation === Infinity) return decideWorkerBySiblings(m, ts);
   const pool = poolOf(ts);
@@ -240,32 +250,35 @@ export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerS
     load = own;
   }
   if (best !== null && (load === 0 || notFull.size > MANY_WORKERS)) {
-    notFull.delete(best); // the others come first next time
+    notFull.delete(best); // move to the end, so that the others are tried first next time
     notFull.add(best);
   }
   if (best === null) return decideWorkerOvertaking(m, ts) ?? takeOwedTurn(ts, pool);
-  assert(pool.running.has(best), "A task is to go to a worker that takes none");
+  assert(pool.running.has(best), "The worker chosen for a task is not running");
   leadSiblings(m, ts, best);
   return best;
 }
 
 /**
- * Returns the worker that has a partner of `ts`, if `ts` is to join it; else null. Partners are root-ish
- * tasks whose results only one task takes. Dealt out one by one, most of these results would have to be
- * moved. The worker may be full: the first of the partners found room there, and brings only a few.
+ * Returns the worker that has a partner of `ts`, if `ts` should run there too; else null. Partners are
+ * root-ish tasks that feed the same single dependent. If they were distributed one by one, most of their
+ * results would have to be transferred. The worker may be full: the first partner found room there, and only
+ * a few follow it.
  */
 // hot: per task
 function joinPartner(m: SchedulerMachine, ts: TaskState, pool: Pool): WorkerState | null {
   const { largestBytes, prefix } = ts.group;
-  if (largestBytes < LARGE_BYTES || ts.dependents.size !== 1 || goesAlone(ts)) return null;
-  if (prefix.duration > MAKING_FACTOR * largestBytes / m.bandwidth || !mayGoTogether(m, pool)) return null;
+  if (largestBytes < LARGE_BYTES || ts.dependents.size !== 1 || mustNotBeBatched(ts)) return null;
+  if (prefix.duration > COMPUTE_TO_TRANSFER_RATIO * largestBytes / m.bandwidth || !mayGoTogether(m, pool)) {
+    return null;
+  }
   if (pool.queued.size <= pool.nthreads) return null; // other threads could be left without work
   const inputs = ts.dependents.list[0]?.dependencies.list;
   if (inputs === undefined || inputs.length > PARTNERS_MAX) return null;
   for (const other of inputs) {
     const ws = other.processingOn;
     if (ws === null || !pool.running.has(ws) || ws.nthreads === 0) continue;
-    if (other.dependents.size === 1 && isRootish(other) && !goesAlone(other)) return ws;
+    if (other.dependents.size === 1 && isRootish(other) && !mustNotBeBatched(other)) return ws;
   }
   return null;
 }
@@ -284,7 +297,7 @@ function decideWorkerBySiblings(m: SchedulerMachine, ts: TaskState): WorkerState
   const left = (group.counts[State.RELEASED] ?? 0) + (group.counts[State.WAITING] ?? 0);
   group.lastWorker = left > 1 ? ws : null;
   group.lastWorkerTasksLeft--;
-  assert(pool.running.has(ws), "Siblings follow each other to a worker that takes no tasks");
+  assert(pool.running.has(ws), "The worker chosen for a task's siblings is not running");
   return ws;
 }
 
@@ -300,14 +313,15 @@ export function decideWorkerNonRootish(m: SchedulerMachine, ts: TaskState): Work
   if (pool.workers.length < MANY_WORKERS) return leastOccupied(m, pool);
   const joined = joinSiblings(m, ts);
   if (joined !== null) return joined;
-  const ws = byTurns(pool);
+  const ws = roundRobin(pool);
   if (ws !== null) leadSiblings(m, ts, ws);
   return ws;
 }
 
 /**
- * Estimates how long a task would wait for resources on a worker, behind `demand`. Other tasks count as long
- * as this one. A resource that has been held for longer is expected to be held as long again.
+ * Estimates the seconds that a task would wait for resources on a worker, behind `demand`. Other tasks are
+ * assumed to take as long as this one. A resource that has been held for longer is expected to be held for as
+ * long again.
  */
 // hot: per task
 export function secondsForResources(
@@ -329,15 +343,16 @@ export function secondsForResources(
   return seconds;
 }
 
-/** Updates whether tasks of a worker wait for resources. Called after these or the tasks have changed. */
+/** Updates whether a worker's tasks need more resources than it has. Call after either has changed. */
 export function updateOverclaimed(ws: WorkerState): void {
-  if (ws.claims?.tasks.size === 0) ws.claims = null; // with it go the errors of rounding
+  if (ws.claims?.tasks.size === 0) ws.claims = null; // also discards accumulated rounding errors
   if (!ws.hasLeft && ws.claims?.demand.exceeds(ws.resources) === true) ws.pool.overclaimed.add(ws);
   else ws.pool.overclaimed.delete(ws);
 }
 
 /**
- * Returns a holder of dependencies if possible. Of several candidates it takes the one that can start first.
+ * Returns a worker among `valid` (null for all), preferring holders of the task's inputs. Of several
+ * candidates, takes the one that can start the task first.
  */
 export function decideWorker(
   m: SchedulerMachine,
@@ -345,13 +360,14 @@ export function decideWorker(
   valid: ReadonlySet<WorkerState> | null,
 ): WorkerState | null {
   const { running, placements } = poolOf(ts);
-  // An actor stays where it is made, so they are spread, wherever their inputs are.
+  // Actors never move after creation, so spread them regardless of where their inputs are.
   if (ts.isActor && valid?.size !== 0) return fewestActors(valid ?? running);
   let only: WorkerState | null = null;
   let several: Set<WorkerState> | null = null;
   for (const dts of ts.dependencies.list) {
     const { list } = dts.whoHas;
-    const begin = list.length > MANY_WORKERS ? placements : 0; // such as of a value that all workers have
+    // rotate if there are many holders, as after a broadcast
+    const begin = list.length > MANY_WORKERS ? placements : 0;
     for (let i = 0; i < Math.min(list.length, MANY_WORKERS); i++) {
       const ws = list[(begin + i) % list.length] as WorkerState;
       if (ws === only || !running.has(ws) || (valid !== null && !valid.has(ws))) continue;
@@ -368,7 +384,7 @@ export function decideWorker(
   return others?.size === 0 ? null : decideWorker(m, ts, others);
 }
 
-/** Returns the worker with a thread that has the fewest actors; of equal ones the one with least to do. */
+/** Returns the worker with the fewest actors, preferring those with threads. Ties go to the least busy. */
 function fewestActors(candidates: Iterable<WorkerState>): WorkerState | null {
   const actorsOf = (ws: WorkerState) => ws.nthreads === 0 ? Number.MAX_SAFE_INTEGER : ws.actors.size;
   let found: WorkerState | null = null;
@@ -378,7 +394,10 @@ function fewestActors(candidates: Iterable<WorkerState>): WorkerState | null {
   return found;
 }
 
-/** Returns the worker that can start first; of equal ones the one that holds least (`worker_objective`). */
+/**
+ * Returns the worker that can start a task first. Ties go to the one holding fewer bytes
+ * (`worker_objective`).
+ */
 function best(m: SchedulerMachine, ts: TaskState, candidates: ReadonlySet<WorkerState>): WorkerState | null {
   let found: WorkerState | null = null;
   let foundStart = Infinity;
@@ -386,7 +405,7 @@ function best(m: SchedulerMachine, ts: TaskState, candidates: ReadonlySet<Worker
     const start = candidates.size === 1
       ? 0
       : Math.max(delayOf(m, ws), secondsForResources(m, ts, ws)) + communicationCost(m, ts, ws);
-    assert(start >= 0, "A task would begin in the past, or at no time");
+    assert(start >= 0, "A task's estimated start time is negative or NaN");
     if (found === null || start < foundStart || (start === foundStart && ws.nbytes < found.nbytes)) {
       found = ws;
       foundStart = start;
@@ -401,11 +420,11 @@ function communicationCost(m: SchedulerMachine, ts: TaskState, ws: WorkerState):
   for (const dts of ts.dependencies.list) {
     if (!dts.whoHas.has(ws)) nbytes += dts.size;
   }
-  assert(nbytes >= 0, "Inputs have less than no bytes");
+  assert(nbytes >= 0, "The total size of a task's inputs is negative");
   return nbytes / m.bandwidth;
 }
 
-/** Returns the idle worker with least work. Workers without work take turns. */
+/** Returns the idle worker with the least work. Workers without any work are used round-robin. */
 function leastOccupied(m: SchedulerMachine, pool: Pool): WorkerState | null {
   const { idle, workers, placements } = pool;
   let turn = placements % (idle.size > 0 ? idle.size : workers.length);
@@ -428,8 +447,8 @@ function leastOccupied(m: SchedulerMachine, pool: Pool): WorkerState | null {
   return earlier ?? found;
 }
 
-/** Returns the next idle worker in turn; if none is idle, the next worker with a thread. */
-function byTurns({ idle, workers, placements, joined }: Pool): WorkerState | null {
+/** Returns the next idle worker in round-robin order; if none is idle, the next worker with a thread. */
+function roundRobin({ idle, workers, placements, joined }: Pool): WorkerState | null {
   for (let i = 0; i < workers.length; i++) {
     const ws = workers[(i + placements - joined) % workers.length];
     if (ws !== undefined && (idle.size === 0 ? ws.nthreads > 0 : idle.has(ws))) return ws;

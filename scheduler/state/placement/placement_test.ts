@@ -14,7 +14,7 @@ import {
 import { type GraphRowSpec, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 import { MANY_WORKERS } from "./placement.ts";
 
-Deno.test("SchedulerState takes default durations by the function part of the key", () => {
+Deno.test("SchedulerState looks up default durations by key prefix", () => {
   const fixture = new SchedulerFixture({ defaultTaskDurations: { load: 7 } });
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["load-1", [], "f"], ["other-1", [], "g"]]));
@@ -102,7 +102,7 @@ Deno.test("SchedulerState sends long tasks one by one, and short ones beside a l
   assertEquals(mixed.state.workers.get(A)?.processing.size, 11, "one, and 0.1 s for the other thread");
 });
 
-Deno.test("SchedulerState sends nothing to a paused worker, and what waited when it resumes", () => {
+Deno.test("SchedulerState sends nothing to a paused worker, and sends the waiting tasks when it resumes", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A, 1, "init");
   fixture.client(ALICE, updateGraph([["x"]]));
@@ -126,7 +126,7 @@ Deno.test("SchedulerState runs restricted tasks by address, name, host, host and
   }
 });
 
-Deno.test("SchedulerState takes a task that runs longer than expected for a long one", () => {
+Deno.test("SchedulerState treats a task that runs longer than expected as long", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"]]));
@@ -174,7 +174,7 @@ Deno.test("SchedulerState passes over a worker without threads when many busy on
   assertEquals([given.get(A), [...given.values()].flat().length], [[], count]);
 });
 
-Deno.test("Tasks that become ready leave the room that a batch of results made to more urgent ones in the queue", () => {
+Deno.test("Slots freed by a batch of results go to urgent queued tasks before newly ready ones", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A, 8);
   const many = (name: string, inputs: string[]) =>

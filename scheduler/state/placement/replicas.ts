@@ -14,38 +14,38 @@ import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
 /**
- * Seconds for which an order to free a value is remembered. Whoever takes longer to say something that was
- * true before it, is taken for dead.
+ * Seconds for which an order to free a scattered value is remembered. A peer whose reports are staler than
+ * this is assumed to be dead.
  */
 export const FREED_SECONDS = 30;
 
-/** A worker got a copy of a result. */
+/** Records that a worker holds a replica of a result. */
 export function addReplica(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   if (ts.whoHas.has(ws)) return;
   if (ws.needsWhat.size > 0 && ws.needsWhat.delete(ts)) subtractNetwork(ws, ts.size);
-  assert(!ws.hasLeft, "A worker has a copy after it has left");
+  assert(!ws.hasLeft, "Cannot add a replica to a removed worker");
   ts.addHolder(ws);
   if (ts.whoHas.size === 2) m.copied.add(ts);
   ws.nbytes += ts.size;
   const count = ws.hasWhat.size;
   ws.hasWhat.add(ts);
   if (ts.isActor) ws.actors.add(ts);
-  assert(ws.hasWhat.size > count, "A worker has a copy that the task does not know of");
+  assert(ws.hasWhat.size > count, "A worker already held a result that did not list it as a holder");
 }
 
-/** A worker no longer has a copy. */
+/** Records that a worker no longer holds a replica. */
 export function removeReplica(ts: TaskState, ws: WorkerState): void {
-  assert(ws.hasWhat.delete(ts), "A worker lost a copy that it did not have");
+  assert(ws.hasWhat.delete(ts), "The replica to remove is not in the worker's `hasWhat`");
   if (ws.actors.size > 0) ws.actors.delete(ts);
   ws.nbytes -= ts.size;
-  assert(ts.removeHolder(ws), "A worker lost a copy that the task did not know of");
+  assert(ts.removeHolder(ws), "The replica to remove is not in the task's `whoHas`");
   if (ts.isData && ts.whoHas.size === 0) ts.lost = { key: ts.key, worker: ws.address };
 }
 
 /**
- * Whether a worker was told to fetch a copy: one of its tasks needs it, it takes over from a worker that
- * leaves, or somebody asked for more copies. A worker is not believed to hold anything else: it could then
- * send wrong results to others.
+ * Whether a worker was told to fetch a replica: one of its tasks needs it, it is taking over from a retiring
+ * worker, or more replicas were requested. A worker's claim to hold any other result is not trusted, because
+ * it could then serve wrong results to others.
  */
 export function isToFetch(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
   if (ws.needsWhat.has(ts)) return true;
@@ -56,7 +56,9 @@ export function isToFetch(m: SchedulerMachine, ts: TaskState, ws: WorkerState): 
   return m.extensions.isToFetch(ts, ws);
 }
 
-/** A worker has fetched a copy, so that is no longer on its way from workers that leave. */
+/**
+ * Records that a worker has fetched a replica, so that it no longer counts as incoming from retiring workers.
+ */
 export function noteTakenOver(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   for (const holder of ts.whoHas) {
     const asked = m.retirements.get(holder)?.asked;
@@ -64,41 +66,41 @@ export function noteTakenOver(m: SchedulerMachine, ts: TaskState, ws: WorkerStat
   }
 }
 
-/** Tells all holders to free a result. They count as having done so at once. */
+/** Tells all holders to free a result. The replicas count as gone immediately. */
 export function freeReplicas(m: SchedulerMachine, ts: TaskState): void {
   for (const ws of ts.whoHas.list) {
     if (ts.isData) freeValue(m, ts.key, ws);
     else m.outbox.freeKey(ws, ts.key, m.stimulusId, ws.pool.runtime === "deno");
     ws.nbytes -= ts.size;
-    assert(ws.hasWhat.delete(ts), "A task frees a copy that its holder does not know of");
+    assert(ws.hasWhat.delete(ts), "The replica to free is not in its holder's `hasWhat`");
     if (ws.actors.size > 0) ws.actors.delete(ts);
   }
   ts.clearHolders();
   if (m.copied.size > 0) m.copied.delete(ts);
 }
 
-/** Tells a worker to free a scattered value. The value may be given again before the order is carried out. */
+/** Tells a worker to free a scattered value. The value may be scattered again before the order arrives. */
 export function freeValue(m: SchedulerMachine, key: Key, ws: WorkerState, isUnannounced = false): void {
   m.outbox.freeKey(ws, key, m.stimulusId);
   noteOrder(m, key, ws, isUnannounced);
 }
 
 /**
- * Tells a worker to drop copies. That counts as an order to free them: else one that is being scattered there
- * would be believed in, and the last real copy could be dropped for it.
+ * Tells a worker to drop replicas. This is tracked as a free order; otherwise a value that is being scattered
+ * to the worker would be counted as a replica, and the last real one could be dropped in its favour.
  */
 export function dropReplicas(m: SchedulerMachine, ws: WorkerState, keys: Key[]): void {
-  m.outbox.tellWorker(ws, { op: "remove-replicas", keys, stimulus_id: m.stimulusId });
+  m.outbox.sendToWorker(ws, { op: "remove-replicas", keys, stimulus_id: m.stimulusId });
   for (const key of keys) {
     ws.frees++;
     if (m.tasks.get(key)?.isData !== false) noteOrder(m, key, ws, false);
   }
 }
 
-/** Remembers the last order that a worker was given. */
+/** Records the free order that was just sent to a worker. */
 function noteOrder(m: SchedulerMachine, key: Key, ws: WorkerState, isUnannounced: boolean): void {
   forgetOldOrders(m, ws);
-  ws.isToCountFrees ||= ws.pool.runtime === "python";
+  ws.needsFreeCount ||= ws.pool.runtime === "python";
   const before = ws.freeing.get(key);
   ws.freeing.delete(key);
   ws.freeing.set(key, {
@@ -109,7 +111,7 @@ function noteOrder(m: SchedulerMachine, key: Key, ws: WorkerState, isUnannounced
   });
 }
 
-/** Forgets the orders to free values that a worker must have got by now. */
+/** Forgets the free orders that are older than `FREED_SECONDS`. */
 export function forgetOldOrders(m: SchedulerMachine, ws: WorkerState): void {
   for (const [key, { time, number, isUnannounced }] of ws.freeing) {
     if (m.now - time <= FREED_SECONDS) break;
@@ -119,15 +121,16 @@ export function forgetOldOrders(m: SchedulerMachine, ws: WorkerState): void {
 }
 
 /**
- * Whether a worker frees a value that it took after `frees` orders to free a key. Values come by another link
- * than orders, so the order to free the value that was released before can reach the worker later.
+ * Whether a `free-keys` in flight will delete a value that the worker received after `frees` free orders.
+ * Values and orders use different connections, so the order to free an earlier value can arrive after the new
+ * one.
  */
 export function willFree(ws: WorkerState, key: Key, frees: number): boolean {
   const order = ws.freeing.get(key);
   return order !== undefined && order.number > frees;
 }
 
-/** Whether a forgotten order may have freed a value that a worker took after `frees` orders. */
+/** Whether an expired order may have deleted a value that the worker received after `frees` free orders. */
 export function mayHaveFreed(ws: WorkerState, frees: number): boolean {
   return frees < ws.doubtfulBefore;
 }
@@ -140,8 +143,8 @@ export function isFreeing(m: SchedulerMachine, ws: WorkerState, key: Key): boole
 }
 
 /**
- * Whether a worker that no longer has a value says so because it was told to free it. It may have been given
- * the value again since.
+ * Whether a worker's report that it dropped a value confirms a free order. If so, the value may have been
+ * scattered to it again since.
  */
 export function isConfirmed(ws: WorkerState, key: Key, stimulusId: string): boolean { // hot: per task
   const order = ws.freeing.get(key);
@@ -151,7 +154,7 @@ export function isConfirmed(ws: WorkerState, key: Key, stimulusId: string): bool
   return at >= 0;
 }
 
-/** A worker is about to be told to run a task. */
+/** Records that a task is assigned to a worker. */
 export function addToProcessing(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   assert(!ws.hasLeft, "A task is placed on a worker that has left");
   assert(ts.processingOn === null, "A task is placed twice");
@@ -177,22 +180,22 @@ export function addToProcessing(m: SchedulerMachine, ts: TaskState, ws: WorkerSt
   checkIdleSaturated(m, ws);
 }
 
-/** A task left the thread pool of its worker, and keeps running. */
+/** Records that a task has seceded: it left its worker's thread pool, and keeps running. */
 export function addToLongRunning(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   if (ws.longRunning.has(ts)) return;
-  assert(ws.processing.has(ts), "A task goes on running where it does not run");
+  assert(ws.processing.has(ts), "A seceding task is not assigned to this worker");
   ws.addLongRunning(ts);
   if (ws.claims?.tasks.has(ts) === true) ws.claims.seceded.add(ts);
   discountTask(ts, ws);
   checkIdleSaturated(m, ws);
 }
 
-/** A task's worker is no longer busy with it. Returns the worker, or `null` if it is gone. */
+/** Removes a task from its worker's assigned tasks. Returns the worker, or `null` if it has left. */
 export function exitProcessing(m: SchedulerMachine, ts: TaskState): WorkerState | null {
   const ws = ts.processingOn;
-  assert(ws !== null, "A task leaves its worker, and has none");
+  assert(ws !== null, "The task to unassign has no worker");
   ts.processingOn = null;
-  assert(ws.processing.delete(ts), "A task leaves a worker that does not know of it");
+  assert(ws.processing.delete(ts), "The task to unassign is not in its worker's `processing`");
   if (ws.actors.size > 0) ws.actors.delete(ts);
   if (ws.longRunning.size === 0 || !ws.longRunning.delete(ts)) discountTask(ts, ws);
   const wasRecalled = ws.recalled.size > 0 && ws.recalled.delete(ts);
@@ -206,11 +209,11 @@ export function exitProcessing(m: SchedulerMachine, ts: TaskState): WorkerState 
   return ws;
 }
 
-/** One task less on a worker needs a result. */
+/** Decrements the number of a worker's tasks that need it to fetch a result. */
 export function needLess(ts: TaskState, ws: WorkerState): void {
   const needed = ws.needsWhat.get(ts);
   if (needed === undefined) return;
-  assert(needed > 0, "A result is needed by no task, and is to be fetched");
+  assert(needed > 0, "A result is in `needsWhat`, but no task needs it");
   if (needed > 1) {
     ws.setNeeded(ts, needed - 1);
   } else {
@@ -231,7 +234,7 @@ function countTask(ts: TaskState, ws: WorkerState): void {
 
 function discountTask(ts: TaskState, ws: WorkerState): void {
   const { prefix } = ts.group;
-  assert(prefix.processing > 0, "A task is done that no worker was busy with");
+  assert(prefix.processing > 0, "A prefix's count of processing tasks would become negative");
   prefix.processing--;
   ws.prefixCounts.remove(prefix);
   ws.pool.prefixCounts.remove(prefix);
@@ -239,13 +242,14 @@ function discountTask(ts: TaskState, ws: WorkerState): void {
 }
 
 /**
- * Sizes may have changed since they were added, so the sum is at least zero, and zero if no result is needed.
- * The pool's sum of sizes can exceed what numbers hold exactly, because peers report the sizes.
+ * Subtracts from the bytes that a worker must fetch. Sizes may have changed since they were added, so the sum
+ * is clamped at zero, and reset when nothing is left to fetch. Peers report the sizes, so the pool's sum can
+ * exceed the range of exact integers.
  */
 function subtractNetwork(ws: WorkerState, nbytes: number): void {
   const amount = ws.needsWhat.size === 0 ? ws.networkBytes : Math.min(nbytes, ws.networkBytes);
-  assert(amount >= 0, "A worker needs fewer bytes than none");
+  assert(amount >= 0, "The number of bytes to subtract is negative");
   ws.networkBytes -= amount;
-  assert(ws.networkBytes >= 0, "A worker fetches less than nothing");
+  assert(ws.networkBytes >= 0, "A worker's bytes to fetch are negative");
   ws.pool.networkBytes = Math.max(ws.pool.networkBytes - amount, 0);
 }

@@ -34,7 +34,7 @@ function accounts(fixture: SchedulerFixture): readonly unknown[] {
   return [ws.needsWhat.get(ts), ws.networkBytes, ws.pool.networkBytes];
 }
 
-Deno.test("What a worker must fetch counts once, however many of its tasks need it", () => {
+Deno.test("A result that a worker must fetch counts once, however many of its tasks need it", () => {
   const fixture = fetching();
   assertEquals(accounts(fixture), [2, 100, 100]);
   fixture.client(ALICE, { op: "client-releases-keys", keys: keys("y") });
@@ -43,7 +43,7 @@ Deno.test("What a worker must fetch counts once, however many of its tasks need 
   assertEquals(accounts(fixture), [undefined, 0, 0]);
 });
 
-Deno.test("What a worker has fetched it need not fetch, until it drops it", () => {
+Deno.test("A worker need not fetch a result again until it drops its replica", () => {
   const fixture = fetching();
   fixture.worker(B, { op: "add-keys", keys: keys("x"), stimulus_id: "fetched" });
   assertEquals(accounts(fixture), [undefined, 0, 0]);

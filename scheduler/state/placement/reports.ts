@@ -1,5 +1,5 @@
 /**
- * Messages to clients and workers about a task.
+ * Builds the messages about a task: `compute-task` for workers, and status reports for clients.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import type {
 import type { ComputeTask, Input } from "../../../protocol/messages/streams/scheduler_worker.ts";
 import { assert, assertTask } from "../../../internal/assert.ts";
 import { Random, seedOf } from "../../../internal/random.ts";
-import { carryInputs, isToBeCarried } from "./carried_inputs.ts";
+import { inlineInputs, mayBeInlined } from "./carried_inputs.ts";
 import type { ClientState } from "../model/client_state.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
 import { spanOfTask } from "../model/spans.ts";
@@ -23,23 +23,23 @@ import type { WorkerState } from "../model/worker_state.ts";
 
 const NO_INPUTS: readonly Input[] = [];
 
-/** Holders that are named to a worker which has the input itself. It needs one only if it just lost that. */
+/** Maximum number of holders listed for an input that the worker already has, in case it has just lost it. */
 const SPARE_HOLDERS = 8;
 
 /** Tells a worker to run a task. If the function is new to it, the body is sent first (`_task_to_msg`). */
 export function sendTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   const { runSpec } = ts;
-  assertTask(runSpec !== null, ts, "is data, and is to run");
-  const isFollower = ts.processingOn === null; // sent ahead: it counts as waiting until its input is there
+  assertTask(runSpec !== null, ts, "is scattered data, and cannot run");
+  const isFollower = ts.processingOn === null; // sent ahead: it stays `waiting` until its input is ready
   assert(
     isFollower ? ts.sentAheadTo === ws : ts.processingOn === ws,
-    "A worker is told to run the task of another",
+    "A task is being sent to a worker that it is not assigned to",
   );
-  assert(m.runId >= ts.runId, "A task had a later run than any task");
+  assert(m.runId >= ts.runId, "A task's run id is above the latest run id");
   m.extensions.taskPlaced(m, ts, ws);
   ts.runId = ++m.runId;
-  const carrying = carryInputs(m, ts);
-  const needed = carrying?.others ?? ts.dependencies.list;
+  const inlined = inlineInputs(m, ts);
+  const needed = inlined?.others ?? ts.dependencies.list;
   const command: ComputeTask = {
     op: "compute-task",
     key: ts.key,
@@ -48,16 +48,16 @@ export function sendTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState): v
     stimulus_id: m.stimulusId,
     who_has: EMPTY,
     nbytes: EMPTY,
-    run_spec: carrying?.spec ?? runSpec,
+    run_spec: inlined?.spec ?? runSpec,
     resource_restrictions: ts.resources,
     actor: ts.isActor,
     annotations: ts.annotations,
     span_id: spanOfTask(m, ts)?.id ?? null,
     inputs: needed.length === 0 ? NO_INPUTS : inputsFor(m, ts, needed, ws),
-    inline_result: ts.whoWants.size > 0 || isToBeCarried(m, ts),
+    inline_result: ts.whoWants.size > 0 || mayBeInlined(m, ts),
   };
-  if (ws.pool.runtime === "python") m.outbox.tellWorker(ws, forPython(command, m.now));
-  else m.outbox.tellWorker(ws, ts.failures > 0 ? { ...command, attempt: ts.failures + 1 } : command);
+  if (ws.pool.runtime === "python") m.outbox.sendToWorker(ws, forPython(command, m.now));
+  else m.outbox.sendToWorker(ws, ts.failures > 0 ? { ...command, attempt: ts.failures + 1 } : command);
 }
 
 // hot: per task
@@ -67,18 +67,20 @@ function inputsFor(
   needed: readonly TaskState[],
   ws: WorkerState,
 ): Input[] {
-  const isWhole = m.reach.isWhole(m.now);
+  const isFullyConnected = m.reach.isFullyConnected(m.now);
   return needed.map((dts) => {
     if (dts.whoHas.size > SPARE_HOLDERS && dts.whoHas.has(ws)) {
       return [dts.key, dts.nbytes, spare(m, dts, ws)];
     }
-    if (dts.whoHas.size > 0) return [dts.key, dts.nbytes, isWhole ? holders(dts) : m.reach.holders(ws, dts)];
-    assert(ts.processingOn === null, "A task is sent before its inputs are there, and not ahead");
-    return [dts.key, dts.nbytes, ws.addresses]; // it is being made there
+    if (dts.whoHas.size > 0) {
+      return [dts.key, dts.nbytes, isFullyConnected ? holders(dts) : m.reach.holders(ws, dts)];
+    }
+    assert(ts.processingOn === null, "An assigned task has an input that is not in memory");
+    return [dts.key, dts.nbytes, ws.addresses]; // the input is being computed on this worker
   });
 }
 
-/** Returns a few holders that `ws` can reach. With all of them, each task would grow with the cluster. */
+/** Returns a few holders that `ws` can reach. Listing all would make each message grow with the cluster. */
 function spare(m: SchedulerMachine, { whoHas }: TaskState, ws: WorkerState): Address[] { // hot: per task
   const addresses: Address[] = [];
   for (const holder of whoHas) {
@@ -88,7 +90,7 @@ function spare(m: SchedulerMachine, { whoHas }: TaskState, ws: WorkerState): Add
   return addresses;
 }
 
-/** Returns a task with Dask's fields alone: a Python worker ends at a field that it does not know. */
+/** Returns the message with only Dask's fields, because an unknown field crashes a Python worker. */
 function forPython({ inputs = NO_INPUTS, inline_result: _, ...task }: ComputeTask, now: number): ComputeTask {
   // Without a prototype, because a key can have any name.
   const whoHas: Record<string, readonly Address[]> = Object.create(null);
@@ -97,7 +99,7 @@ function forPython({ inputs = NO_INPUTS, inline_result: _, ...task }: ComputeTas
     whoHas[key] = holders;
     sizes[key] = nbytes;
   }
-  // Python's workers are used to a name of its own for this cause.
+  // Python workers expect a stimulus id of this form.
   return { ...task, stimulus_id: `compute-task-${now}`, who_has: whoHas, nbytes: sizes };
 }
 
@@ -110,14 +112,14 @@ export function holders(ts: TaskState): readonly Address[] { // hot: per task
 }
 
 /** Sends a report to all clients that want the task. */
-export function tellWanters(m: SchedulerMachine, ts: TaskState, report: ClientReport): void {
-  for (const cs of ts.whoWants.list) m.outbox.tellClient(cs, report);
+export function reportToWanters(m: SchedulerMachine, ts: TaskState, report: ClientReport): void {
+  for (const cs of ts.whoWants.list) m.outbox.sendToClient(cs, report);
 }
 
-/** Returns the report that a result is there (`key-in-memory`): with the result, or else with its size. */
+/** Returns the `key-in-memory` report for a task, with the result if it is given, or else with its size. */
 export function inMemoryReport(ts: TaskState, result?: Uint8Array): KeyInMemory { // hot: per task
   const workers = holders(ts);
-  assert(workers.length > 0, "A result is announced that nobody has");
+  assert(workers.length > 0, "A result reported as in memory has no holder");
   return result === undefined
     ? { op: "key-in-memory", key: ts.key, type: ts.type, workers, nbytes: ts.size }
     : { op: "key-in-memory", key: ts.key, type: ts.type, workers, result };
@@ -125,13 +127,13 @@ export function inMemoryReport(ts: TaskState, result?: Uint8Array): KeyInMemory 
 
 /** Returns the report that a task failed (`task-erred`). */
 export function erredReport(ts: TaskState): ClientReport {
-  assertTask(ts.failure !== null, ts, "is erred, and has no failure");
+  assertTask(ts.failure !== null, ts, "is erred, but has no recorded failure");
   const { exception, traceback, worker = null, attempt = 1 } = ts.failure;
   const blame: Blame = { path: pathFromCulprit(ts, ts.failure), worker, attempt };
   return { op: "task-erred", key: ts.key, exception, traceback, blame };
 }
 
-/** Maximum number of keys in a path; a longer one lacks its middle. */
+/** Maximum number of keys in an error's dependency path. The middle of a longer path is left out. */
 const PATH_MAX = 10;
 
 /** Returns the keys from the task that raised an error to `ts`, which needs it. */
@@ -150,20 +152,20 @@ function failedDependency(ts: TaskState, failure: TaskFailure): TaskState | unde
   return undefined;
 }
 
-/** Reports to a client how a task ended, if it has (`report_on_key`). */
+/** Reports a task's result or error to a client, if it has one (`report_on_key`). */
 export function reportTask(m: SchedulerMachine, ts: TaskState, cs: ClientState): void {
   if (ts.state === State.MEMORY) {
     const report = inMemoryReport(ts);
     const hasChoice = ts.whoHas.size > 1 && !ts.isActor; // an actor lives on its first holder
-    m.outbox.tellClient(cs, hasChoice ? { ...report, workers: holdersFor(ts, cs) } : report);
+    m.outbox.sendToClient(cs, hasChoice ? { ...report, workers: holdersFor(ts, cs) } : report);
   } else if (ts.state === State.ERRED) {
-    m.outbox.tellClient(cs, erredReport(ts));
+    m.outbox.sendToClient(cs, erredReport(ts));
   }
 }
 
 /**
- * Returns the holders, beginning with the one that a client is to ask: else all would ask the same. It is of
- * the first holder's language, as a copy in the other one is converted.
+ * Returns the holders, starting with one chosen per client, so that clients don't all fetch from the same
+ * worker. It has the same runtime as the first holder, because a replica in the other runtime is converted.
  */
 function holdersFor(ts: TaskState, cs: ClientState): Address[] {
   const { list } = ts.whoHas;

@@ -4,7 +4,7 @@ import { inputsOf } from "../../../protocol/messages/streams/scheduler_worker.ts
 import { A, ALICE, B, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { taskErred, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
-Deno.test("A worker is told all that it needs to run a task, and at which attempt it is", () => {
+Deno.test("compute-task has all that a worker needs to run a task, including the attempt number", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"]]));
@@ -59,7 +59,7 @@ Deno.test("A worker is told all holders of an input only if it has to fetch it",
   assertEquals(told, [holders.slice(0, 8), holders]);
 });
 
-Deno.test("A client is told the way from the task that failed to the one that it wanted, at most ten steps", () => {
+Deno.test("A client gets the path from the failed task to the one that it wanted, at most ten steps long", () => {
   for (const length of [1, 2, 10, 11, 14]) {
     const fixture = new SchedulerFixture();
     fixture.addWorker(A);

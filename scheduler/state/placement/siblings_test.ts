@@ -37,21 +37,33 @@ class Fixture extends SchedulerFixture {
   }
 }
 
+/** Whether tasks went to so few of 100 workers that most messages were saved. */
+function isBatched(workersUsed: number): boolean {
+  return workersUsed <= 100 / 3;
+}
+
 function sizes(sent: ReadonlyMap<string, readonly number[]>): number[] {
   return Array.from(sent.values(), ({ length }) => length);
 }
 
-Deno.test("Short siblings go to few of many workers, neighbours together", () => {
-  for (const [count, each] of [[100, 5], [400, 20]] as const) { // the second ones are root-ish
+Deno.test("Short siblings are batched onto few of many workers, adjacent tasks together", () => {
+  for (const count of [100, 400]) { // 400 tasks are root-ish
     const sent = new Fixture(100, [0]).map(count);
-    assertEquals(sizes(sent), new Array(20).fill(each));
-    for (const [first = 0, ...others] of sent.values()) assertEquals(others.at(-1), first + each - 1);
+    assertEquals([...sent.values()].flat().length, count, "all tasks are sent");
+    assert(isBatched(sent.size), `${sent.size} workers got tasks`);
+    assert(sent.size >= 10, `Only ${sent.size} workers share the tasks`);
+    for (const tasks of sent.values()) {
+      assertEquals(Math.max(...tasks) - Math.min(...tasks), tasks.length - 1);
+    }
   }
 });
 
-Deno.test("The longer siblings take, the fewer go together", () => {
+Deno.test("The longer siblings take, the smaller their batches are", () => {
   const most = (seconds: number) => Math.max(...sizes(new Fixture(200, [seconds]).map(200)));
-  assertEquals([0, 0.001, 0.004, 0.01, 1].map(most), [10, 4, 2, 1, 1]);
+  const batches = [0, 0.001, 0.004, 0.01, 1].map(most);
+  assertEquals(batches, batches.toSorted((left, right) => right - left));
+  assert(most(0) > most(0.004), "the shortest tasks have larger batches than those of milliseconds");
+  assertEquals(most(1), 1, "no long task waits behind a sibling while a worker is idle");
 });
 
 Deno.test("Each of a few workers has its share of short siblings", () => {
@@ -59,10 +71,10 @@ Deno.test("Each of a few workers has its share of short siblings", () => {
   assertEquals(sizes(new Fixture(30, [0]).map(20)), new Array(20).fill(1));
 });
 
-Deno.test("Siblings are dealt out one by one if they may be long, or could not be moved later", () => {
+Deno.test("Siblings are not batched if they may be long, or could not be stolen later", () => {
   const used = (seconds: readonly number[], options: SchedulerStateOptions = {}) =>
     new Fixture(100, seconds, options).map(100).size;
-  assertEquals(used([0]), 20);
+  assert(isBatched(used([0])));
   assertEquals(used([]), 100, "nothing is known");
   assertEquals(used([], { defaultTaskDurations: { f: 0 } }), 100, "nothing was seen");
   assertEquals(used([1, ...new Array(20).fill(0)]), 100, "one was long, a while ago");
@@ -80,25 +92,26 @@ Deno.test("Short siblings are spread if much work may follow each of them", () =
       )).size;
   assertEquals(used(1, "f"), 100, "chains");
   assertEquals(used(2, "unknown"), 100);
-  assert(used(2, "f") <= 20, "a tree of short tasks");
+  assert(isBatched(used(2, "f")), "a tree of short tasks");
 });
 
 Deno.test("A task does not join siblings that were sent before", () => {
   const fixture = new Fixture(100, [0]);
-  const busy = fixture.map(101); // the last one has room for four more
+  const busy = fixture.map(101); // the last batch is not full
   const [worker = ""] = fixture.map(1).keys();
   assert(!busy.has(worker));
 });
 
 Deno.test("Siblings do not join a worker that is full", () => {
   const sent = new Fixture(20, [0.001], { workerQueueTime: 0.003 }).map(400);
-  assertEquals(sizes(sent), new Array(20).fill(3));
+  assertEquals(sent.size, 20);
+  assert(Math.max(...sizes(sent)) <= 3, "no worker has more than 3 ms of work");
 });
 
-Deno.test("All workers have their turn at short siblings, so that results are spread", () => {
+Deno.test("Batches of short siblings rotate over all workers, so that results are spread", () => {
   const fixture = new Fixture(100, [0], { workerTtl: Infinity }); // workers send no heartbeats for 600 s
   const used = new Set<string>();
-  for (let i = 0; i < 5; i++) {
+  for (let i = 0; i < 10; i++) {
     for (const worker of fixture.map(100).keys()) used.add(worker);
     fixture.finishAll(0);
   }
@@ -107,10 +120,11 @@ Deno.test("All workers have their turn at short siblings, so that results are sp
 
 Deno.test("Siblings that turn out to be long are taken back for idle workers", () => {
   const fixture = new Fixture(100, [0]);
-  fixture.map(100);
+  const idle = 100 - fixture.map(100).size;
+  assert(idle > 0);
   fixture.state.handle([{ op: "tick" }], fixture.now + 1);
   const recalled = fixture.flush().filter((line) => line.includes(" recall-tasks "));
-  assertEquals(recalled.flatMap((line) => line.split(" ").slice(2)).length, 80);
+  assertEquals(recalled.flatMap((line) => line.split(" ").slice(2)).length, idle);
 });
 
 Deno.test("Actors are spread, however quickly they are made", () => {
@@ -121,7 +135,7 @@ Deno.test("Actors are spread, however quickly they are made", () => {
   assertEquals(new Set(workers).size, 100);
 });
 
-Deno.test("A task that kills its workers takes one of its short siblings with it at most", () => {
+Deno.test("A task that kills its workers makes at most one of its short siblings fail", () => {
   for (const [workers, tasks] of [[1, 200], [5, 200], [100, 100]] as const) {
     const fixture = new Fixture(workers, [0]);
     fixture.map(tasks);

@@ -1,15 +1,15 @@
 /**
- * Keeps threads from idling while tasks wait on other workers, if these are cheap to move.
+ * Keeps threads from idling while tasks that are cheap to move wait on other workers.
  *
- * By Dask's rule a task goes to a holder of its inputs, and only the looks of `stealing.ts` bring it
- * elsewhere. They come too late for tasks of milliseconds. So two moments are used as well: when a task is
- * placed, and when a thread runs out of work (`docs/decisions/0113-branches-spread.md`).
+ * By Dask's rule a task goes to a holder of its inputs, and only the periodic scans of `stealing.ts` move it.
+ * These come too late for tasks that take milliseconds. So tasks also move at two other moments: when a task
+ * is placed, and when a thread runs out of work.
  *
  * @module
  */
 
 import type { SchedulerMachine } from "../model/machine.ts";
-import { mayMoveTasks, workersInTurn } from "./movable.ts";
+import { mayMoveTasks, rotatingWorkers } from "./movable.ts";
 import { noteRecall, RECALL_SECONDS_MIN, secondsToFetch } from "../model/moving_costs.ts";
 import { MANY_WORKERS, secondsForResources } from "./placement.ts";
 import type { Pool } from "../model/pool.ts";
@@ -19,19 +19,21 @@ import type { WorkerState } from "../model/worker_state.ts";
 import { isMovable, isMovableAnywhere, isUnconstrained } from "../model/task_traits.ts";
 import { isPossibleWorker } from "./constraints.ts";
 
-/** Seconds that a fetch takes, besides those for its bytes. */
+/** Fixed latency of a fetch, in seconds. */
 const LATENCY_SECONDS = 0.001;
-/** Inputs that take longer to fetch are left to stealing, which knows more when it decides. */
+/** Maximum seconds to fetch a task's inputs. Slower moves are left to work stealing, which decides later. */
 const FETCH_SECONDS_MAX = 0.25;
-/** The same for a task whose duration is only guessed: it may take no time at all. */
+/** Maximum seconds to fetch the inputs of a task of unknown duration, which may take no time at all. */
 const GUESSED_FETCH_SECONDS_MAX = 0.02;
-/** Shorter tasks stay with their inputs. They can't be handed out much faster than one worker runs them. */
+/** Minimum seconds of a task that is spread. Shorter ones run about as fast as they can be distributed. */
 export const SPREAD_SECONDS_MIN = 0.0002;
-/** Maximum number of tasks that are looked at for one free thread. */
+/** Maximum number of tasks that are examined for one free thread. */
 const EXAMINED_MAX = 256;
-/** Shorter tasks stay on a Python worker, which takes some milliseconds to fetch anything. */
+/** Minimum seconds of a Python task that is spread, because any fetch takes a Python worker milliseconds. */
 const PYTHON_SECONDS_MIN = 0.01;
-/** Types that Python's workers measure. Others may be huge and count as 48 bytes, or have no pickle. */
+/**
+ * Types whose size Python workers measure. Others may be huge but reported as 48 bytes, or be unpicklable.
+ */
 const PYTHON_DATA_TYPES: readonly string[] = [
   ...["NoneType", "bool", "bytes", "float", "int", "str", "numpy.float64", "numpy.int64", "numpy.ndarray"],
   ...["pandas.DataFrame", "pandas.Series", "pandas.core.frame.DataFrame", "pandas.core.series.Series"],
@@ -45,7 +47,7 @@ export function spread(m: SchedulerMachine, ts: TaskState, holder: WorkerState):
   if (!maySpread(m, holder.pool) || !isMovable(ts)) return holder;
   const isPython = holder.pool.runtime === "python";
   if (isPython && !isMovableInPython(m, ts)) return holder;
-  const mayWaitElsewhere = hasLearned && !isPython; // else the gain is too uncertain
+  const mayWaitElsewhere = hasLearned && !isPython; // otherwise the gain is too uncertain
   let [found, earliest] = [holder, startOn(m, ts, holder) - LATENCY_SECONDS];
   for (const ws of candidates(holder.pool)) {
     if (!isPossibleWorker(m, ts, ws)) continue;
@@ -63,19 +65,19 @@ function startOn(m: SchedulerMachine, ts: TaskState, ws: WorkerState): number { 
   return thief.startOf(ts, delay > 0 ? delay - ws.prefixCounts.leadOfFirstThread(ws.nthreads, delay) : delay);
 }
 
-/** Returns some idle workers. If there are none, the others take turns. */
+/** Returns some idle workers, or a rotating window of the running ones if none is idle. */
 function candidates(pool: Pool): Iterable<WorkerState> {
-  return pool.idle.size > 0 ? pool.idle.values().take(MANY_WORKERS) : workersInTurn(pool);
+  return pool.idle.size > 0 ? pool.idle.values().take(MANY_WORKERS) : rotatingWorkers(pool);
 }
 
-/** A task has ended on a worker. Notes its thread, if that has nothing to do while tasks wait elsewhere. */
+/** Called when a task ends. Records the worker if its thread is now idle while tasks wait elsewhere. */
 export function noteFreedThread(m: SchedulerMachine, ws: WorkerState): void { // hot: per task
   if (hasFreeThread(ws) && ws.pool.crowded.size > 0 && ws.pool.runtime === "deno") m.freedThreads.push(ws);
 }
 
-/** Asks for one waiting task for each thread that was noted, and is still free at the end of the batch. */
+/** Recalls one waiting task for each recorded thread that is still free at the end of the batch. */
 export function recallForFreedThreads(m: SchedulerMachine): void {
-  const served = new Map<WorkerState, number>(); // a thread is noted after each step of a chain
+  const served = new Map<WorkerState, number>(); // a thread is recorded again after each step of a chain
   for (const to of m.freedThreads.splice(0)) {
     const count = served.get(to) ?? 0;
     served.set(to, count + 1);
@@ -83,11 +85,13 @@ export function recallForFreedThreads(m: SchedulerMachine): void {
     const ts = latestWaiting(m, to);
     if (ts === null || ts.processingOn === null) continue;
     noteRecall(m, ts, to);
-    m.outbox.tellWorker(ts.processingOn, { op: "recall-tasks", keys: [ts.key], stimulus_id: m.stimulusId });
+    m.outbox.sendToWorker(ts.processingOn, { op: "recall-tasks", keys: [ts.key], stimulus_id: m.stimulusId });
   }
 }
 
-/** Returns the task that was sent last, of those worth moving to a worker: it has most likely not begun. */
+/**
+ * Returns the most recently sent task that is worth moving to `to`; it is the least likely to have started.
+ */
 function latestWaiting(m: SchedulerMachine, to: WorkerState): TaskState | null {
   let found: TaskState | null = null;
   let left = EXAMINED_MAX;
@@ -102,7 +106,7 @@ function latestWaiting(m: SchedulerMachine, to: WorkerState): TaskState | null {
   return found;
 }
 
-/** Returns the last task that a worker got, of those that it was not asked for. */
+/** Returns a worker's most recent task that is neither recalled nor long-running. */
 function lastSent({ processing, recalled, longRunning }: WorkerState): TaskState | null {
   return processing.findLast((ts) => !recalled.has(ts) && !longRunning.has(ts)) ?? null;
 }
@@ -126,7 +130,7 @@ function isMovableInPython(m: SchedulerMachine, ts: TaskState): boolean {
     hasPlainInputs(m, ts);
 }
 
-/** Whether all inputs of a Python task are known to have a pickle, and about the size that was reported. */
+/** Whether all inputs of a Python task are known to be picklable, and about as large as reported. */
 function hasPlainInputs(m: SchedulerMachine, { dependencies }: TaskState): boolean {
   return dependencies.list.every((dts) => PYTHON_DATA_TYPES.some((name) => m.hasType(dts, name)));
 }
@@ -148,13 +152,16 @@ export function isWorthFetching(
   return 2 * share < seconds;
 }
 
-/** Estimates how long the holders of a task's inputs are busy with copies for other workers than `ws`. */
+/**
+ * Estimates the seconds that the holders of a task's inputs spend on transfers to workers other than `ws`.
+ */
 function secondsBehindOthers(m: SchedulerMachine, ts: TaskState, ws: WorkerState): number {
   const { networkBytes, running } = ws.pool;
   let nbytes = 0;
   for (const dts of ts.dependencies.list) {
     if (ws.hasWhat.has(dts)) continue;
-    // Nobody counts the fetches of one result. They can't exceed those of all results, nor one for each user.
+    // Fetches are not counted per result. They are bounded by the total of all fetches, and by one per
+    // dependent.
     const users = Math.min(dts.waiters.size, running.size) - 1;
     nbytes += Math.min(networkBytes - ws.networkBytes, users * dts.size) / dts.whoHas.size;
   }

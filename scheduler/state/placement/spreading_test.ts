@@ -18,11 +18,15 @@ interface Fork {
 
 const BRANCHES = ["b-1", "b-2", "b-3", "b-4"];
 
+/** Stops the fixture's clock, so that a test sees only immediate moves, and no periodic work stealing. */
+function withStoppedClock(fixture: SchedulerFixture): SchedulerFixture {
+  const { now } = fixture;
+  return Object.defineProperty(fixture, "now", { get: () => now, set: () => {} });
+}
+
 /** Four tasks take a result of worker A. B is idle, and each has one thread. */
 function fork({ seconds, nbytes = 8, options, annotations = {}, before }: Fork): SchedulerFixture {
-  const fixture = new SchedulerFixture({ stealingInterval: 1000, ...options });
-  fixture.state.machine.stoleAt = fixture.now; // so stealing does not look during a test
-  fixture.state.machine.stealingPause = 1000;
+  const fixture = withStoppedClock(new SchedulerFixture(options));
   fixture.addWorker(A);
   const root = seconds === undefined ? "root" : "b-0";
   fixture.client(ALICE, updateGraph([[root]]));
@@ -76,7 +80,7 @@ function drain(fixture: SchedulerFixture, seconds: number): string[][] {
   return tasks.map((key) => fixture.finish(key, 8, seconds).filter((line) => line.startsWith(A)));
 }
 
-Deno.test("A thread that runs out of work gets a task that waits elsewhere, without a look of stealing", () => {
+Deno.test("A thread that runs out of work gets a task that waits elsewhere, without a work-stealing scan", () => {
   const fixture = fork({ seconds: 0.02 });
   assertEquals(drain(fixture, 0.02), [[], [`${A} recall-tasks b-3`]]);
   const key = "b-3" as Key;
@@ -105,7 +109,7 @@ Deno.test("A thread that reports several steps of a chain at once gets one task"
   const steps = ["x", "y", "z"];
   const before = (fixture: SchedulerFixture) => {
     fixture.give(B, "start");
-    fixture.client(ALICE, updateGraph(steps.map((key, i) => [key, [steps[i - 1] ?? "start"]])));
+    fixture.client(ALICE, updateGraph(steps.map((key, i) => [key, [steps[i - 1] ?? "start"], "step"])));
   };
   const fixture = fork({ seconds: 0.02, options: { followersMax: 2 }, before });
   const messages = steps.map((key) => taskFinished(key, fixture.state.tasks.get(key as Key)?.runId ?? NaN));
@@ -128,7 +132,7 @@ function besideLongTasks(occupied: readonly Address[]): number[] {
   return loads(fixture);
 }
 
-Deno.test("Branches count on the thread that is free first, not on one that a long task keeps", () => {
+Deno.test("Spreading counts on the thread that is free first, not on one that runs a long task", () => {
   assertEquals(besideLongTasks([A]), [1 + 2, 4]);
   assertEquals(besideLongTasks([A, B]), [1 + 3, 1 + 3]);
 });

@@ -1,5 +1,6 @@
 /**
- * Chooses a worker for a task that waits on another one (`distributed/stealing.py`, `_get_thief`).
+ * Chooses the thief: the worker that takes over a task which is waiting on another worker
+ * (`distributed/stealing.py`, `_get_thief`).
  *
  * @module
  */
@@ -15,39 +16,39 @@ import type { Move, WorkerState } from "../model/worker_state.ts";
 import { poolOf } from "../model/task_traits.ts";
 import { ConstraintCache, hardRestrictions, hasHardConstraints, possibleWorkers } from "./constraints.ts";
 
-/** Shared by thieves that fetch nothing. */
+/** Shared empty set for thieves that fetch nothing. */
 const NOTHING: Set<TaskState> = new Set();
 
 /**
- * Number of looks after which a worker is taken to keep a task that it was asked for. Python's workers answer
- * always; ours only if they give it back.
+ * Number of scans after which a worker is assumed to keep a recalled task. Python workers always answer a
+ * recall; Deno workers answer only if they give the task back.
  */
-const LOOKS_UNTIL_KEPT = 3;
+const SCANS_UNTIL_KEPT = 3;
 
 /** Whether a worker may still give back a task that it was asked for. */
-function isExpected(m: SchedulerMachine, ws: WorkerState, { look }: Move): boolean {
-  return ws.pool.runtime !== "deno" || m.looks - look < LOOKS_UNTIL_KEPT;
+function isExpected(m: SchedulerMachine, ws: WorkerState, { scan }: Move): boolean {
+  return ws.pool.runtime !== "deno" || m.stealScans - scan < SCANS_UNTIL_KEPT;
 }
 
-/** A worker that could take over tasks, with those that it is to get. */
+/** A worker that could steal tasks, with its load including the tasks planned for it in this scan. */
 export class Thief implements HeapItem {
   /** Owned by {@linkcode Heap}. */
   heapIndex = -1;
   /** The worker. */
   readonly worker: WorkerState;
-  /** Seconds until it could begin a task without inputs. */
+  /** Seconds until the worker could start a task without inputs. */
   delay: number;
   #busy: number;
   #seconds: number;
   readonly #stuck: number;
   readonly #m: SchedulerMachine;
-  /** Inputs that it will fetch for these tasks. */
+  /** Inputs that the worker will fetch for the planned tasks. */
   #fetches = NOTHING;
-  /** What the worker's tasks need, plus those given here; undefined until one with resources is given. */
+  /** Resource demand of the assigned and planned tasks; undefined until a task with resources is planned. */
   #demand: Demand | undefined = undefined;
 
   constructor(m: SchedulerMachine, worker: WorkerState) {
-    assert(worker.pool.running.has(worker), "A worker is to take over tasks, and takes none");
+    assert(worker.pool.running.has(worker), "A thief must be a running worker");
     this.worker = worker;
     this.#busy = worker.busy;
     this.#seconds = occupancy(m, worker);
@@ -65,12 +66,12 @@ export class Thief implements HeapItem {
     return this.#busy < this.worker.nthreads;
   }
 
-  /** Seconds until it could begin a task, if a thread is free after `delay` seconds. */
+  /** Returns the seconds until the worker could start a task, if a thread is free after `delay` seconds. */
   startOf(ts: TaskState, delay: number = this.delay): number {
     let nbytes = 0;
     for (const dts of ts.dependencies.list) {
       if (this.worker.hasWhat.has(dts)) continue;
-      // What it does before takes longer than to fetch an input that is on its way.
+      // On a busy worker, an input that is already being fetched arrives before a thread is free.
       if (this.#hasFreeThread || !this.#getsAnyway(dts)) nbytes += dts.size;
     }
     const wait = secondsForResources(this.#m, ts, this.worker, this.#demand);
@@ -81,7 +82,7 @@ export class Thief implements HeapItem {
     return this.#fetches.has(dts) || this.worker.needsWhat.has(dts);
   }
 
-  /** It is to get a task. */
+  /** Adds a task to the worker's planned load. */
   give({ dependencies, group, resources }: TaskState): void {
     if (resources !== null) (this.#demand ??= new Demand(this.worker.claims?.demand)).add(resources);
     let nbytes = 0;
@@ -96,64 +97,67 @@ export class Thief implements HeapItem {
     this.delay = this.#delayNow();
   }
 
-  /** Whether it could begin a task without inputs earlier than another one, or as early and holds less. */
+  /**
+   * Whether this thief could start a task without inputs before the other. Ties go to the one with fewer
+   * bytes.
+   */
   isBefore({ delay, worker }: Thief): boolean {
     return this.delay < delay || (this.delay === delay && this.worker.nbytes < worker.nbytes);
   }
 }
 
-/**
- * Workers of a pool that could take over tasks. If many could take a task, some of them are compared, and
- * others the next time.
- */
+/** The workers of a pool that could steal tasks. If many could take a task, a rotating subset is compared. */
 export class Thieves {
-  /** A measure of the work so far: workers and inputs that were looked at for tasks. */
+  /** Cost counter: the number of workers and inputs examined so far. */
   steps = 0;
   readonly #m: SchedulerMachine;
   readonly #byWorker = new Map<WorkerState, Thief>();
   readonly #byDelay = new Heap<Thief>((left, right) => left.isBefore(right));
-  /** Those that may run tasks with these restrictions and resources, which tasks of a graph share. */
+  /** Thieves that may run tasks with given constraints, which the tasks of a graph share. */
   readonly #allowed = new ConstraintCache<Set<Thief>>();
-  /** Those that hold a result, if many workers do. */
+  /** Thieves that hold a result, cached for results with many holders. */
   readonly #holders = new Map<TaskState, Set<Thief>>();
 
   constructor(m: SchedulerMachine, workers: Iterable<WorkerState>) {
     this.#m = m;
     for (const ws of workers) {
       const thief = new Thief(m, ws);
-      assert(!this.#byWorker.has(ws), "A worker counts twice among those that could take over tasks");
+      assert(!this.#byWorker.has(ws), "A worker is listed twice as a thief");
       this.#byWorker.set(ws, thief);
       this.#byDelay.push(thief);
     }
   }
 
-  /** Seconds until the first of them could begin a task; `Infinity` if there is none. */
+  /** Seconds until the earliest thief could start a task; `Infinity` if there is no thief. */
   get delay(): number {
     return this.#byDelay.peek()?.delay ?? Infinity;
   }
 
-  /** Returns the one that could begin a task first; undefined if none may run it. */
+  /** Returns the thief that could start a task first; undefined if none may run it. */
   best(ts: TaskState): Thief | undefined {
     const candidates = this.#candidates(ts);
     this.steps += (1 + candidates.size) * (1 + ts.dependencies.size);
     return earliest(ts, candidates);
   }
 
-  /** A task is to go to one of them. */
+  /** Plans to move a task to a thief. */
   give(thief: Thief, ts: TaskState): void {
-    assert(ts.pool === thief.worker.pool, "A task is to move to a worker that can't run it");
-    assert(this.#byDelay.remove(thief), "A task is to go to a worker that is not there");
+    assert(ts.pool === thief.worker.pool, "A task's thief belongs to another pool");
+    assert(this.#byDelay.remove(thief), "A task's thief is not in the heap of thieves");
     thief.give(ts);
     this.#byDelay.push(thief);
-    toEnd(this.#thoseAllowed(ts), thief);
-    for (const dts of ts.dependencies.list) toEnd(this.#holders.get(dts), thief);
+    moveToEnd(this.#allowedThieves(ts), thief);
+    for (const dts of ts.dependencies.list) moveToEnd(this.#holders.get(dts), thief);
   }
 
-  /** Counts the tasks that `victim` was asked for just now where they will be. Returns these tasks. */
+  /** Adds the tasks recently recalled from `victim` to the load of their thieves, and returns these tasks. */
   expectFrom(victim: WorkerState): TaskState[] {
     const leaving: TaskState[] = [];
     for (const [ts, move] of victim.recalled) {
-      assert(ts.processingOn === victim, "A task has left its worker, and is still recalled from it");
+      assert(
+        ts.processingOn === victim,
+        "A task is still marked as recalled from a worker that no longer has it",
+      );
       if (move.to === null || !isExpected(this.#m, victim, move)) continue;
       const thief = this.#byWorker.get(move.to);
       if (thief !== undefined) this.give(thief, ts);
@@ -162,14 +166,14 @@ export class Thieves {
     return leaving;
   }
 
-  /** The first, and those that hold an input: no other one could begin earlier. */
+  /** Returns the least loaded thief and the holders of the task's inputs; no other could start it earlier. */
   #candidates(ts: TaskState): Set<Thief> {
-    const allowed = this.#thoseAllowed(ts);
+    const allowed = this.#allowedThieves(ts);
     const first = this.#byDelay.peek();
     const found = new Set(allowed?.values().take(MANY_WORKERS) ?? (first === undefined ? [] : [first]));
     const most = found.size + MANY_WORKERS;
     for (const dts of ts.dependencies.list) {
-      for (const thief of this.#thoseWith(dts)) {
+      for (const thief of this.#thievesHolding(dts)) {
         if (found.size === most) return found;
         if (allowed?.has(thief) !== false) found.add(thief);
       }
@@ -177,7 +181,7 @@ export class Thieves {
     return found;
   }
 
-  #thoseWith(dts: TaskState): Iterable<Thief> {
+  #thievesHolding(dts: TaskState): Iterable<Thief> {
     const { list } = dts.whoHas;
     if (list.length <= MANY_WORKERS) return this.#among(list);
     let found = this.#holders.get(dts);
@@ -194,15 +198,15 @@ export class Thieves {
     return found;
   }
 
-  /** Returns those that may run a task; undefined for all. */
-  #thoseAllowed(ts: TaskState): Set<Thief> | undefined {
+  /** Returns the thieves that may run a task; undefined for all. */
+  #allowedThieves(ts: TaskState): Set<Thief> | undefined {
     if (!hasHardConstraints(ts)) return undefined;
     let found = this.#allowed.get(ts);
     if (found === undefined) {
       const m = this.#m;
       const thieves = this.#among(possibleWorkers(m, ts) ?? []);
       this.steps += hardRestrictions(ts)?.length ?? poolOf(ts).running.size;
-      // Only the first ones are compared, so these must be the ones with free resources.
+      // Only the first few are compared, so put those with free resources first.
       const isFree = ({ worker }: Thief) => secondsForResources(m, ts, worker) === 0;
       this.#allowed.set(ts, found = new Set([...thieves.filter(isFree), ...thieves]));
     }
@@ -210,8 +214,8 @@ export class Thieves {
   }
 }
 
-/** The others come first next time. */
-function toEnd(thieves: Set<Thief> | undefined, thief: Thief): void {
+/** Moves a thief to the end of a set, so that the others are tried first next time. */
+function moveToEnd(thieves: Set<Thief> | undefined, thief: Thief): void {
   if (thieves?.delete(thief) === true) thieves.add(thief);
 }
 
@@ -228,30 +232,31 @@ function earliest(ts: TaskState, thieves: Iterable<Thief>): Thief | undefined {
 }
 
 /**
- * Returns the best worker for a task that `ws` has given back; `null` if no other one may run it, or no idle
- * one can have its inputs. Among busy ones it would go in a circle, so `detour.ts` decides then.
+ * Returns the best worker for a task that `ws` has given back; `null` if no other worker may run it, or no
+ * idle one can fetch its inputs. The task would circulate among busy workers, so `detour.ts` decides in that
+ * case.
  */
 export function decideOtherWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): WorkerState | null {
-  assert(ts.pool === ws.pool, "A task is given back by a worker that could not run it");
+  assert(ts.pool === ws.pool, "A task was given back by a worker of another pool");
   assert(ts.processingOn === ws, "A task is given back by a worker that does not have it");
   const others = Array.from(othersFor(m, ts, ws), (other) => new Thief(m, other));
   return earliest(ts, others)?.worker ?? null;
 }
 
 /**
- * Returns some idle workers, or some that are not, if none is; the one that the task was expected to go to;
- * and some that hold an input.
+ * Returns the candidates for a task that was given back: some idle workers (busy ones if none is idle), the
+ * thief that it was recalled for, and some holders of its inputs.
  */
 function othersFor(m: SchedulerMachine, ts: TaskState, ws: WorkerState): Set<WorkerState> {
   const { idle, running } = poolOf(ts);
   const allowed = possibleWorkers(m, ts);
-  const isWhole = m.reach.isWhole(m.now);
+  const isFullyConnected = m.reach.isFullyConnected(m.now);
   const found = new Set<WorkerState>();
   const add = (workers: Iterable<WorkerState>, most: number): void => {
     for (const other of workers) {
       if (found.size >= most) return;
       if (other === ws || !running.has(other) || allowed?.has(other) === false) continue;
-      if (isWhole || canHaveInputs(m, ts, other)) found.add(other);
+      if (isFullyConnected || canHaveInputs(m, ts, other)) found.add(other);
     }
   };
   const idlers = allowed?.intersection(idle) ?? idle;
@@ -267,9 +272,9 @@ function othersFor(m: SchedulerMachine, ts: TaskState, ws: WorkerState): Set<Wor
   return found;
 }
 
-/** Whether a worker can fetch all that a task needs, and others its result, as far as known. */
+/** Whether a worker can fetch all inputs of a task, and others could fetch its result, as far as known. */
 function canHaveInputs(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
-  if (ts.shunned?.has(ws.address) === true) return false;
+  if (ts.unreachableHolders?.has(ws.address) === true) return false;
   for (const dts of ts.dependencies.list) if (!m.reach.canHave(ws, dts)) return false;
   return true;
 }

@@ -67,7 +67,7 @@ Deno.test("Thieves gives a task only to a worker that has the resources for it",
   assertEquals([best(B)?.worker.address, best(B, C)?.worker.address], [undefined, C]);
 });
 
-Deno.test("Thieves lets all holders of an input have their turn, if there are too many to compare", () => {
+Deno.test("Thieves rotates through the holders of an input, if there are too many to compare", () => {
   const fixture = new Fixture();
   const holders = Array.from({ length: MANY_WORKERS + 5 }, (_, i) => `tls://10.0.1.${i}:1` as Address);
   for (const address of [B, ...holders]) fixture.addWorker(address); // B is idle all along, and lacks x
@@ -95,7 +95,7 @@ Deno.test("decideOtherWorker passes over a worker from which the task's result c
   for (const address of [B, C]) fixture.addWorker(address);
   fixture.state.machine.reach.add(null, fixture.at(B), "no way", fixture.now);
   assertEquals(fixture.other(), B);
-  fixture.task("y").shunned = new Set([B]);
+  fixture.task("y").unreachableHolders = new Set([B]);
   assertEquals(fixture.other(), C);
 });
 

@@ -1,8 +1,8 @@
 /**
- * A task that comes alone, right after the end of another one, goes to the same worker.
+ * Sends a single task that arrives right after another one finished to the same worker.
  *
- * Its processor's caches are warm, its thread still waits for tasks, and V8 has compiled its code
- * (`docs/decisions/0100-the-warm-worker.md`).
+ * That worker is warm: its CPU caches are filled, its thread is still waiting for tasks, and V8 has compiled
+ * its code.
  *
  * @module
  */
@@ -14,10 +14,10 @@ import type { WorkerState } from "../model/worker_state.ts";
 
 /** Seconds after its last result for which a worker counts as warm. */
 const WARM_SECONDS = 0.1;
-/** Bytes of a group's held results from which workers take turns at its tasks. */
+/** Bytes of a group's results in memory from which its tasks go round-robin instead of to the warm worker. */
 const KEPT_BYTES = 2 ** 20;
 
-/** Notes that a worker reports a result. Python's workers always take turns. */
+/** Marks the worker that just reported a result as warm. Python workers are always used round-robin. */
 export function noteWarm(ws: WorkerState, { key }: TaskState): void { // hot: per task
   const { pool } = ws;
   if (pool.runtime === "python") return;
@@ -25,7 +25,7 @@ export function noteWarm(ws: WorkerState, { key }: TaskState): void { // hot: pe
   pool.warmKey = key;
 }
 
-/** Returns the warm worker if it is to get `ts`, which has no restrictions; else null. */
+/** Returns the warm worker if it should get the unconstrained task `ts`; else null. */
 // hot: per task
 export function warmWorker(m: SchedulerMachine, ts: TaskState, pool: Pool): WorkerState | null {
   const ws = pool.warm;

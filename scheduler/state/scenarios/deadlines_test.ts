@@ -26,7 +26,7 @@ function wait(
   };
 }
 
-Deno.test("A wait for workers is answered as soon as enough run, with all that run", () => {
+Deno.test("A wait for workers is answered as soon as enough are running, and lists all running ones", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(B, 1, "paused");
   const { ask, effects } = wait(fixture, 2, {}, 1000);
@@ -53,7 +53,7 @@ Deno.test("A wait for workers counts those that are named by address, name or ho
   }
 });
 
-Deno.test("A wait for workers is given up in time, the next one first, or forgotten", () => {
+Deno.test("Waits for workers time out in deadline order, unless they are forgotten", () => {
   const fixture = new SchedulerFixture();
   const long = wait(fixture, 1, { timeout: 10 }, 1000);
   const short = wait(fixture, 1, { timeout: 5 }, 1000);
@@ -70,7 +70,7 @@ Deno.test("A wait for workers is given up in time, the next one first, or forgot
   assertEquals(fixture.state.answers.get(just.ask), { op: "wait-for-workers", workers: [A] });
 });
 
-Deno.test("A scheduler without work says so once, when that was so for long enough", () => {
+Deno.test("A scheduler without work emits one idle event after the idle timeout", () => {
   const fixture = new SchedulerFixture({ idleTimeout: 60 });
   const idle = (now: number): number[] =>
     fixture.state.tick(now).events.flatMap((event) => event.event === "idle" ? [event.seconds] : []);
@@ -94,13 +94,13 @@ Deno.test("A scheduler without work says so once, when that was so for long enou
   assertEquals([idleWithin(58), idleWithin(1)], [[], [60]]);
 });
 
-Deno.test("A scheduler is never idle for too long by default", () => {
+Deno.test("A scheduler has no idle timeout by default", () => {
   const fixture = new SchedulerFixture();
   assertEquals(fixture.state.tick(1e9).nextDeadline, null);
   assertEquals(fixture.state.takeEvents().some(({ event }) => event === "idle"), false);
 });
 
-Deno.test("A scheduler looks for silent workers ten times in their time-to-live, if there are any", () => {
+Deno.test("A scheduler with workers checks for silent ones ten times per time-to-live", () => {
   const fixture = new SchedulerFixture({ workerTtl: 30 });
   assertEquals(fixture.state.tick(5000).nextDeadline, null);
   fixture.now = 6000;
@@ -117,7 +117,7 @@ Deno.test("A scheduler looks for silent workers ten times in their time-to-live,
   assertEquals([fixture.state.workers.has(A), fixture.advance(600)], [false, 0]);
 });
 
-Deno.test("Whatever a worker says on its stream tells that it lives", () => {
+Deno.test("Any message on a worker's stream counts as a heartbeat", () => {
   const fixture = new SchedulerFixture({ workerTtl: 30 });
   fixture.now = 6000;
   fixture.addWorker(A);

@@ -72,7 +72,7 @@ Deno.test("isRootish holds for tasks with many siblings and few inputs", () => {
   assertEquals(rootish(below(alike(5, "in")), "f-0"), false);
 });
 
-Deno.test("isRootish goes by the numbers of the configuration", () => {
+Deno.test("isRootish uses the configured thresholds", () => {
   const rootish = (groupRules: Partial<GroupRules>, inputs: readonly GraphRowSpec[]) => {
     const fixture = cluster([1], { groupRules });
     fixture.client(ALICE, updateGraph([...inputs, ...alike(5, "f", inputs.map(([key]) => key))]));
@@ -85,7 +85,7 @@ Deno.test("isRootish goes by the numbers of the configuration", () => {
   assertEquals(rootish({ rootishTasks: 1 }, alike(1, "in")), false);
 });
 
-Deno.test("TaskState has the size of the configuration while its own is unknown", () => {
+Deno.test("TaskState uses the configured default size while its own is unknown", () => {
   const fixture = cluster([1], { groupRules: { dataSize: 5000 } });
   fixture.client(ALICE, updateGraph([["x"], ["y", [], "f"]]));
   assertEquals([task(fixture, "x").size, task(fixture, "y").size], [5000, 5000]);
@@ -93,7 +93,7 @@ Deno.test("TaskState has the size of the configuration while its own is unknown"
   assertEquals(task(fixture, "x").size, 8);
 });
 
-Deno.test("isWorkerFull follows Dask's rule where queues may take no time", () => {
+Deno.test("isWorkerFull follows Dask's rule if workerQueueTime is 0", () => {
   const given = (nthreads: number, workerSaturation: number): number | undefined => {
     const fixture = cluster([nthreads], { workerSaturation, workerQueueTime: 0 });
     fixture.client(ALICE, updateGraph(alike(100, "f")));
@@ -104,7 +104,7 @@ Deno.test("isWorkerFull follows Dask's rule where queues may take no time", () =
   assertEquals(given(1, Infinity), 100);
 });
 
-Deno.test("isWorkerFull lets a worker have more short tasks, and no task that left its thread counts", () => {
+Deno.test("isWorkerFull lets a worker have more short tasks, and ignores seceded tasks", () => {
   const fixture = cluster([1], { defaultTaskDurations: { f: 0.02 } });
   fixture.client(ALICE, updateGraph(alike(100, "f")));
   const ws = workerAt(fixture, 0);
@@ -194,7 +194,7 @@ Deno.test("Idle workers take turns evenly beside others that are busy", () => {
   assertEquals(counts, new Map([[4, 10], [5, 10]]));
 });
 
-Deno.test("Workers that have work take no turn, however idle, while others have none", () => {
+Deno.test("Workers that have work are skipped, however idle, while others have none", () => {
   const fixture = cluster([2, 2], { defaultTaskDurations: { short: 0.001 } });
   occupy(fixture, 0, "short", 1);
   const places = ["a", "b", "c"].map((key) => {
@@ -206,7 +206,7 @@ Deno.test("Workers that have work take no turn, however idle, while others have 
   assertEquals(places, [1, 1, 1]);
 });
 
-Deno.test("Many workers take turns whatever they do, idle ones first", () => {
+Deno.test("In a large pool, workers are used round-robin whatever their load, idle ones first", () => {
   const fixture = cluster(new Array(20).fill(1));
   const keysOf = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => `t${from + i}`);
   for (const key of keysOf(0, 20)) fixture.client(ALICE, updateGraph([[key, [], key]]));
@@ -236,7 +236,7 @@ Deno.test("A task goes to a holder of its inputs, and among several where it beg
   assertEquals(placeOf(fixture, "named"), 2, "a restriction counts more");
 });
 
-Deno.test("Among workers that begin a task at the same time the one that holds least gets it", () => {
+Deno.test("Among workers that would start a task at the same time, the one with the fewest bytes gets it", () => {
   const fixture = cluster([1, 1, 1]);
   for (const [i, nbytes] of [300, 100, 200].entries()) {
     fixture.client(ALICE, updateGraph([[`ballast${i}`, [], `b${i}`]], { workers: [address(i)] }));
@@ -258,7 +258,7 @@ Deno.test("A restriction to workers that do not run waits, a loose one does not"
   assertEquals([fixture.stateOf("strict"), placeOf(fixture, "loose")], ["no-worker", 0]);
 });
 
-Deno.test("Workers are idle, busy or saturated by their work beside that of the others", () => {
+Deno.test("Workers are idle, busy or saturated by their work relative to the others", () => {
   const durations = { defaultTaskDurations: { long: 10, short: 0.1 } };
   const sorted = (fixture: SchedulerFixture) => {
     const [pool] = fixture.state.machine.pools;
@@ -346,7 +346,7 @@ Deno.test("More urgent tasks do not overtake on a worker that has a thread for e
   assertEquals([workerAt(fixture, 0).processing.size, fixture.state.queuedCount], [2, 16]);
 });
 
-Deno.test("A worker without threads takes no turn, though it has nothing to do", () => {
+Deno.test("A worker without threads is skipped, although it has nothing to do", () => {
   const fixture = cluster([1, 1]);
   fixture.worker(address(0), { op: "worker-threads", nthreads: 0, stimulus_id: "held" });
   const places = ["a", "b", "c"].map((key) => {

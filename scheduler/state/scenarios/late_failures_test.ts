@@ -19,7 +19,7 @@ function withFailedPast(): SchedulerFixture {
   return f;
 }
 
-Deno.test("SchedulerState fails a task whose result is lost after its dependency failed, and tells so", () => {
+Deno.test("SchedulerState fails and reports a task whose result is lost after its dependency failed", () => {
   const f = withFailedPast();
   f.addWorker(B);
   const sent = f.removeWorker(A);
@@ -53,7 +53,7 @@ Deno.test("SchedulerState leaves no waiter behind when a task fails instead of b
   assertEquals(f.stateOf("e"), "memory");
 });
 
-Deno.test("SchedulerState.retry runs nothing for nobody", () => {
+Deno.test("SchedulerState.retry runs no task that nobody needs", () => {
   const f = withFailedPast();
   f.client(ALICE, { op: "client-releases-keys", keys: keys("z") });
   f.state.retry(keys("p"), f.now++);
@@ -96,7 +96,7 @@ Deno.test("SchedulerState forgets what a worker needs when a value is gone for g
   assertEquals(f.state.tasks.size, 0);
 });
 
-Deno.test("SchedulerState forgets a task that loses its worker, its input and what took it at once", () => {
+Deno.test("SchedulerState forgets a task that loses its worker, its input and its dependent at once", () => {
   const f = new SchedulerFixture();
   f.addWorker(A, 4);
   f.addWorker(B);
@@ -123,7 +123,7 @@ Deno.test("SchedulerState answers a cancellation of a key once, however many way
   assertEquals(answers.join().match(/\bt\b/g)?.length, 1, answers.join());
 });
 
-Deno.test("SchedulerState frees an input that only a task needed which fails instead of being placed anew", () => {
+Deno.test("SchedulerState frees an input whose only dependent fails instead of being placed again", () => {
   const f = withFailedPast();
   f.addWorker(B, 4);
   f.client(ALICE, { ...updateGraph([["e"]]), annotations: { workers: [B] } });

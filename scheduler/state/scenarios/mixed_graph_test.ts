@@ -39,7 +39,7 @@ Deno.test("SchedulerState sends each task of a graph to a worker of its runtime"
   assertEquals(fixture.finish("ours").filter((line) => line.startsWith(B)), [`${B} compute-task back`]);
 });
 
-Deno.test("SchedulerState makes tasks of this package of a Python graph that has them", () => {
+Deno.test("SchedulerState creates native tasks for the TypeScript tasks in a Python graph", () => {
   const fixture = new Fixture();
   const row = { dependencies: [], order: 0, annotations: { runtime: "deno" } };
   const lines = fixture.client(

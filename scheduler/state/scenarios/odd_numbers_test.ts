@@ -14,7 +14,7 @@ import { canonicalKey } from "../../../protocol/msgpack/keys.ts";
 import { type GraphRowSpec, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
 for (const odd of [NaN, Infinity, -Infinity, 1e300, -1]) {
-  Deno.test(`SchedulerState goes on with what it knew when a worker says that a task took ${odd} seconds`, () => {
+  Deno.test(`SchedulerState keeps a valid estimate when a worker reports that a task took ${odd} seconds`, () => {
     const fixture = new SchedulerFixture();
     fixture.addWorker(A, 2);
     fixture.addWorker(B, 2);
@@ -32,7 +32,7 @@ for (const odd of [NaN, Infinity, -Infinity, 1e300, -1]) {
     assert(totalOccupancy >= 0 && totalOccupancy < 1e12, String(totalOccupancy));
   });
 
-  Deno.test(`SchedulerState takes no worker's bandwidth for ${odd}`, () => {
+  Deno.test(`SchedulerState ignores a reported bandwidth of ${odd}`, () => {
     const fixture = new SchedulerFixture();
     fixture.addWorker(A);
     fixture.addWorker(B);
@@ -47,7 +47,7 @@ for (const odd of [NaN, Infinity, -Infinity, 1e300, -1]) {
   });
 }
 
-Deno.test("SchedulerState takes nothing but numbers for a worker's bandwidth", () => {
+Deno.test("SchedulerState ignores a reported bandwidth that is not a number", () => {
   const { state } = new SchedulerFixture();
   state.addWorker({ address: A, status: "running", nthreads: 1, name: "a", memory_limit: null }, 1);
   const before = state.machine.bandwidth;
@@ -58,7 +58,7 @@ Deno.test("SchedulerState takes nothing but numbers for a worker's bandwidth", (
   assertEquals(state.machine.bandwidth, before);
 });
 
-Deno.test("parseWorkerStreamMessage and parseClientStreamMessage refuse sizes that no result has", () => {
+Deno.test("parseWorkerStreamMessage and parseClientStreamMessage refuse impossible result sizes", () => {
   for (const nbytes of [NaN, Infinity, 1e300, 0.5, 2 ** 50, -2]) {
     const finished = { ...taskFinished("x", 1), nbytes };
     assertThrows(() => parseWorkerStreamMessage(finished), MessageError, "nbytes");
@@ -70,7 +70,7 @@ Deno.test("parseWorkerStreamMessage and parseClientStreamMessage refuse sizes th
   assertEquals(state.tasks.get("x" as Key), undefined);
 });
 
-Deno.test("SchedulerState goes on when results are said to be larger together than numbers are exact", () => {
+Deno.test("SchedulerState keeps working when reported sizes add up beyond the range of exact integers", () => {
   const state = new SchedulerDriver();
   let now = 1000;
   const holder = "tls://10.0.0.3:1003" as Address;
@@ -103,7 +103,7 @@ Deno.test("SchedulerState goes on when results are said to be larger together th
   }
 });
 
-Deno.test("SchedulerState forgets a group whose results are said to be larger than numbers are exact", () => {
+Deno.test("SchedulerState forgets a group whose reported sizes exceed the range of exact integers", () => {
   const state = new SchedulerDriver(); // the fixture would check the sums
   state.addClient(ALICE, 1000);
   state.addWorker({ address: A, status: "running", nthreads: 1, name: "a", memory_limit: null }, 1001);
@@ -118,7 +118,7 @@ Deno.test("SchedulerState forgets a group whose results are said to be larger th
   assertEquals(state.tasks.size, 0);
 });
 
-Deno.test("SchedulerState goes on when workers say that nothing gets through between them", () => {
+Deno.test("SchedulerState keeps working when workers report zero bandwidth", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   const metrics = { ...METRICS, bandwidth: { ...METRICS.bandwidth, total: Number.MIN_VALUE } };

@@ -54,7 +54,7 @@ Deno.test("Actors are spread over the workers, wherever their inputs are", () =>
   assertEquals(fixture.placeOf("task2"), A, "it is no actor, and goes where its input is");
 });
 
-Deno.test("An actor fails with the worker that made it, though others know its address, and is not made again", () => {
+Deno.test("An actor fails with its worker, though others hold handles to it, and is not created again", () => {
   const fixture = new Fixture([A, B, C]);
   fixture.submit([["actor", [], { workers: [A] }]], ["actor"], { actors: true });
   fixture.finish("actor");
@@ -108,7 +108,7 @@ Deno.test("A task runs only where its abstract resources are, however loose its 
   for (const [name, [, place]] of later) assertEquals(fixture.placeOf(name), place, name);
 });
 
-Deno.test("A worker of Python is asked for tasks one by one, and gives back those that it has not begun", () => {
+Deno.test("A Python worker is asked for tasks one by one, and gives back those that it has not started", () => {
   const options = { workerSaturation: Infinity, stealingInterval: 60, unknownTaskDuration: 100 };
   const fixture = new Fixture([], options);
   fixture.join(A, { nthreads: 1 });
@@ -130,14 +130,14 @@ Deno.test("A worker of Python is asked for tasks one by one, and gives back thos
   assertEquals([fixture.placeOf("v"), fixture.placeOf("w")], [A, A]);
 });
 
-Deno.test("A worker of Python gets a task more than it has threads, however short the tasks are", () => {
+Deno.test("A Python worker gets a task more than it has threads, however short the tasks are", () => {
   const fixture = new Fixture([A], { defaultTaskDurations: { t: 0.001 } });
   const rows = Array.from({ length: 50 }, (_, i) => [`t-${i}`] as const);
   fixture.submit(rows, rows.map(([key]) => key));
   assertEquals(fixture.state.workers.get(A)?.processing.size, 3);
 });
 
-Deno.test("A worker of Python is told nothing that only those of this package know", () => {
+Deno.test("A Python worker is sent no fields or operations that only Deno workers know", () => {
   const fixture = new Fixture([A]);
   fixture.submit([["x", [], { retries: 1 }]], ["x"], { actors: true });
   fixture.state.takeOutbox();
@@ -272,7 +272,7 @@ Deno.test("A Python worker gets tasks by Dask's rule if its death could be their
   assertEquals(tasksIn(fixture.join(C)).length, 3);
 });
 
-Deno.test("One large result ends the feeding ahead of a Python worker, however many of its name were small", () => {
+Deno.test("One large result stops prefetching for a Python worker, however many earlier ones were small", () => {
   const fixture = new Fixture([A]);
   const given = submitMany(fixture, "x");
   const held = () => fixture.state.workers.get(A)?.processing.size;
@@ -283,7 +283,7 @@ Deno.test("One large result ends the feeding ahead of a Python worker, however m
   assertEquals(given.length, 200);
 });
 
-Deno.test("A Python worker gets tasks whose results very many others take by Dask's rule", () => {
+Deno.test("A Python worker gets tasks with very many dependents by Dask's rule", () => {
   const sent = (users: number) => {
     const fixture = new Fixture([A]);
     const roots = Array.from({ length: 20 }, (_, i) => `root-${i}`);

@@ -39,7 +39,7 @@ function busyCluster(): SchedulerFixture {
   return fixture;
 }
 
-Deno.test("SchedulerState tells readers what workers hold and do", () => {
+Deno.test("SchedulerState answers queries about the results and tasks of workers", () => {
   const { state } = busyCluster();
   assertEquals([state.workerCount, state.totalNthreads, state.totalMemory], [2, 5, 1000]);
   assertEquals(new Map(state.ncores()), new Map([[A, 2], [B, 3]]));
@@ -75,7 +75,7 @@ Deno.test("SchedulerState lists what a worker has once, however often a peer nam
   assertEquals(lists, 1);
 });
 
-Deno.test("SchedulerState.workerFacts tells what workers said of themselves, of as many as asked for", () => {
+Deno.test("SchedulerState.workerFacts yields the registration data of as many workers as asked for", () => {
   const { state } = busyCluster();
   const [a, b] = state.workerFacts();
   assertEquals(a, {
@@ -213,7 +213,7 @@ Deno.test("SchedulerState.members names the workers of a runtime, with their nan
   assertEquals([known, state.versionsOf("deno")], [[{ dask: "2026.8" }], []]);
 });
 
-Deno.test("SchedulerState.leastBusy finds the worker of a runtime with fewest tasks, but for some", () => {
+Deno.test("SchedulerState.leastBusy finds the worker of a runtime with the fewest tasks, skipping excluded ones", () => {
   const { state } = mixedCluster();
   const least = (runtime: "deno" | "python", ...others: Address[]) =>
     state.leastBusy(runtime, new Set(others), 0);
@@ -255,7 +255,7 @@ Deno.test("SchedulerState.leastBusy compares four workers, so that few start a p
   assertEquals(fixture.state.leastBusy("deno", new Set(addresses.slice(0, 1)), 0), addresses[4]);
 });
 
-Deno.test("SchedulerState.runningFor finds what runs now for keys, also behind what waits", () => {
+Deno.test("SchedulerState.runningFor finds the running tasks of keys, and those that the keys wait for", () => {
   const fixture = busyCluster();
   fixture.client(ALICE, updateGraph([["sum", ["y", "z"], "h"], ["last", ["sum"], "h"]]));
   const { state } = fixture;
@@ -279,7 +279,7 @@ Deno.test("SchedulerState.wantedBy gives the first keys of a client, as many as 
   ]);
 });
 
-Deno.test("SchedulerState.willFree tells of a value that a worker took before an order to free it", () => {
+Deno.test("SchedulerState.willFree detects a value that a worker received before an order to free it", () => {
   const fixture = busyCluster();
   const { state } = fixture;
   fixture.give(A, "v");
@@ -294,7 +294,7 @@ Deno.test("SchedulerState.willFree tells of a value that a worker took before an
   assertEquals([state.willFree(A, "x" as Key, 0), state.willFree(NOBODY, v, 0)], [false, false]);
 });
 
-Deno.test("SchedulerState keeps names that a peer chose to collide as others", () => {
+Deno.test("SchedulerState handles names that a peer chose for hash collisions like any others", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A, 1, "running", "1000131072");
   fixture.client(ALICE, updateGraph([["1000262144"], ["1000393216-1"]]));

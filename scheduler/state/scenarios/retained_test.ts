@@ -37,7 +37,7 @@ Deno.test("SchedulerState keeps one copy of the type of results, and not the mes
   assertEquals(other, new Uint8Array([4, 5]));
 });
 
-Deno.test("SchedulerState forgets a type that is no bytes, or far too many", () => {
+Deno.test("SchedulerState discards a result type that is not bytes, or is too large", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A, 2);
   fixture.client(ALICE, updateGraph([["x"], ["y"]]));
@@ -80,7 +80,7 @@ Deno.test("SchedulerState keeps the bodies of functions, and not the messages th
   assertEquals([kept?.length, kept?.buffer.byteLength], [2, 2]);
 });
 
-Deno.test("SchedulerState notes no causes in its stories that are longer than names, or no names", () => {
+Deno.test("SchedulerState keeps no stimulus ids in its stories that are too long, or not strings", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A, 2);
   fixture.client(ALICE, updateGraph([["x"], ["y"]]));

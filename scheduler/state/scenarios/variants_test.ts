@@ -21,7 +21,7 @@ function mixed(count: number, isChain = false): RawMessage {
 
 const parse = (message: RawMessage) => CLIENT_STREAM["update-graph"].parse(message) as UpdateGraph;
 
-Deno.test("updateGraph gives each task its own options, also if the graph was cut", () => {
+Deno.test("updateGraph gives each task its own options, also if the graph was sent in chunks", () => {
   for (const graph of [mixed(1200), mixed(1200, true)]) {
     for (const parts of [[graph], graphParts(graph), graphParts(graph, 500)]) {
       const fixture = new SchedulerFixture({ validate: false });
@@ -33,7 +33,7 @@ Deno.test("updateGraph gives each task its own options, also if the graph was cu
   }
 });
 
-Deno.test("tellIgnoredOptions compares each known task with the options of its own group", () => {
+Deno.test("warnOfIgnoredOptions compares each known task with the options of its own group", () => {
   const warnings = (again: RawMessage) => {
     const fixture = new SchedulerFixture();
     fixture.client(ALICE, parse(mixed(3)));

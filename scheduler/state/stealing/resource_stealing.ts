@@ -1,7 +1,7 @@
 /**
  * Finds tasks that wait for an abstract resource on one worker while another has it to spare. Dask counts
- * only threads, so sixteen tasks that take one input may share the one GPU of its holder
- * (`docs/decisions/0120-resources-are-balanced.md`).
+ * only threads, so sixteen tasks with the same input may all queue for the one GPU of the worker that holds
+ * the input.
  *
  * @module
  */
@@ -16,41 +16,43 @@ import type { TaskState } from "../model/task_state.ts";
 import { type Thief, Thieves } from "../placement/thieves.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
-/** Seconds that a task must begin earlier to be moved. Less would not pay for the messages. */
+/** Minimum seconds by which a move must advance a task's start. Less would not pay for the messages. */
 const GAIN_MIN = 0.05;
-/** After this many tasks in a row that would gain too little, the look at a worker ends. */
+/** Number of consecutive tasks that would gain too little after which the scan of a worker stops. */
 const STAYS_MAX = 32;
-/** Steps after which a look ends (see {@linkcode Thieves.steps}). Other workers come first in the next. */
+/**
+ * Maximum cost of one scan, in {@linkcode Thieves.steps}. The next scan starts with the remaining workers.
+ */
 const STEPS_MAX = 100_000;
 
-/** One look at the workers of a pool that have more tasks than resources for them. */
-export class ResourceLook {
-  /** When a task that stayed may be worth moving, if nothing happens until then. */
+/** One scan of the workers of a pool whose tasks need more resources than they have. */
+export class ResourceScan {
+  /** Time at which a task that was not moved may become worth moving, if nothing else happens. */
   nextAt = Infinity;
   readonly #m: SchedulerMachine;
-  /** Workers where no task waits for a resource. The others get theirs when they have caught up. */
+  /** Workers on which no task waits for a resource. The others can steal once they have caught up. */
   readonly #thieves: Thieves;
-  /** What each of the others would keep. */
+  /** Resource demand that each overclaimed worker would have after the planned moves. */
   readonly #kept = new Map<WorkerState, Demand>();
 
   constructor(m: SchedulerMachine, { running, overclaimed }: Pool) {
     this.#m = m;
     this.#thieves = new Thieves(m, running.values().filter((ws) => !overclaimed.has(ws)));
-    for (const ws of overclaimed) this.#kept.set(ws, this.#foresee(ws));
+    for (const ws of overclaimed) this.#kept.set(ws, this.#demandAfterRecalls(ws));
   }
 
-  /** The work that it took so far. */
+  /** Cost of the scan so far. */
   get steps(): number {
     return this.#thieves.steps;
   }
 
-  /** Whether it has taken long enough. */
+  /** Whether the scan has used up its budget. */
   get isOver(): boolean {
     return this.steps >= STEPS_MAX;
   }
 
-  /** Counts tasks where they will be, if their worker was asked for them just now. */
-  #foresee(ws: WorkerState): Demand {
+  /** Returns a worker's demand without its recently recalled tasks, which are counted for their thieves. */
+  #demandAfterRecalls(ws: WorkerState): Demand {
     const kept = new Demand(ws.claims?.demand);
     for (const ts of this.#thieves.expectFrom(ws)) {
       kept.remove(ws.claims?.tasks.get(ts) ?? {});
@@ -59,14 +61,16 @@ export class ResourceLook {
     return kept;
   }
 
-  /** Returns up to `most` tasks that a worker is to give back, in their order, and notes them as recalled. */
+  /**
+   * Returns up to `most` tasks that a worker should give back, in their order, and marks them as recalled.
+   */
   tasksToMove(ws: WorkerState, most: number): TaskState[] {
     const m = this.#m;
     const kept = this.#kept.get(ws);
     if (kept === undefined || ws.claims === null) return [];
     const chosen: TaskState[] = [];
     const tasks = [...ws.claims.tasks.keys()];
-    // The last ones first: the others may have begun.
+    // Newest first, because older tasks may have started.
     for (let stays = 0, ts = tasks.pop(); ts !== undefined; ts = tasks.pop()) {
       if (stays === STAYS_MAX || chosen.length === most || this.isOver) break;
       const thief = ws.recalled.has(ts) || ws.longRunning.has(ts) ? undefined : this.#thieves.best(ts);
@@ -86,14 +90,14 @@ export class ResourceLook {
     return chosen.reverse();
   }
 
-  /** Whether a task would begin well earlier at `thief` than behind the `others` on its own worker. */
+  /** Whether a task would start clearly earlier on `thief` than behind the `others` on its own worker. */
   #gains(ts: TaskState, ws: WorkerState, others: Demand, thief: Thief): boolean {
     const m = this.#m;
     const wait = secondsForResources(m, ts, ws, others);
     if (wait === 0) return false;
     const lack = thief.startOf(ts) + GAIN_MIN - wait;
-    if (lack < 0 && (m.reach.isWhole(m.now) || canRunElsewhere(m, ts, ws))) return true;
-    // Its wait grows if the holder of the resource does not end, which may be waiting for this very task.
+    if (lack < 0 && (m.reach.isFullyConnected(m.now) || canRunElsewhere(m, ts, ws))) return true;
+    // Scan again later: the wait keeps growing if the task that holds the resource is waiting for this one.
     if (Number.isFinite(lack)) this.nextAt = Math.min(this.nextAt, m.now + lack);
     return false;
   }

@@ -50,7 +50,7 @@ Deno.test("A task waits for a GPU until that has been held for longer than its i
   assertEquals([sent, Math.round((fixture.now - began) / 10)], [[`${A} recall-tasks y`], 11]);
 });
 
-Deno.test("Tasks that name their worker hide no others, and a look asks for a limited number", () => {
+Deno.test("Restricted tasks don't hide stealable ones, and one scan recalls a limited number", () => {
   const names = (prefix: string, length: number) => Array.from({ length }, (_, i) => `${prefix}${i}`);
   const fixture = waiting(names("x", 9000));
   const options = { resources: { GPU: 1 }, workers: [A] };

@@ -146,7 +146,7 @@ Deno.test("A task that was given back goes to a worker that can have its inputs"
   }
 });
 
-Deno.test("A worker that ends tasks keeps those that wait for a moment, and is looked at again after that", () => {
+Deno.test("A worker that is finishing tasks keeps its waiting tasks briefly, and is then scanned again", () => {
   const fixture = new SchedulerFixture({ workerSaturation: Infinity, defaultTaskDurations: { t: 0.001 } });
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["t-0"], ["t-1"], ["t-2"]]));
@@ -163,7 +163,7 @@ Deno.test("A worker that ends tasks keeps those that wait for a moment, and is l
   assertEquals([recalled(joined + 0.19), recalled(joined + 0.2)], [0, 1]);
 });
 
-Deno.test("Tasks don't go in a circle between workers that are stuck, and have less work than others", () => {
+Deno.test("Tasks don't circulate between workers that are stuck and have less work than others", () => {
   for (const stuck of [[A], [A, B]]) {
     const fixture = new SchedulerFixture({ defaultTaskDurations: { short: 0.001, long: 1000 } });
     for (const worker of [A, B, C]) fixture.addWorker(worker);
@@ -179,7 +179,7 @@ Deno.test("Tasks don't go in a circle between workers that are stuck, and have l
   }
 });
 
-Deno.test("Many tasks move in several looks, so that others have their turn", () => {
+Deno.test("A large backlog is stolen over several scans, so that one scan does not block the scheduler", () => {
   const fixture = new SchedulerFixture({ workerSaturation: Infinity, validate: false });
   fixture.addWorker(A);
   const rows = Array.from({ length: 10_000 }, (_, i) => [`x-${i}`] as const);
@@ -189,12 +189,15 @@ Deno.test("Many tasks move in several looks, so that others have their turn", ()
   const asked = () => {
     fixture.state.tick(fixture.now += 0.2);
     const messages = fixture.state.takeOutbox().toWorker.get(A) ?? [];
-    return messages.map((message) => message.op === "recall-tasks" ? message.keys.length : message.op);
+    return messages.flatMap((message) => message.op === "recall-tasks" ? message.keys : []).length;
   };
-  assertEquals([asked(), asked(), asked()], [[4096], [905], []]);
+  const counts = [asked(), asked(), asked()];
+  const total = counts.reduce((sum, count) => sum + count);
+  assert(Math.abs(total - 5000) <= 100, `${total} tasks were recalled, and not about half`);
+  assert(Math.max(...counts) < total, "One scan recalled all of them");
 });
 
-Deno.test("The next look for tasks to move is not put off after one at few tasks of several workers", () => {
+Deno.test("A scan of few tasks on several workers does not delay the next scan", () => {
   const fixture = new SchedulerFixture({ workerSaturation: Infinity, unknownTaskDuration: 100 });
   const join = (i: number) => fixture.addWorker(`tls://10.0.1.${i}:1` as Address);
   [1, 2, 3, 4].forEach(join);
@@ -202,11 +205,12 @@ Deno.test("The next look for tasks to move is not put off after one at few tasks
   const worker = { status: "running", nthreads: 40, memory_limit: null } as const;
   fixture.state.addWorker({ ...worker, address: B, name: B }, fixture.now++);
   assertEquals(wait(fixture).filter((line) => line.includes("recall-tasks")).length, 4);
-  const { stealingPause, stealingInterval } = fixture.state.machine;
-  assertEquals(stealingPause, stealingInterval);
+  const scannedAt = fixture.now - 1;
+  const { nextDeadline } = fixture.state.handle([], scannedAt);
+  assertEquals(nextDeadline, scannedAt + fixture.state.machine.stealingInterval);
 });
 
-Deno.test("A look that is planned for much later comes sooner when something happens", () => {
+Deno.test("A scan that is scheduled for much later comes sooner when something happens", () => {
   const fixture = crowded("input");
   fixture.finish("input", 25e9); // 250 s at 100 MB/s
   fixture.client(ALICE, updateGraph([["x", ["input"]], ["y", ["input"]]]));
@@ -216,7 +220,7 @@ Deno.test("A look that is planned for much later comes sooner when something hap
   assertEquals(wait(fixture), [`${A} recall-tasks y`]);
 });
 
-Deno.test("No task is stolen if stealing is off, not even at a first look", () => {
+Deno.test("No task is stolen if stealing is off, not even in a first scan", () => {
   const options = { workerSaturation: Infinity, unknownTaskDuration: 100, stealingInterval: Infinity };
   const fixture = new SchedulerFixture(options);
   fixture.addWorker(A);

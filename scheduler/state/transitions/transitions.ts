@@ -42,8 +42,9 @@ import { validateTask } from "./validate.ts";
 export type Step = (m: SchedulerMachine, ts: TaskState, finished: TaskFinished | null) => void;
 
 /**
- * All steps. Dask's table has a few more that are impossible here: results of tasks that were not sent to a
- * worker, and failures of tasks that wait for a worker (when a dependency is lost, they wait for it again).
+ * The transition table. Dask's has a few more entries that are impossible here: results of tasks that were
+ * not sent to a worker, and failures of tasks that wait for a worker (when a dependency is lost, they wait
+ * for it again).
  */
 export const TRANSITIONS: TransitionTable<State, Step> = new TransitionTable(STATE_NAMES.length, [
   [State.RELEASED, State.WAITING, releasedWaiting],
@@ -80,7 +81,7 @@ export function transition(
     step(m, ts, finished);
     noteTransition(m, ts, start, finish, depth);
   } else if (start !== State.RELEASED) {
-    assert(finish !== State.RELEASED, "A task can't be released");
+    assert(finish !== State.RELEASED, "There is no transition from this state to `released`");
     transition(m, ts, State.RELEASED);
     const instead = m.recommendations.take(ts);
     transition(m, ts, instead === NO_STATE ? finish : instead);
@@ -91,7 +92,7 @@ export function transition(
   }
 }
 
-/** Adds a transition to the story. `depth`: that of the recommendations before it. */
+/** Adds a transition to the story. `depth` is the number of recommendations before the transition. */
 function noteTransition(
   m: SchedulerMachine,
   ts: TaskState,
@@ -102,8 +103,8 @@ function noteTransition(
   m.transitionCounter++;
   if (m.transitionCounterMax > 0 && m.transitionCounter >= m.transitionCounterMax) {
     throw new AssertionError(
-      `This scheduler made ${m.transitionCounterMax} transitions, which is all that it may make ` +
-        `(distributed.scheduler.transition-counter-max). If that is not many for its tasks, it runs in a circle. ` +
+      `This scheduler made ${m.transitionCounterMax} transitions, which is its limit ` +
+        `(distributed.scheduler.transition-counter-max). Unless it has many tasks, it is in a loop. ` +
         `The last was of "${ts.key}":\n${m.story.text(ts.key)}`,
     );
   }
@@ -134,7 +135,7 @@ export function runTransitions(m: SchedulerMachine): void {
 function placePostponed(m: SchedulerMachine): void {
   m.postponed.placeAll((ts) => {
     transition(m, ts, State.PROCESSING);
-    // A task that was refused fails now: the failure of a sibling could replace the recommendation.
+    // Fail a refused task immediately, because a sibling's failure could replace the recommendation.
     if (ts.recommended === State.ERRED) {
       m.recommendations.take(ts);
       transition(m, ts, State.ERRED);
@@ -155,7 +156,7 @@ function fillPool(m: SchedulerMachine, pool: Pool): void {
   for (;;) {
     const ts = queued.peek();
     if (ts === undefined || (notFull.size + owingTurns.length === 0 && !mayOvertake(ts, pool))) return;
-    assert(ts.state === State.QUEUED, "A task is in the queue, and does not wait there");
+    assert(ts.state === State.QUEUED, "A task in the queue is not in the state `queued`");
     m.recommendations.add(ts, State.PROCESSING);
     runTransitions(m);
     if (ts.state === State.QUEUED) return;

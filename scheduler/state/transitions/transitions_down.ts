@@ -1,5 +1,5 @@
 /**
- * Transitions that start, undo or end the work on a task.
+ * Transitions that start a task, release it, fail it, or forget it.
  *
  * @module
  */
@@ -11,19 +11,19 @@ import { reasonOfLoss } from "../model/losses.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
 import { NONE } from "../../../internal/collections/members.ts";
 import { exitProcessing, freeReplicas, needLess } from "../placement/replicas.ts";
-import { erredReport, tellWanters } from "../placement/reports.ts";
+import { erredReport, reportToWanters } from "../placement/reports.ts";
 import type { TaskFailure } from "../model/task_details.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { poolOf } from "../model/task_traits.ts";
 
-/** Starts a task: its dependencies first. */
+/** Moves a released task to `waiting`, and starts its released dependencies. */
 export function releasedWaiting(m: SchedulerMachine, ts: TaskState): void {
   if (ts.isData || ts.hasLostDependencies || hasErredDependency(ts)) {
     m.recommendations.add(ts, ts.isData || ts.hasLostDependencies ? State.FORGOTTEN : State.ERRED);
     return;
   }
-  assert(ts.waitingOn.size === 0, "A task begins anew, and waits already");
-  assert(ts.whoHas.size === 0, "A task begins anew, and has a result already");
+  assert(ts.waitingOn.size === 0, "A released task is still waiting for inputs");
+  assert(ts.whoHas.size === 0, "A released task still has holders");
   ts.setState(State.WAITING);
   let released: TaskState[] | null = null;
   for (const dts of ts.dependencies.list) {
@@ -33,7 +33,7 @@ export function releasedWaiting(m: SchedulerMachine, ts: TaskState): void {
     else if (released === null) released = [dts];
     else released.push(dts);
   }
-  // In Dask, their order is arbitrary, so the first ones that run can be those that are needed last.
+  // Start them in priority order. Dask's order is arbitrary, so the inputs needed last can run first.
   if (released !== null) m.recommendAll(released, State.WAITING);
   for (const dts of ts.dependents.list) {
     if (dts.state === State.WAITING) ts.addWaiter(dts);
@@ -67,20 +67,20 @@ export function waitingReleased(m: SchedulerMachine, ts: TaskState): void {
 export function unplacedReleased(m: SchedulerMachine, ts: TaskState): void {
   const pool = poolOf(ts);
   const isThere = ts.state === State.QUEUED ? pool.queued.remove(ts) : pool.unrunnable.delete(ts);
-  assert(isThere, "A task leaves a queue that it is not in");
+  assert(isThere, "A released task was in neither the queue nor the unrunnable set");
   released(m, ts);
 }
 
 /** Takes a task away from its worker. */
 export function processingReleased(m: SchedulerMachine, ts: TaskState): void {
-  assert(ts.whoHas.size === 0, "A worker runs a task whose result is there");
+  assert(ts.whoHas.size === 0, "A processing task already has holders");
   takeBackFollowers(m, ts);
   const ws = exitProcessing(m, ts);
   if (ws !== null) m.outbox.freeKey(ws, ts.key, m.stimulusId);
   released(m, ts);
 }
 
-/** `_propagate_released` */
+/** Releases a ready or processing task, and restarts it if it is still needed (`_propagate_released`). */
 function released(m: SchedulerMachine, ts: TaskState): void {
   assert(ts.processingOn === null, "A task is released while a worker has it");
   ts.setState(State.RELEASED);
@@ -106,7 +106,7 @@ function dropDependencies(m: SchedulerMachine, ts: TaskState): void {
   }
 }
 
-/** Frees a result, or notes that the last copy was lost. */
+/** Frees a result, or handles the loss of its last replica. */
 export function memoryReleased(m: SchedulerMachine, ts: TaskState): void {
   if (ts.waiters.size > 0) takeBackFollowers(m, ts);
   freeReplicas(m, ts);
@@ -115,8 +115,8 @@ export function memoryReleased(m: SchedulerMachine, ts: TaskState): void {
     ts.failure = { culprit: ts.key, exception: m.encodeError(new ActorLost(ts.key)), traceback: null };
     return releasedErred(m, ts);
   }
-  const isData = ts.isData; // it can't be computed again
-  if (!isData) tellWanters(m, ts, { op: "lost-data", key: ts.key });
+  const isData = ts.isData; // scattered values can't be recomputed
+  if (!isData) reportToWanters(m, ts, { op: "lost-data", key: ts.key });
   if (isData || ts.hasLostDependencies) m.recommendations.add(ts, State.FORGOTTEN);
   // Dask does nothing if a dependency failed meanwhile, so clients that want the task would wait for ever.
   else if (ts.needed) m.recommendations.add(ts, State.WAITING);
@@ -137,13 +137,13 @@ function hasErredDependency(ts: TaskState): boolean {
 }
 
 /**
- * Fails a task because a dependency failed. Dask notes the culprit together with the recommendation; if the
- * recommendation is replaced, a wrong note stays. So here the culprit is looked up.
+ * Fails a task because a dependency failed. Dask records the culprit together with the recommendation, and
+ * the record goes stale if the recommendation is replaced. So here the culprit is looked up.
  */
 export function releasedErred(m: SchedulerMachine, ts: TaskState): void {
   ts.failure ??= failureOfDependency(ts);
-  assertTask(ts.failure !== null, ts, "fails, and nothing is to blame");
-  assert(ts.whoHas.size === 0, "A task fails, and has a result");
+  assertTask(ts.failure !== null, ts, "is failing, but has no recorded failure");
+  assert(ts.whoHas.size === 0, "A failing task has holders");
   ts.setState(State.ERRED);
   m.failures.add(ts);
   for (const dts of ts.dependents.list) {
@@ -154,7 +154,7 @@ export function releasedErred(m: SchedulerMachine, ts: TaskState): void {
     const isOut = dts.state === State.RELEASED || dts.state === State.ERRED;
     if (!isOut && !dts.needed && !isAboutToBeNeeded(dts)) m.recommendations.add(dts, State.RELEASED);
   }
-  if (ts.whoWants.size > 0) tellWanters(m, ts, erredReport(ts));
+  if (ts.whoWants.size > 0) reportToWanters(m, ts, erredReport(ts));
 }
 
 function failureOfDependency(ts: TaskState): TaskFailure | null {
@@ -173,8 +173,8 @@ export function processingErred(m: SchedulerMachine, ts: TaskState): void {
   const ws = exitProcessing(m, ts);
   if (ws !== null && ts.failure === null) m.outbox.freeKey(ws, ts.key, m.stimulusId);
   ts.failure ??= failureOfDependency(ts);
-  assertTask(ts.failure !== null, ts, "fails, and nothing is to blame");
-  assert(ts.whoHas.size === 0, "A task fails on its worker, and has a result");
+  assertTask(ts.failure !== null, ts, "is failing, but has no recorded failure");
+  assert(ts.whoHas.size === 0, "A task that failed on its worker has holders");
   ts.setState(State.ERRED);
   m.failures.add(ts);
   m.turns.ended(ts);
@@ -184,13 +184,13 @@ export function processingErred(m: SchedulerMachine, ts: TaskState): void {
     if (!dts.needed && dts.state !== State.ERRED) m.recommendations.add(dts, State.RELEASED);
   }
   ts.clearWaiters();
-  if (ts.whoWants.size > 0) tellWanters(m, ts, erredReport(ts));
+  if (ts.whoWants.size > 0) reportToWanters(m, ts, erredReport(ts));
 }
 
 /** Releases a failed task, so that it can run again. Tasks that failed because of it follow. */
 export function erredReleased(m: SchedulerMachine, ts: TaskState): void {
-  assert(ts.failure !== null, "A task that did not fail is tried again");
-  assert(ts.whoHas.size === 0, "A task failed, and has a result");
+  assert(ts.failure !== null, "An erred task has no recorded failure");
+  assert(ts.whoHas.size === 0, "An erred task has holders");
   ts.failure = null;
   for (const dts of ts.dependents.list) {
     if (dts.state === State.ERRED) m.recommendations.add(dts, State.WAITING);
@@ -200,7 +200,7 @@ export function erredReleased(m: SchedulerMachine, ts: TaskState): void {
     if (ws !== undefined) m.outbox.freeKey(ws, ts.key, m.stimulusId);
   }
   ts.erredOn = null;
-  tellWanters(m, ts, { op: "task-retried", key: ts.key });
+  reportToWanters(m, ts, { op: "task-retried", key: ts.key });
   ts.setState(State.RELEASED);
 }
 
@@ -209,7 +209,7 @@ export function forget(m: SchedulerMachine, ts: TaskState): void {
   assertTask(
     ts.isData || ts.hasLostDependencies || (!ts.needed && ts.dependents.size === 0),
     ts,
-    "is to be forgotten, and is needed",
+    "is being forgotten, but is still needed",
   );
   assert(ts.processingOn === null, "A task is forgotten while a worker has it");
   assert(ts.heapIndex === -1, "A task is forgotten while it is in a queue");
@@ -237,10 +237,10 @@ export function forget(m: SchedulerMachine, ts: TaskState): void {
 
 /** Removes a task (`_remove_key`), and tells the clients that still want it. */
 function removeTask(m: SchedulerMachine, ts: TaskState): void {
-  assert(ts.state === State.FORGOTTEN, "A task is removed that goes on");
+  assert(ts.state === State.FORGOTTEN, "Cannot remove a task that is not in the state `forgotten`");
   if (ts.lost?.key === ts.key) m.lostValues.add(ts.lost);
   for (const cs of ts.whoWants.list) {
-    assert(cs.wantsWhat.delete(ts), "A client wants a task, and does not know it");
+    assert(cs.wantsWhat.delete(ts), "A task lists a client in `whoWants` that does not want it");
     m.outbox.cancelKey(cs, ts.key, reasonOfLoss(ts));
   }
   ts.clearWanters();

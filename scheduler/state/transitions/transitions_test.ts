@@ -6,7 +6,7 @@ import { NO_DETAILS } from "../model/task_details.ts";
 import { State } from "../model/task_state.ts";
 import { transition } from "./transitions.ts";
 
-Deno.test("transition refuses a way that no row has and that does not lead by way of released", () => {
+Deno.test("transition refuses a pair of states that is neither in the table nor reachable through released", () => {
   const m = new SchedulerMachine({}, []);
   m.begin("mistake-1", 12);
   const ts = m.addTask("x" as Key, null, m.groups.ofName("x" as Key), [0, 0, 0], NO_DETAILS);

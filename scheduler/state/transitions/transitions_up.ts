@@ -16,7 +16,7 @@ import { noteMissedTurn } from "../placement/missed_turns.ts";
 import { noteOvertaking, overtakes, spreadUrgent } from "../placement/overtaking.ts";
 import { decideWorker, decideWorkerNonRootish, decideWorkerRootish } from "../placement/placement.ts";
 import { addReplica, addToProcessing, exitProcessing } from "../placement/replicas.ts";
-import { inMemoryReport, sendTask, tellWanters } from "../placement/reports.ts";
+import { inMemoryReport, reportToWanters, sendTask } from "../placement/reports.ts";
 import { noteFreedThread, spread } from "../placement/spreading.ts";
 import {
   inputBytes,
@@ -37,7 +37,7 @@ export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
   ts.readyAt = tickOf(m.now);
   if (takesDetour(m, ts)) return;
   if (isRootish(ts)) {
-    const first = poolOf(ts).queued.peek(); // there can be room that the queue was not offered yet
+    const first = poolOf(ts).queued.peek(); // a worker may have room that was not offered to the queue yet
     const ws = first !== undefined && runsBefore(first, ts) ? null : decideWorkerRootish(m, ts);
     if (ws !== null) place(m, ts, ws);
     else m.recommendations.add(ts, m.workerSaturation === Infinity ? State.NO_WORKER : State.QUEUED);
@@ -54,18 +54,18 @@ export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
 /** Queues a ready task until a worker has room. */
 export function waitingQueued(m: SchedulerMachine, ts: TaskState): void {
   assert(ts.restrictions === null, "A task with worker restrictions is being queued");
-  assert(ts.waitingOn.size === 0, "A task is queued before its inputs are there");
+  assert(ts.waitingOn.size === 0, "A task is queued before its inputs are ready");
   ts.setState(State.QUEUED);
   const { queued, workers } = poolOf(ts);
   queued.push(ts);
-  if (workers.length === 0) m.stranded.isNews = true;
+  if (workers.length === 0) m.stranded.hasChanged = true;
 }
 
 /** Sets a ready task aside until a worker joins that may run it. */
 export function waitingNoWorker(m: SchedulerMachine, ts: TaskState): void {
-  assert(ts.waitingOn.size === 0, "A task is set aside before its inputs are there");
+  assert(ts.waitingOn.size === 0, "A task is marked as `no-worker` before its inputs are ready");
   ts.setState(State.NO_WORKER);
-  m.stranded.isNews = true;
+  m.stranded.hasChanged = true;
   poolOf(ts).unrunnable.add(ts);
 }
 
@@ -83,14 +83,16 @@ export function noWorkerProcessing(m: SchedulerMachine, ts: TaskState): void {
   if (takesDetour(m, ts)) return;
   const ws = decideWorkerNonRootish(m, ts);
   if (ws === null) return;
-  assert(poolOf(ts).unrunnable.delete(ts), "A task without a worker is not among those");
+  assert(poolOf(ts).unrunnable.delete(ts), "A `no-worker` task is not in the unrunnable set");
   place(m, ts, ws);
 }
 
-/** Whether some worker could not have the inputs of a task, so that it was not placed as usual. */
+/**
+ * Reroutes a task if some worker can't fetch its inputs. Returns whether normal placement must be skipped.
+ */
 function takesDetour(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
-  if (m.reach.isWhole(m.now) && ts.shunned === null) return false;
-  if (ts.waitingOn.size > 0) return true; // another task let compute an input again
+  if (m.reach.isFullyConnected(m.now) && ts.unreachableHolders === null) return false;
+  if (ts.waitingOn.size > 0) return true; // an input is being recomputed for another task
   const detour = findDetour(m, ts);
   if (detour === null) return false;
   if ("again" in detour) {
@@ -98,29 +100,29 @@ function takesDetour(m: SchedulerMachine, ts: TaskState): boolean { // hot: per 
     return true;
   }
   const ws = "workers" in detour ? decideWorker(m, ts, detour.workers) : detour.worker;
-  assertTask(ws !== null, ts, "can run, and there is no worker for it");
+  assertTask(ws !== null, ts, "was rerouted, but no worker was chosen");
   if (ts.state === State.QUEUED) assert(poolOf(ts).queued.remove(ts), "A queued task is not in the queue");
   else if (ts.state === State.NO_WORKER) {
-    assert(poolOf(ts).unrunnable.delete(ts), "A task without a worker is not among those");
+    assert(poolOf(ts).unrunnable.delete(ts), "A `no-worker` task is not in the unrunnable set");
   }
   if ("error" in detour) refuse(m, ts, ws, detour.error);
   else place(m, ts, ws);
   return true;
 }
 
-/** Fails a task in place of sending it to a worker. */
+/** Fails a task instead of sending it to a worker. */
 function refuse(m: SchedulerMachine, ts: TaskState, ws: WorkerState, error: Error): void {
-  assert(ts.failure === null, "A task is refused that failed already");
+  assert(ts.failure === null, "A refused task already has a failure");
   ts.setState(State.PROCESSING);
   addToProcessing(m, ts, ws);
   ts.failure = { culprit: ts.key, exception: m.encodeError(error), traceback: null };
   m.recommendations.add(ts, State.ERRED);
 }
 
-/** Gives a task to a worker. */
+/** Assigns a task to a worker, and sends it. */
 export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
-  assert(ws.pool.running.has(ws), "A task is placed on a worker that takes none");
-  assert(ts.waitingOn.size === 0, "A task is placed before its inputs are there");
+  assert(ws.pool.running.has(ws), "A task is placed on a worker that is not running");
+  assert(ts.waitingOn.size === 0, "A task is placed before its inputs are ready");
   ws.pool.placements++;
   ws.pool.warm = null;
   if (ws.memoryLimit > 0) {
@@ -139,15 +141,16 @@ export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void
 /** Registers the result of a task (`_transition_processing_memory`, `_add_to_memory`). */
 export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: TaskFinished | null): void {
   const ws = ts.processingOn;
-  assertTask(ws !== null, ts, "has a result, and no worker that made it");
-  assertTask(finished !== null, ts, "has a result of which nothing is known");
+  assertTask(ws !== null, ts, "finished, but is not assigned to a worker");
+  assertTask(finished !== null, ts, "finished without a `task-finished` message");
   assertTask(ts.runId === finished.run_id, ts, "gets the result of another run");
   const { prefix } = ts.group;
   for (const { action, start, stop } of finished.startstops) {
     if (action !== "compute") continue;
     prefix.addDuration(stop - start);
     prefix.runs.add(stop - start);
-    prefix.waits.add(secondsBetween(ts.readyAt, tickOf(m.now)) - (stop - start)); // by one clock
+    // Subtracts durations, never timestamps from two different clocks.
+    prefix.waits.add(secondsBetween(ts.readyAt, tickOf(m.now)) - (stop - start));
   }
   spanOfTask(m, ts)?.addResult(finished);
   ws.progressAt = m.now;
@@ -157,8 +160,8 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   exitProcessing(m, ts);
   noteFreedThread(m, ws);
   noteMissedTurn(ts, ws);
-  assert(ts.waitingOn.size === 0, "A task has a result before its inputs are there");
-  assert(ts.whoHas.size === 0, "A task has a result twice");
+  assert(ts.waitingOn.size === 0, "A task finished before its inputs were ready");
+  assert(ts.whoHas.size === 0, "A task that just finished already has holders");
   addReplica(m, ts, ws);
   noteSmallResult(m, ts, finished.result);
   recommendDependents(m, ts);
@@ -168,8 +171,8 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   }
   ts.type = m.typeOf(finished.typename, finished.type);
   ts.setState(State.MEMORY);
-  assert(ts.needed, "A task ran for nobody");
-  if (ts.whoWants.size > 0) tellWanters(m, ts, inMemoryReport(ts, finished.result));
+  assert(ts.needed, "A finished task is needed by no client or dependent");
+  if (ts.whoWants.size > 0) reportToWanters(m, ts, inMemoryReport(ts, finished.result));
 }
 
 /** Recommends the dependents that are ready now. */
@@ -178,7 +181,7 @@ function recommendDependents(m: SchedulerMachine, ts: TaskState): void {
   let several: TaskState[] | null = null;
   for (const dts of ts.dependents.list) {
     if (!dts.removeWaitingOn(ts) || dts.waitingOn.size > 0) continue;
-    assert(dts.state === State.WAITING, "A task waited for an input, and did not say so");
+    assert(dts.state === State.WAITING, "A task that waited for an input is not in the state `waiting`");
     if (ready === null) ready = dts;
     else (several ??= [ready]).push(dts);
   }

@@ -22,7 +22,7 @@ export function validateTask(m: SchedulerMachine, ts: TaskState): void {
     throw new AssertionError(`Task "${ts.key}", ${ts.stateName}: ${what}. Story:\n${m.story.text(ts.key)}`);
   };
   if (ts.state === State.FORGOTTEN) {
-    check(m.tasks.get(ts.key) !== ts, "is forgotten, and known");
+    check(m.tasks.get(ts.key) !== ts, "is forgotten, but still in the task table");
     return;
   }
   check(m.tasks.get(ts.key) === ts, "is not known");
@@ -60,7 +60,7 @@ function checkHolders(check: Check, m: SchedulerMachine, ts: TaskState): void {
 
 function checkLinks(check: Check, ts: TaskState): void {
   for (const dts of ts.waitingOn) {
-    check(ts.dependencies.has(dts), `waits for "${dts.key}", which is no dependency`);
+    check(ts.dependencies.has(dts), `waits for "${dts.key}", which is not a dependency`);
   }
   for (const dts of ts.waiters) {
     check(ts.dependents.has(dts) && isPending(dts), `waiter "${dts.key}" is ${dts.stateName}`);
@@ -89,17 +89,17 @@ function checkLinks(check: Check, ts: TaskState): void {
 
 function checkState(check: Check, m: SchedulerMachine, ts: TaskState): void {
   const isReady = ts.state === State.QUEUED || ts.state === State.PROCESSING || ts.state === State.NO_WORKER;
-  check(isReady ? ts.waitingOn.size === 0 : true, "is ready, and waits");
+  check(isReady ? ts.waitingOn.size === 0 : true, "is ready, but waits for inputs");
   check(
     ts.state === State.WAITING ? ts.waitingOn.size > 0 || m.pauses.has(ts) : ts.waitingOn.size === 0,
-    "waiting means waiting for",
+    "waiting means having a missing input or a retry delay",
   );
   check((ts.failure !== null) === (ts.state === State.ERRED), "erred means having a failure");
   if (ts.state === State.RELEASED) check(ts.waiters.size === 0, "is released, and has waiters");
   if (ts.state === State.QUEUED) check(ts.restrictions === null, "is queued, and restricted");
-  if (ts.state === State.RELEASED) check(ts.whoWants.size === 0, "is wanted, and nothing is done");
+  if (ts.state === State.RELEASED) check(ts.whoWants.size === 0, "is released, but a client wants it");
   if (isPending(ts) || ts.state === State.MEMORY) check(ts.needed, "is not needed");
-  if (isPending(ts)) check(!ts.hasLostDependencies, "can't run, and tries");
+  if (isPending(ts)) check(!ts.hasLostDependencies, "is pending, but has lost dependencies");
   check(ts.dependents.size > 0 || ts.whoWants.size > 0, "should be forgotten");
 }
 
@@ -113,13 +113,18 @@ export function validateMachine(m: SchedulerMachine): void {
   for (const ws of m.workers.values()) checkWorker(check, ws);
   for (const pool of m.pools) checkPool(check, m, pool);
   checkGroups(check, m);
-  checkComingBytes(check, m);
+  checkIncomingBytes(check, m);
   checkFollowers(check, m);
   m.extensions.validate(m, check);
-  for (const cs of m.away) check(m.clients.get(cs.id) === cs, `client ${cs.id} is away, and unknown`);
+  for (const cs of m.away) {
+    check(m.clients.get(cs.id) === cs, `client ${cs.id} is disconnected, but not registered`);
+  }
   for (const cs of m.clients.values()) {
     for (const ts of cs.wantsWhat) check(ts.whoWants.has(cs), `"${ts.key}" does not know client ${cs.id}`);
-    check(m.away.has(cs) === (cs.awayUntil !== null), `client ${cs.id} is away, or is not`);
+    check(
+      m.away.has(cs) === (cs.awayUntil !== null),
+      `client ${cs.id} has an inconsistent disconnected state`,
+    );
   }
 }
 
@@ -135,7 +140,7 @@ function checkFollowers(check: Check, m: SchedulerMachine): void {
 
 function checkFollower(check: Check, m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   check(ts.state === State.WAITING, `"${ts.key}" was sent ahead, and is ${ts.stateName}`);
-  check(m.workers.get(ws.address) === ws, `"${ts.key}" was sent ahead to a stranger`);
+  check(m.workers.get(ws.address) === ws, `"${ts.key}" was sent ahead to an unregistered worker`);
   for (const dts of ts.waitingOn) {
     const isThere = dts.processingOn === ws || dts.sentAheadTo === ws;
     check(isThere, `"${ts.key}" was sent ahead to ${ws.address}, which does not make "${dts.key}"`);
@@ -182,26 +187,26 @@ function checkWorker(check: Check, ws: WorkerState): void {
   check(byUrgency === ws.busy, `${name} is busy with ${byUrgency} tasks by urgency, not ${ws.busy}`);
 }
 
-function checkComingBytes(check: Check, m: SchedulerMachine): void {
+function checkIncomingBytes(check: Check, m: SchedulerMachine): void {
   const coming = new Map<WorkerState, number>();
   for (const { asked } of m.retirements.values()) {
     for (const [, { receiver, bytes }] of asked) coming.set(receiver, (coming.get(receiver) ?? 0) + bytes);
   }
   for (const ws of m.workers.values()) {
     const bytes = coming.get(ws) ?? 0;
-    check(bytes === ws.comingBytes, `${ws.address} takes over ${bytes} bytes, not ${ws.comingBytes}`);
+    check(bytes === ws.incomingBytes, `${ws.address} takes over ${bytes} bytes, not ${ws.incomingBytes}`);
   }
 }
 
 function checkPool(check: Check, m: SchedulerMachine, pool: Pool): void {
   const { workers, running, idle, saturated, notFull, queued, unrunnable } = pool;
   for (const ws of workers) check(m.workers.get(ws.address) === ws, `${ws.address} is unknown`);
-  for (const ws of running) check(workers.includes(ws), `${ws.address} runs, and is unknown`);
+  for (const ws of running) check(workers.includes(ws), `${ws.address} is running, but not in its pool`);
   for (const ws of idle) check(running.has(ws) && !saturated.has(ws), `${ws.address} is not idle`);
   const { lastSuppliers: cached } = pool;
   if (cached !== null) {
     const now = new Set(running.values().filter((ws) => hasResources(ws, cached.needed)));
-    check(now.symmetricDifference(cached.workers).size === 0, "other workers have the resources by now");
+    check(now.symmetricDifference(cached.workers).size === 0, "the cache of workers with resources is stale");
   }
   for (const ws of saturated) check(running.has(ws), `${ws.address} is not saturated`);
   for (const ws of notFull) check(running.has(ws), `${ws.address} takes no tasks`);
@@ -210,7 +215,8 @@ function checkPool(check: Check, m: SchedulerMachine, pool: Pool): void {
   if (queued.size > 0) {
     for (const ws of running) {
       if (ws.busy >= Math.ceil(m.workerSaturation * ws.nthreads)) continue;
-      // It may have been passed over for the step of a fold, and is looked at again when a task ends there.
+      // The worker may have been skipped in favour of a fold step; it is checked again when a task ends
+      // there.
       const mayFold = ws.busy >= ws.nthreads && [...ws.processing].some((ts) => ts.dependencies.size > 0);
       check(mayFold || isWorkerFull(m, ws), `${ws.address} has room, and tasks are queued`);
     }

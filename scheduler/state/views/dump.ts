@@ -1,6 +1,6 @@
 /**
- * The whole state in the form in which Dask dumps it (`distributed/scheduler.py`, `_to_dict`), for its tools:
- * names and types of fields are Dask's, and what refers to something else is its description.
+ * Dumps the whole state in Dask's format (`distributed/scheduler.py`, `_to_dict`), for Dask's tools. Field
+ * names and types are Dask's, and references to other objects are written as their Python `repr`.
  *
  * @module
  */
@@ -20,7 +20,7 @@ import type { WorkerState } from "../model/worker_state.ts";
 /** Fields by name. */
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Describes all that a machine knows. Fields of the names in `exclude` are left out, at any level. */
+/** Returns the dump. Fields named in `exclude` are left out at every level. */
 export function dump(m: SchedulerMachine, exclude: ReadonlySet<string>): Fields {
   const without = (fields: Fields): Fields => {
     return Object.fromEntries(Object.entries(fields).filter(([name]) => !exclude.has(name)));
@@ -85,10 +85,10 @@ function taskFields(ts: TaskState): Fields {
   };
 }
 
-/** Maximum number of errors that are read for their texts, which takes a while. */
+/** Maximum number of distinct errors that are decoded for a dump, because decoding is slow. */
 const ERRORS_READ = 1000;
 
-/** Returns what gives the texts of errors. Tasks that failed because of the same one share it. */
+/** Returns a memoized function that gives the exception and traceback strings of a failure. */
 function errorTexts(): (failure: TaskFailure | null) => Fields {
   const none = { exception_text: null, traceback_text: null };
   const known = new Map<TaskFailure | null, Fields>([[null, none]]);

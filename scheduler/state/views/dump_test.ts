@@ -149,7 +149,7 @@ Deno.test("SchedulerState.dump leaves fields out at any level", () => {
   assertEquals(state.dump(Object.keys(state.dump()).filter((name) => name !== "memory")), { memory: MEMORY });
 });
 
-Deno.test("SchedulerState.dump reads the error of many tasks once, and not the errors of all", () => {
+Deno.test("SchedulerState.dump decodes a shared error once, and only a limited number of errors", () => {
   const fixture = new SchedulerFixture({ validate: false, workerSaturation: Infinity });
   fixture.addWorker(A);
   const names = Array.from({ length: 1100 }, (_, i) => `x${i}`);

@@ -1,6 +1,7 @@
 /**
- * A scheduler's run as lines of JSON: the options of its machine, and all stimuli with their times. A new
- * machine that handles the same stimuli reaches the same state.
+ * The format of a debug recording of a scheduler: JSON lines with the machine's options, and all stimuli with
+ * their times. A new machine that replays the stimuli reaches the same state. A recording is not a durable
+ * log.
  *
  * JSON has no bytes and no numbers such as `Infinity`. Such values are written as an object with one key that
  * begins with `$`; so are objects that have such a key themselves.
@@ -20,7 +21,7 @@ export type RecordedOptions = Omit<SchedulerStateOptions, "encodeError">;
 
 /** Content of a line. */
 export type JournalEntry =
-  /** First line. `version` is that of the package that wrote it; absent before 0.2.0. */
+  /** First line. `journal` is the format version; `version` is the package version, absent before 0.2.0. */
   | { readonly journal: number; readonly version?: string; readonly options: RecordedOptions }
   /** Stimuli that were handled together, and the time in seconds since the epoch. */
   | { readonly now: number; readonly stimuli: readonly SchedulerStimulus[] }
@@ -33,20 +34,22 @@ export function encodeEntry(entry: JournalEntry): string {
 }
 
 /**
- * Reads a line.
+ * Parses one line.
  *
- * @throws {SyntaxError} If the line does not belong to a journal of this version.
+ * @throws {SyntaxError} If the line is not an entry of a recording in this format version.
  */
 export function decodeEntry(line: string): JournalEntry {
   const entry = decoded(JSON.parse(line)) as Partial<Record<string, unknown>>;
-  if (typeof entry !== "object" || entry === null) throw new SyntaxError("It is no entry of a journal");
+  if (typeof entry !== "object" || entry === null) {
+    throw new SyntaxError("The line is not an entry of a scheduler recording");
+  }
   if ("journal" in entry && entry["journal"] !== JOURNAL_VERSION) {
     throw new SyntaxError(
-      `It is a journal of version ${entry["journal"]}, and this reads ${JOURNAL_VERSION}`,
+      `The recording has format version ${entry["journal"]}, but only ${JOURNAL_VERSION} is supported`,
     );
   }
   if (!("journal" in entry || "digest" in entry || Array.isArray(entry["stimuli"]))) {
-    throw new SyntaxError("It is no entry of a journal");
+    throw new SyntaxError("The line is not an entry of a scheduler recording");
   }
   return entry as unknown as JournalEntry;
 }
@@ -54,7 +57,7 @@ export function decodeEntry(line: string): JournalEntry {
 function encoded(value: unknown): unknown {
   switch (typeof value) {
     case "number":
-      return Number.isFinite(value) && !Object.is(value, -0) ? value : { $number: text(value) };
+      return Number.isFinite(value) && !Object.is(value, -0) ? value : { $number: numberToString(value) };
     case "bigint":
       return { $bigint: String(value) };
     case "undefined":
@@ -66,7 +69,7 @@ function encoded(value: unknown): unknown {
   }
 }
 
-function text(number: number): string {
+function numberToString(number: number): string {
   return Object.is(number, -0) ? "-0" : String(number);
 }
 
@@ -129,7 +132,7 @@ function special(kind: string, value: unknown): unknown {
         (value as [string, unknown][]).map(([name, field]) => [name, decoded(field)]),
       );
     default:
-      throw new SyntaxError(`A journal has no "${kind}"`);
+      throw new SyntaxError(`Unknown type tag "${kind}" in a recording`);
   }
 }
 

@@ -8,7 +8,7 @@ function written(value: unknown): string {
   return encodeEntry({ now: 1, stimuli: value as SchedulerStimulus[] });
 }
 
-Deno.test("encodeEntry writes what JSON lacks as an object with one key, which decodeEntry undoes", () => {
+Deno.test("encodeEntry writes values that JSON lacks as tagged objects, which decodeEntry restores", () => {
   const frames = [Uint8Array.of(1, 2)];
   const cases: readonly (readonly [value: unknown, json: unknown])[] = [
     ["text", "text"],
@@ -60,7 +60,7 @@ Deno.test("encodeEntry leaves out fields without a value, and marks objects whos
   assertEquals(entry.stimuli as unknown[], marked);
 });
 
-Deno.test("decodeEntry keeps keys of any name, and objects with one key that is none of a mark's", () => {
+Deno.test("decodeEntry keeps keys of any name, and single-key objects that are not type tags", () => {
   const line = '{"now":1,"stimuli":[{"__proto__":1},{"a":{"b":2}}]}';
   const entry = decodeEntry(line);
   assert("stimuli" in entry);
@@ -69,7 +69,7 @@ Deno.test("decodeEntry keeps keys of any name, and objects with one key that is 
   assertEquals(encodeEntry(entry), line);
 });
 
-Deno.test("decodeEntry reads entries of all kinds, and refuses what is none", () => {
+Deno.test("decodeEntry reads entries of all kinds, and refuses other lines", () => {
   const entries: readonly JournalEntry[] = [
     { journal: 2, options: { workerTtl: 30 } },
     { now: 1.5, stimuli: [] },
@@ -77,13 +77,13 @@ Deno.test("decodeEntry reads entries of all kinds, and refuses what is none", ()
   ];
   for (const entry of entries) assertEquals({ ...decodeEntry(encodeEntry(entry)) }, entry);
   const refused: readonly (readonly [line: string, words: string])[] = [
-    ["5", "no entry"],
-    ["null", "no entry"],
-    ["{}", "no entry"],
-    ['{"now":1}', "no entry"],
-    ['{"now":1,"stimuli":5}', "no entry"],
-    ['{"journal":1,"options":{}}', "a journal of version 1, and this reads 2"],
-    ['{"now":1,"stimuli":[{"$what":1}]}', 'no "$what"'],
+    ["5", "not an entry"],
+    ["null", "not an entry"],
+    ["{}", "not an entry"],
+    ['{"now":1}', "not an entry"],
+    ['{"now":1,"stimuli":5}', "not an entry"],
+    ['{"journal":1,"options":{}}', "format version 1, but only 2 is supported"],
+    ['{"now":1,"stimuli":[{"$what":1}]}', 'Unknown type tag "$what"'],
   ];
   for (const [line, words] of refused) assertThrows(() => decodeEntry(line), SyntaxError, words);
 });

@@ -1,5 +1,5 @@
 /**
- * Copies of the machine as plain data, for readers, replays and dumps. Their order depends only on the
+ * Snapshots of the state as plain data, for queries, replays and dumps. Their order depends only on the
  * stimuli.
  *
  * @module
@@ -21,31 +21,31 @@ export interface TaskSnapshot {
   readonly priority: readonly number[];
   /** Keys of its dependencies. */
   readonly dependencies: readonly Key[];
-  /** Clients that want it. */
+  /** Clients that want the result. */
   readonly whoWants: readonly ClientId[];
   /** Workers that hold its result. */
   readonly whoHas: readonly Address[];
-  /** The worker that it was assigned to. */
+  /** The worker to which the task is assigned. */
   readonly processingOn: Address | null;
-  /** Number of its last assignment. */
+  /** Id of the latest assignment to a worker. */
   readonly runId: number;
   /** Bytes of its result, -1 if not known. */
   readonly nbytes: number;
-  /** Number of times that it may still fail and run again. */
+  /** Number of retries left. */
   readonly retries: number;
-  /** Number of workers that died while they ran it. */
+  /** Number of workers that died while running the task. */
   readonly suspicious: number;
-  /** What its program said of it: options, and notes of its own. */
+  /** The task's annotations: options, and user-defined entries. */
   readonly annotations: Readonly<Record<string, unknown>>;
 }
 
 /** A worker. */
 export interface WorkerSnapshot extends WorkerFacts {
-  /** Keys of the tasks that were assigned to it. */
+  /** Keys of the tasks assigned to the worker. */
   readonly processing: readonly Key[];
-  /** Keys of the results that it holds. */
+  /** Keys of the results that the worker holds. */
   readonly hasWhat: readonly Key[];
-  /** Bytes of the results that it holds. */
+  /** Bytes of the results that the worker holds. */
   readonly nbytes: number;
 }
 
@@ -53,14 +53,14 @@ export interface WorkerSnapshot extends WorkerFacts {
 export interface ClientSnapshot {
   /** Name. */
   readonly client: ClientId;
-  /** Keys that it wants. */
+  /** Keys that the client wants. */
   readonly wants: readonly Key[];
 }
 
-/** Tasks that a program has put under a common name. */
+/** A span: tasks that user code has grouped under a common name. */
 export type SpanSnapshot = Omit<Span, "id" | "addResult">;
 
-/** Everything. */
+/** The whole state of a scheduler. */
 export interface SchedulerSnapshot {
   /** Tasks in the order in which they were made. */
   readonly tasks: readonly TaskSnapshot[];
@@ -74,7 +74,7 @@ export interface SchedulerSnapshot {
   readonly transitions: number;
 }
 
-/** Copies everything. */
+/** Returns a snapshot of the whole state. */
 export function snapshot(m: SchedulerMachine): SchedulerSnapshot {
   return {
     tasks: Array.from(m.tasks.values(), taskSnapshot),

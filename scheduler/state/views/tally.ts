@@ -1,5 +1,5 @@
 /**
- * Counts for monitors, as `distributed/http/scheduler/prometheus/core.py` takes them.
+ * Counts workers and tasks for monitoring, as `distributed/http/scheduler/prometheus/core.py` does.
  *
  * @module
  */
@@ -11,53 +11,56 @@ import { State } from "../model/task_state.ts";
 
 /** Counts of workers and tasks. */
 export interface SchedulerTally {
-  /** Number of workers by what they have to do. */
+  /** Number of workers by load and status. */
   readonly workers: {
-    /** With too little work. */
+    /** Workers with too little work. */
     readonly idle: number;
-    /** With enough. */
+    /** Workers that are neither idle nor saturated. */
     readonly partially_saturated: number;
-    /** With more than their share. */
+    /** Workers with more than their share of work. */
     readonly saturated: number;
-    /** That begin no tasks, such as for lack of memory. */
+    /** Workers that start no tasks, for example for lack of memory. */
     readonly paused: number;
-    /** That are about to leave. */
+    /** Workers that are about to leave. */
     readonly retiring: number;
   };
   /** Number of tasks. */
   readonly tasks: {
-    /** All that are known. */
+    /** All known tasks. */
     readonly all: number;
-    /** That failed, or need one that failed. */
+    /** Tasks that failed, or whose dependency failed. */
     readonly erred: number;
-    /** That workers were told to run. */
+    /** Tasks assigned to workers. */
     readonly processing: number;
-    /** That are done and needed no more, or not begun. */
+    /** Tasks that are not started, or whose result is no longer needed. */
     readonly released: number;
-    /** That no worker can run. */
+    /** Tasks that no worker can run. */
     readonly unrunnable: number;
-    /** That wait for others. */
+    /** Tasks that wait for their dependencies. */
     readonly waiting: number;
-    /** That others wait for. */
+    /** Tasks whose results other tasks wait for. */
     readonly waitedFor: number;
   };
-  /** Number of results that workers hold, with copies. */
+  /** Number of results that workers hold, counting each replica. */
   readonly held: number;
   /** Bytes of these results. */
   readonly heldBytes: number;
-  /** Tasks that workers were asked to give back, for others that could begin them earlier. */
+  /** Totals of the tasks that work stealing recalled from workers. */
   readonly moves: MoveTotals;
   /** Number of groups of similar tasks. */
   readonly taskGroups: number;
-  /** Number of tasks so far that were done and needed no more. */
+  /** Number of tasks forgotten so far. */
   readonly forgotten: number;
   /** Number of times that a worker died while it ran a task, by the name of the task. */
   readonly deaths: Readonly<Record<string, number>>;
-  /** Bytes of the results that workers hold, without copies, by the name of the tasks. */
+  /** Bytes of the results in memory, each counted once, by task name. */
   readonly outputBytes: Readonly<Record<string, number>>;
 }
 
-/** Adds up what workers and groups count all the time: there can be a million tasks. */
+/**
+ * Sums the running counters of workers and groups. It does not scan the tasks, of which there can be
+ * millions.
+ */
 export function tallyOf(m: SchedulerMachine): SchedulerTally {
   let [running, idle, saturated, paused] = [0, 0, 0, 0];
   for (const pool of m.pools) {
@@ -65,7 +68,7 @@ export function tallyOf(m: SchedulerMachine): SchedulerTally {
     idle += pool.idle.size;
     saturated += pool.saturated.size;
   }
-  assert(idle + saturated <= running, "More workers are idle or have more than their share than take tasks");
+  assert(idle + saturated <= running, "More workers are idle or saturated than are running");
   let [held, heldBytes, unrunnable] = [0, 0, 0];
   for (const { status, hasWhat, nbytes } of m.workers.values()) {
     if (status === "paused") paused++;

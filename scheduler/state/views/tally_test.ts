@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
-Deno.test("tallyOf counts workers by what they do", () => {
+Deno.test("tallyOf counts workers by load and status", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.addWorker(B, 1, "paused");
@@ -29,7 +29,7 @@ Deno.test("tallyOf counts results with their copies", () => {
   assertEquals([held, heldBytes], [3, 24]);
 });
 
-Deno.test("tallyOf counts the workers that died under a task, and not those that were to leave", () => {
+Deno.test("tallyOf counts the workers that died running a task, but not expected removals", () => {
   const fixture = new SchedulerFixture();
   fixture.client(ALICE, updateGraph([["load-1"]]));
   for (const expected of [false, true, false]) {

@@ -1,5 +1,5 @@
 /**
- * What there is to know about a task, for people who look at it.
+ * Describes one task, for people who inspect it.
  *
  * @module
  */
@@ -10,41 +10,41 @@ import type { TaskFailure } from "../model/task_details.ts";
 import type { Members } from "../../../internal/collections/members.ts";
 import type { StateName, TaskState } from "../model/task_state.ts";
 
-/** Number of tasks and clients in each list. */
+/** Maximum number of tasks or clients in each list. */
 const LISTED = 100;
 
 /** Another task, and its state. */
 export type TaskRef = readonly [key: Key, state: StateName];
 
-/** Facts about a task. Lists end after 100 items. */
+/** Information about a task. Lists are cut off after 100 items. */
 export interface TaskFacts {
-  /** Its key. */
+  /** Key of the task. */
   readonly key: Key;
-  /** Its state. */
+  /** State of the task. */
   readonly state: StateName;
   /** Bytes of its result; null if not known. */
   readonly nbytes: number | null;
   /** Smaller runs first. */
   readonly priority: readonly number[];
-  /** The worker that it was given to. */
+  /** The worker to which the task is assigned. */
   readonly processingOn: Address | null;
   /** Workers that hold its result. */
   readonly whoHas: readonly Address[];
-  /** Clients that want it. */
+  /** Clients that want the result. */
   readonly whoWants: readonly ClientId[];
-  /** Tasks that it needs. */
+  /** Tasks whose results this task needs. */
   readonly dependencies: readonly TaskRef[];
-  /** Tasks that need it. */
+  /** Tasks that need this task's result. */
   readonly dependents: readonly TaskRef[];
-  /** Addresses, names or hosts of workers that may run it; null for all. */
+  /** Addresses, names or hosts of the workers that may run the task; null for all. */
   readonly restrictions: readonly string[] | null;
-  /** Amounts of abstract resources that it needs; null for none. */
+  /** Amounts of abstract resources that the task needs; null for none. */
   readonly resources: Readonly<Record<string, number>> | null;
-  /** Number of times that it may still fail and run again. */
+  /** Number of retries left. */
   readonly retries: number;
-  /** Number of workers that died while they ran it. */
+  /** Number of workers that died while running the task. */
   readonly suspicious: number;
-  /** Why it failed; null if it did not. */
+  /** Why the task failed; null if it did not. */
   readonly failure: TaskFailure | null;
 }
 

@@ -3,7 +3,7 @@ import type { Key } from "../../../protocol/messages/types/common.ts";
 import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
-Deno.test("taskFacts tells where a task is, and the size of its result once that is known", () => {
+Deno.test("taskFacts reports where a task is, and the size of its result once that is known", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]]]));
