@@ -1,7 +1,7 @@
 /**
  * Converts the frames of a message to the bytes sent over a connection, and back (`distributed/comm/tcp.py`).
  *
- * | offset | bytes | meaning (integers of 64 bit, little-endian) |
+ * | offset | bytes | meaning (64-bit integers, little-endian) |
  * |---|---|---|
  * | 0 | 8 | bytes of the reader's first bulk read after this field: a hint, on a frame's boundary |
  * | 8 | 8 | number `n` of frames |

@@ -1,5 +1,5 @@
 /**
- * Writes MessagePack as Dask does (`use_bin_type`, integers of 64 bit, sets and enumerations as marked maps).
+ * Writes MessagePack as Dask does (`use_bin_type`, 64-bit integers, sets and enumerations as marked maps).
  *
  * @module
  */

@@ -47,7 +47,7 @@ export interface RemoteErrorInfo {
   readonly errorFields?: Readonly<Record<string, RemoteErrorInfo>>;
   /** If a cause or an element of `errors` is not an `Error`: the value itself, wrapped in an array. */
   readonly thrown?: readonly [value: unknown];
-  /** Whether it is a Python exception. */
+  /** Whether the error is a Python exception. */
   readonly python?: boolean;
 }
 

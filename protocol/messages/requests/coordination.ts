@@ -537,7 +537,7 @@ export type CoordinationMessage =
 export interface TopicReport {
   /** Operation name. */
   readonly op: "event";
-  /** Topic. */
+  /** Topic of the event. */
   readonly topic: string;
   /** The event. */
   readonly event: TopicEvent;

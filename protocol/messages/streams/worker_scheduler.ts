@@ -203,7 +203,7 @@ export interface KeepAlive {
 export interface LogEvent {
   /** Operation name. */
   readonly op: "log-event";
-  /** Topics. */
+  /** Topics under which the event is logged. */
   readonly topic: readonly string[];
   /** Any data. */
   readonly msg: unknown;
