@@ -280,7 +280,7 @@ Deno.test("replay rejects a file that is not a recording, and names the line", a
   for (
     const [lines, expected] of [
       [[], /empty/],
-      [["{}"], /Stimulus 0 \(line 1\).*no entry/],
+      [["{}"], /Stimulus 0 \(line 1\).*not an entry/],
       [[first, "nonsense"], /line 2.*SyntaxError/],
       [[first.replace(`"journal":2`, `"journal":9`)], /version 9, but only 2 is supported/],
       [[`{"now":1,"stimuli":[]}`], /header line of the recording is missing/],

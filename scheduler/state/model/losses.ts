@@ -14,7 +14,7 @@ import type { TaskState } from "./task_state.ts";
 export interface LostValue {
   /** Key of the value. */
   readonly key: Key;
-  /** The worker that had the last copy; null if the value was freed because nothing needed it. */
+  /** The worker that held the last replica; null if the value was freed because nothing needed it. */
   readonly worker: Address | null;
 }
 

@@ -162,7 +162,7 @@ class PriorityLine {
     this.urgency = urgency;
   }
 
-  /** Returns the position at which a graph begins. */
+  /** Returns the position at which a graph starts. */
   begin(cs: ClientState, generation: number, isJoined: boolean): number {
     assert(!cs.hasLeft, "Cannot order a graph for a removed client");
     const from = this.#currentFrom(Math.max(this.ends.get(cs) ?? 0, this.#done));

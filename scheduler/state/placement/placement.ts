@@ -55,7 +55,7 @@ export function threadsInUse(ws: WorkerState): number {
 }
 
 /**
- * Seconds until a worker could begin one more task; `Infinity` while cancelled tasks hold all its threads.
+ * Seconds until a worker could start one more task; `Infinity` while cancelled tasks hold all its threads.
  */
 function delayOf(m: SchedulerMachine, ws: WorkerState): number {
   return ws.nthreads === 0 ? Infinity : occupancy(m, ws) / ws.nthreads;

@@ -39,7 +39,7 @@ const PYTHON_DATA_TYPES: readonly string[] = [
   ...["pandas.DataFrame", "pandas.Series", "pandas.core.frame.DataFrame", "pandas.core.series.Series"],
 ];
 
-/** Returns the worker for a task: `holder`, chosen for its inputs, or one that would begin it earlier. */
+/** Returns the worker for a task: `holder`, chosen for its inputs, or one that would start it earlier. */
 // hot: per task
 export function spread(m: SchedulerMachine, ts: TaskState, holder: WorkerState): WorkerState {
   const { duration, hasLearned } = ts.group.prefix;
@@ -58,7 +58,7 @@ export function spread(m: SchedulerMachine, ts: TaskState, holder: WorkerState):
   return found;
 }
 
-/** Returns the seconds until a task could begin on a worker, in the thread that is free first. */
+/** Returns the seconds until a task could start on a worker, in the thread that is free first. */
 function startOn(m: SchedulerMachine, ts: TaskState, ws: WorkerState): number { // hot: per task
   const thief = new Thief(m, ws);
   const { delay } = thief;

@@ -222,7 +222,7 @@ function mostFirst(left: Victim, right: Victim): number {
   return left.delay === right.delay ? 0 : right.delay - left.delay; // both can be infinite
 }
 
-/** Returns up to `most` of the `tasks` of a worker that others could begin earlier, in their order. */
+/** Returns up to `most` of the `tasks` of a worker that others could start earlier, in their order. */
 function tasksToMove(
   m: SchedulerMachine,
   tasks: readonly TaskState[],

@@ -15,7 +15,10 @@ import { State, STATE_NAMES, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 import { hasResources } from "../placement/constraints.ts";
 
-/** Checks a task and its links. Throws `AssertionError` with its story if an invariant is broken. */
+/**
+ * Checks a task and its references to other records. Throws `AssertionError` with its story if an invariant
+ * is broken.
+ */
 export function validateTask(m: SchedulerMachine, ts: TaskState): void {
   const check: Check = (condition, what) => {
     if (condition) return;
