@@ -1,10 +1,10 @@
 /**
- * Assertions of what must hold whatever a peer or a user does. One that fails is a bug of this package.
+ * Assertions for invariants that hold whatever a peer or a user does. A failure is a bug in this package.
  *
  * @module
  */
 
-/** An invariant does not hold. It must not be caught to continue. */
+/** An invariant was violated. Do not catch this error in order to continue. */
 export class AssertionError extends Error {
   /** Class name. */
   override readonly name = "AssertionError";
@@ -20,18 +20,18 @@ export function assert(condition: unknown, message: string | (() => string)): as
 }
 
 /**
- * Ends a `switch` that has a case for everything: one more member of the union is a compile error here.
+ * The `default` case of an exhaustive `switch`: an unhandled member of the union is a compile error.
  *
- * @throws {AssertionError} If it is reached all the same.
+ * @throws {AssertionError} If it is reached at run time.
  */
 export function unreachable(value: never): never {
-  // Most unions are of records, which "op" tells apart.
+  // Most unions are discriminated by their "op" field.
   const { op }: { readonly op?: unknown } = Object(value);
   throw new AssertionError(`Unreachable: no case for ${JSON.stringify(op) ?? String(value)}`);
 }
 
 /**
- * As `assert`, of a task: the message is put together only if it is needed, and costs no closure.
+ * Like `assert`, for a condition on a task. Builds the message only on failure, without allocating a closure.
  *
  * @throws {AssertionError} If `condition` does not hold.
  */

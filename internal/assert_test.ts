@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { assert, AssertionError, unreachable } from "./assert.ts";
 
-Deno.test("assert throws an AssertionError with the message, and makes it only then", () => {
+Deno.test("assert throws an AssertionError, and builds its message only on failure", () => {
   let made = 0;
   const message = (): string => `made ${++made}`;
   assert(true, message);

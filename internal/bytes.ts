@@ -1,19 +1,23 @@
 /**
- * Bytes as text. Node 24 has no `Uint8Array.prototype.toHex` and its like.
+ * Hexadecimal and base64 encoding. Node 24 lacks `Uint8Array.prototype.toHex` and the related methods.
  *
  * @module
  */
 
 const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 
-/** Two hexadecimal digits for each byte. */
+/** Encodes each byte as two hexadecimal digits. */
 export function toHex(bytes: Uint8Array): string {
   let text = "";
   for (const byte of bytes) text += HEX[byte];
   return text;
 }
 
-/** @throws {SyntaxError} If `text` is anything but pairs of hexadecimal digits. */
+/**
+ * Decodes a hexadecimal string.
+ *
+ * @throws {SyntaxError} If `text` is anything but pairs of hexadecimal digits.
+ */
 export function fromHex(text: string): Uint8Array<ArrayBuffer> {
   if (!/^(?:[0-9a-fA-F]{2})*$/.test(text)) throw new SyntaxError("Not hexadecimal");
   return Uint8Array.from(
@@ -22,7 +26,7 @@ export function fromHex(text: string): Uint8Array<ArrayBuffer> {
   );
 }
 
-/** Standard base64 with padding. */
+/** Encodes bytes as standard base64 with padding. */
 export function toBase64(bytes: Uint8Array): string {
   if (typeof bytes.toBase64 === "function") return bytes.toBase64(); // Node 24 lacks it
   let text = "";
@@ -30,11 +34,15 @@ export function toBase64(bytes: Uint8Array): string {
   return btoa(text);
 }
 
-/** @throws {SyntaxError} If `text` is no standard base64. */
+/**
+ * Decodes a base64 string.
+ *
+ * @throws {SyntaxError} If `text` is not standard base64.
+ */
 export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
   try {
     const characters = atob(text);
-    const bytes = new Uint8Array(characters.length); // `Uint8Array.from` takes many times as long
+    const bytes = new Uint8Array(characters.length); // `Uint8Array.from` is many times slower
     for (let i = 0; i < bytes.length; i++) bytes[i] = characters.charCodeAt(i);
     return bytes;
   } catch (cause) {

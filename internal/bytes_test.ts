@@ -3,7 +3,7 @@ import { fromBase64, fromHex, hasSameBytes, toBase64, toHex } from "./bytes.ts";
 
 const ALL = Uint8Array.from({ length: 256 }, (_, byte) => byte);
 
-Deno.test("toHex and toBase64 write what the methods of newer runtimes write, and it is read back", () => {
+Deno.test("toHex and toBase64 match the built-in methods of newer runtimes, and round-trip", () => {
   for (const bytes of [new Uint8Array(), ALL.subarray(1), ALL.subarray(2), ALL]) {
     assertEquals(toHex(bytes), bytes.toHex());
     assertEquals(toBase64(bytes), bytes.toBase64());
@@ -13,7 +13,7 @@ Deno.test("toHex and toBase64 write what the methods of newer runtimes write, an
   assertEquals(fromHex("aBcD"), Uint8Array.of(0xab, 0xcd));
 });
 
-Deno.test("fromHex and fromBase64 refuse what is neither", () => {
+Deno.test("fromHex and fromBase64 reject malformed input", () => {
   for (const text of ["a", "0g", " 00", "0x00"]) assertThrows(() => fromHex(text), SyntaxError);
   for (const text of ["a", "a-bc", "===="]) assertThrows(() => fromBase64(text), SyntaxError);
 });

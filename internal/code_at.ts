@@ -1,5 +1,5 @@
 /**
- * Reads characters in loops that run for every task.
+ * A fast `charCodeAt` for loops that run once per task.
  *
  * @module
  */
@@ -7,10 +7,11 @@
 const { charCodeAt } = String.prototype;
 
 /**
- * Same as `text.charCodeAt(index)`. V8 has many kinds of strings. Where a loop has seen more than four, it
- * looks the method up again for each character, and takes nearly three times as long.
+ * Same as `text.charCodeAt(index)`. V8 has many internal string representations. A call site that has seen
+ * more than four becomes megamorphic: it looks the method up for each character, and is nearly three times
+ * slower.
  *
- * @param index Within the text: one beyond its end would make all callers slow.
+ * @param index Must be in bounds: a single out-of-bounds read would slow down all callers.
  */
 export function codeAt(text: string, index: number): number { // hot: per character
   return charCodeAt.call(text, index);

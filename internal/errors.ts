@@ -1,16 +1,16 @@
 /**
- * Errors that callers tell apart. Match on `code` or the class; messages may change.
+ * The base error classes of this package. Match on `code` or the class; messages may change.
  *
  * @module
  */
 
 import { printableLines } from "./printable.ts";
 
-/** Marks the errors of this package that extend another class than {@linkcode DistributedError}. */
+/** Brands the errors of this package that do not extend {@linkcode DistributedError}. */
 export const DISTRIBUTED: unique symbol = Symbol("distributed error");
 
 /**
- * Base of all errors of this package that a program may want to catch.
+ * Base class of all errors of this package that user code may want to catch.
  *
  * ```ts
  * import { Client, DistributedError } from "jsr:@dask/distributed";
@@ -20,7 +20,7 @@ export const DISTRIBUTED: unique symbol = Symbol("distributed error");
  * ```
  */
 export class DistributedError extends Error {
-  /** True also for errors that extend another class, such as the `RangeError` of a task. */
+  /** Also true for this package's errors that extend another class, such as a task's `RangeError`. */
   static override [Symbol.hasInstance](value: unknown): boolean {
     if (Function.prototype[Symbol.hasInstance].call(this, value)) return true;
     return this === DistributedError && typeof value === "object" && value !== null && DISTRIBUTED in value;
@@ -29,11 +29,11 @@ export class DistributedError extends Error {
   /** Stable name of the kind of error, such as `"COMM_CLOSED"`. */
   readonly code: string;
 
-  /** Made by subclasses. */
+  /** Called by subclasses with their error code. */
   constructor(code: string, message: string, options?: ErrorOptions) {
-    super(printableLines(message), options); // peers choose parts of it
+    super(printableLines(message), options); // the message may contain strings from peers
     this.code = code;
-    // Not a field: subclasses get their own name, and it does not show up among the data of an error.
+    // Not a class field, so that subclasses get their own name, and the property is not enumerable.
     Object.defineProperty(this, "name", {
       value: new.target.name,
       configurable: true,
@@ -57,56 +57,53 @@ export class DistributedError extends Error {
  * ```
  */
 export class TimeoutError extends DistributedError {
-  /** Made by waits with a time-out. */
+  /** Creates an error with the code `"TIMEOUT"`. */
   constructor(message: string, options?: ErrorOptions) {
     super("TIMEOUT", message, options);
   }
 }
 
-/**
- * Returns the error of a call with an argument of a wrong kind: a `TypeError` that is a
- * {@linkcode DistributedError}, too.
- */
+/** Returns a `TypeError` for an invalid argument. It is also an instance of {@linkcode DistributedError}. */
 export function wrongArgument(message: string, options?: ErrorOptions): TypeError {
   return marked(new TypeError(message, options), "BAD_ARGUMENT");
 }
 
-/** As {@linkcode wrongArgument}, for a number that is out of range. */
+/** Like {@linkcode wrongArgument}, but returns a `RangeError`, for a value that is out of range. */
 export function outOfRange(message: string, options?: ErrorOptions): RangeError {
   return marked(new RangeError(message, options), "BAD_ARGUMENT");
 }
 
-/** Makes an error of a class of the platform a {@linkcode DistributedError}, too. */
+/** Gives a built-in error a code, and makes it pass `instanceof` {@linkcode DistributedError}. */
 export function marked<E extends Error>(error: E, code: string): E {
   Object.defineProperty(error, DISTRIBUTED, { value: true });
   return Object.assign(error, { code });
 }
 
-/** A class of errors of this package, and the `code` that its errors have, if that is always the same. */
+/** An error class of this package, with its `code` if all instances have the same one. */
 type OwnError = readonly [errorClass: abstract new (...args: never[]) => Error, code?: string];
 
 const ownErrors = new Map<string, OwnError>();
 
-/** Has errors of these classes keep them when they come from another thread or process. */
+/** Registers error classes, so that errors from another thread or process are rebuilt with their class. */
 export function keepErrorClasses(...classes: readonly OwnError[]): void {
   for (const one of classes) ownErrors.set(one[0].name, one);
 }
 
 /**
- * Returns the class of this package that has this name. The code must fit too: other packages, and Python,
- * have a `TimeoutError` and a `CancelledError` of their own.
+ * Returns the registered error class with this name. The code must match too, because Python and other
+ * packages have their own `TimeoutError` and `CancelledError`.
  */
 export function ownErrorClass(name: string, code: unknown): OwnError[0] | undefined {
   const [errorClass, wanted = code] = ownErrors.get(name) ?? [];
   return typeof code === "string" && code !== "" && code === wanted ? errorClass : undefined;
 }
 
-/** `code` of an error of the system, such as `"ECONNREFUSED"`; empty if it has none. */
+/** Returns the `code` of a system error, such as `"ECONNREFUSED"`; empty if it has none. */
 export function codeOf(error: unknown): string {
   return error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : "";
 }
 
-/** The message of anything thrown. */
+/** Returns the message of any thrown value. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -1,5 +1,5 @@
 /**
- * Unguessable ids and random numbers, given from outside: a simulation makes them from its seed.
+ * An injectable source of unguessable ids and random numbers. A simulation derives them from its seed.
  *
  * @module
  */
@@ -12,13 +12,13 @@ export interface Ids {
   uuid(): string;
   /** 32 random hexadecimal digits, for a unique key. */
   token(): string;
-  /** From 0 to less than 1: for pauses and choices, not for secrets. */
+  /** A number in [0, 1), for jitter and random choices. Not for secrets. */
   random(): number;
 }
 
 /** Number of hexadecimal digits of a token, as in Dask. */
 export const TOKEN_LENGTH = 32;
-/** Tokens that are made in one go. One by one they took a sixth of the time to submit a task. */
+/** Number of tokens generated per batch. Generating them singly took a sixth of the time of a submission. */
 const TOKENS_AT_ONCE = 64;
 
 let digits = "";
@@ -32,7 +32,7 @@ function token(): string { // hot: per task
   return digits.slice(used, used += TOKEN_LENGTH);
 }
 
-/** The real one. */
+/** Ids from the system's random number generator. */
 export const systemIds: Ids = {
   uuid: () => crypto.randomUUID(),
   token,

@@ -1,15 +1,15 @@
 /**
- * How objects look in `console.log` and `Deno.inspect`.
+ * Customizes how objects are printed by `console.log` and `Deno.inspect`.
  *
  * @module
  */
 
-/** Names of the method that a runtime calls: Deno's, and that of Node and Bun. */
+/** The custom-inspect symbols of Deno, and of Node and Bun. */
 const METHODS = [Symbol.for("Deno.customInspect"), Symbol.for("nodejs.util.inspect.custom")];
 
 /**
- * Shows instances of a class as `Name { field: value }`, with these fields alone. It is no member of the
- * class, so that it does not stand in the documentation.
+ * Prints instances of a class as `Name { field: value }`, with only the given fields. The method is installed
+ * from outside the class to keep it out of the API documentation.
  */
 export function showAs<T extends object>(
   prototype: T,

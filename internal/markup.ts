@@ -1,6 +1,6 @@
 /**
- * Templates for HTML and SVG. Peers choose the names of workers and tasks, so all text that is filled in is
- * escaped.
+ * Template tags for HTML and SVG. Peers choose the names of workers and tasks, so all interpolated strings
+ * are escaped.
  *
  * @module
  */
@@ -15,9 +15,9 @@ const ENTITIES: Readonly<Record<string, string>> = {
   "'": "&#39;",
 };
 
-/** Text that is markup already, and is not escaped again. */
+/** A string that is already markup, and is not escaped again. */
 export class Markup {
-  /** The text. */
+  /** The HTML or SVG source. */
   readonly text: string;
 
   constructor(text: string) {
@@ -25,15 +25,15 @@ export class Markup {
   }
 }
 
-/** What can be filled into a template. */
+/** A value that can be interpolated into a template. */
 export type Content = Markup | string | number | null | undefined | readonly Content[];
 
-/** Fills in a template. Texts keep their line breaks, as logs and stacks need them. */
+/** Template tag that escapes interpolated strings. Line breaks are kept, for logs and stack traces. */
 export function markup(parts: TemplateStringsArray, ...values: readonly Content[]): Markup {
   return fill(parts, values, escaped);
 }
 
-/** As {@linkcode markup}, but each text is made {@linkcode printable} first, which puts it on one line. */
+/** Like {@linkcode markup}, but first applies {@linkcode printable}, which puts each string on one line. */
 export function printableMarkup(parts: TemplateStringsArray, ...values: readonly Content[]): Markup {
   return fill(parts, values, (text) => escaped(printable(text)));
 }

@@ -1,14 +1,14 @@
 /**
- * TCP connections for Node and Bun, read on demand as those of Deno are.
+ * Adapts `node:net` sockets to Deno's pull-based connection interface, for Node and Bun.
  *
  * @module
  */
 
 import { connect, type Socket } from "node:net";
 
-/** One end of a connection. */
+/** The address of one end of a connection. */
 export interface SocketPlace {
-  /** IP address; for connecting, a name will do. */
+  /** IP address. A host name is also accepted for connecting. */
   readonly hostname: string;
   /** Port. */
   readonly port: number;
@@ -16,28 +16,28 @@ export interface SocketPlace {
 
 /** A TCP connection. */
 export interface TcpConn {
-  /** This end. */
+  /** Local address. */
   readonly localAddr: SocketPlace;
-  /** The other end. */
+  /** Remote address. */
   readonly remoteAddr: SocketPlace;
-  /** Fills `buffer` from its start; returns the number of bytes, or null at the end. */
+  /** Reads into `buffer`. Returns the number of bytes read, or null at the end of the stream. */
   read(buffer: Uint8Array): Promise<number | null>;
-  /** Writes some of `bytes`; returns how many. */
+  /** Writes some of `bytes`. Returns the number of bytes written. */
   write(bytes: Uint8Array): Promise<number>;
-  /** Ends this side, behind all that was written. */
+  /** Half-closes the connection after all pending writes. */
   closeWrite(): Promise<void>;
-  /** Whether small messages are sent at once. */
+  /** Sets `TCP_NODELAY`, so that small messages are sent at once. */
   setNoDelay(on: boolean): void;
-  /** Whether the system looks from time to time whether the peer is there. */
+  /** Enables or disables TCP keep-alive probes. */
   setKeepAlive(on: boolean): void;
   /** Drops the connection. */
   close(): void;
 }
 
 /**
- * Connects.
+ * Opens a TCP connection.
  *
- * @throws {Error} What `node:net` says, or the signal's reason.
+ * @throws {Error} The error from `node:net`, or the signal's reason.
  */
 export async function connectNode(to: SocketPlace, signal?: AbortSignal): Promise<TcpConn> {
   signal?.throwIfAborted();
@@ -58,12 +58,12 @@ export async function connectNode(to: SocketPlace, signal?: AbortSignal): Promis
   }
 }
 
-/** A name with several addresses gives an error for each, and one around them that says nothing. */
+/** For a host name with several addresses, Node wraps the errors in an `AggregateError` without a message. */
 function firstOf(error: Error): unknown {
   return error instanceof AggregateError ? error.errors[0] ?? error : error;
 }
 
-/** A connection of `node:net`. Nothing is taken from the system while nobody reads. */
+/** A `node:net` connection. The socket is read only on demand, which gives back-pressure. */
 class NodeConn implements TcpConn {
   readonly localAddr: SocketPlace;
   readonly remoteAddr: SocketPlace;

@@ -1,13 +1,13 @@
 /**
- * Text of peers for people: names, addresses, keys and reasons come from others, and end up in terminals,
- * logs and errors. They may not steer a terminal, look like another line, or hide a part of themselves.
+ * Escapes untrusted strings for display. Names, addresses, keys and reasons from peers end up in terminals,
+ * logs and errors, where they must not inject escape sequences, forge lines or hide text.
  *
  * @module
  */
 
 /**
- * What can't be seen, and what changes how other characters are shown: control characters, line breaks, marks
- * for the direction of writing, characters without width.
+ * Invisible characters, and those that affect how others are shown: control characters, line breaks,
+ * bidirectional marks and zero-width characters.
  */
 const HIDDEN = /[\p{C}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu;
 
@@ -15,12 +15,12 @@ function escaped(char: string): string {
   return `\\u{${char.codePointAt(0)?.toString(16)}}`;
 }
 
-/** Returns `text` on one line, with `\u{202e}` and the like in place of what can't be seen. */
+/** Returns `text` on one line, with invisible characters escaped, as in `\u{202e}`. */
 export function printable(text: string): string {
   return text.replaceAll(HIDDEN, escaped);
 }
 
-/** As {@linkcode printable}, but tabs and line feeds stay. */
+/** Like {@linkcode printable}, but keeps tabs and line feeds. */
 export function printableLines(text: string): string {
   return text.replaceAll(HIDDEN, (char) => char === "\n" || char === "\t" ? char : escaped(char));
 }

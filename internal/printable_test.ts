@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { printable, printableLines } from "./printable.ts";
 
-Deno.test("printable shows all that can't be seen, or turns the direction of writing", () => {
+Deno.test("printable escapes invisible and bidirectional control characters", () => {
   const hidden = [
     ..."\0\t\n\r\x1b\x7f\x85\x9b\xad", // controls of both kinds, soft hyphen
     ..."\u034f\u061c\u115f\u180e\u200b\u200c\u200d\u200e\u200f\u2028\u2029",
@@ -14,7 +14,7 @@ Deno.test("printable shows all that can't be seen, or turns the direction of wri
   }
 });
 
-Deno.test("printable and printableLines leave what people write, and the second its lines", () => {
+Deno.test("printable and printableLines keep ordinary text, and printableLines keeps line breaks", () => {
   const text = "Größe ≥ 5 µs “naïve” 漢字 עברית 👍";
   assertEquals([printable(text), printableLines(text)], [text, text]);
   assertEquals(printable("a\tb\n"), "a\\u{9}b\\u{a}");

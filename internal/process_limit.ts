@@ -1,6 +1,5 @@
 /**
- * The memory limit of this process. Its workers share its memory, so it is the sum of their limits that must
- * not be exceeded.
+ * The memory limit of this process: the sum of the limits of all workers in it, as they share its memory.
  *
  * @module
  */
@@ -9,10 +8,10 @@ import { sum } from "./sum.ts";
 
 const limits = new Set<{ readonly bytes: number }>();
 
-/** Its only number is that sum in bytes; 0 if no worker has one. Threads that get it see each change. */
+/** One element: the limit in bytes, or 0 if no worker has one. Shared memory, so threads see each change. */
 export const processMemoryLimit: Float64Array = new Float64Array(new SharedArrayBuffer(8));
 
-/** Adds the limit of a worker. Returns a function that takes it off again, and is idempotent. */
+/** Adds a worker's limit to the sum. Returns an idempotent function that subtracts it again. */
 export function addToProcessLimit(bytes: number): () => void {
   const limit = { bytes };
   const update = () => processMemoryLimit[0] = sum([...limits], (one) => one.bytes);

@@ -1,5 +1,5 @@
 /**
- * Repeatable randomness: the same seed, the same sequence, on every machine.
+ * Seeded pseudo-random numbers: a seed gives the same sequence on every machine.
  *
  * @module
  */
@@ -8,12 +8,12 @@
 export class Random {
   #state: number;
 
-  /** Begins the sequence of `seed`. */
+  /** Starts the sequence for `seed`. */
   constructor(seed: number) {
     this.#state = seed >>> 0;
   }
 
-  /** At least 0, less than 1. */
+  /** Returns a number in [0, 1). */
   next(): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0;
     let mixed = this.#state;
@@ -22,23 +22,23 @@ export class Random {
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32;
   }
 
-  /** A whole number, at least 0, less than `limit`. */
+  /** Returns an integer in [0, `limit`). */
   below(limit: number): number {
     return Math.floor(this.next() * limit);
   }
 
-  /** One of `items`. */
+  /** Returns a random element of `items`. */
   pick<T>(items: readonly T[]): T {
     return items[this.below(items.length)] as T;
   }
 
-  /** True in `share` of all calls. */
+  /** Returns true with probability `share`. */
   chance(share: number): boolean {
     return this.next() < share;
   }
 }
 
-/** Returns a seed for a name, so that each role makes other choices, and always the same. */
+/** Derives a seed from a name, so that each scheduler, worker or client makes its own repeatable choices. */
 export function seedOf(name: string): number {
   let hash = 0x811c9dc5; // FNV-1a
   for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193) >>> 0;

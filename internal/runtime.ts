@@ -1,8 +1,7 @@
 /**
- * All that differs between Deno, Node and Bun for a client: files, permissions, environment, output,
- * threads, TCP. What is the same everywhere, such as `node:tls` and `node:crypto`, is used directly.
- * Schedulers and workers need Deno, and use it directly ([decision
- * 0066](../docs/decisions/0066-clients-on-node-and-bun.md)).
+ * Abstracts what differs between Deno, Node and Bun for a client: files, permissions, environment, output,
+ * threads and TCP. APIs that all three have, such as `node:tls` and `node:crypto`, are used directly.
+ * Schedulers and workers require Deno, and use its API directly.
  *
  * @module
  */
@@ -15,7 +14,7 @@ import { parentPort, Worker as NodeThread } from "node:worker_threads";
 import { codeOf, DistributedError, messageOf } from "./errors.ts";
 import { connectNode, type SocketPlace, type TcpConn } from "./node_conn.ts";
 
-/** What a program can be allowed to do. */
+/** A runtime permission. */
 export type Permission =
   | { readonly name: "read" | "write"; readonly path: string | URL }
   | { readonly name: "env"; readonly variable?: string }
@@ -23,13 +22,16 @@ export type Permission =
   | { readonly name: "net"; readonly host: string };
 
 /**
- * Why the system or the runtime refused something. `"denied"` is the system's word, `"unpermitted"` ours.
- * `"no file"`: a path such as `/dev/null/x`, or a folder. `"passing"`: any other fault of the system, such as
- * an I/O error or too many open files; a later try may succeed.
+ * The category of a failed system call.
+ *
+ * - `"denied"`: refused by the operating system.
+ * - `"unpermitted"`: refused by the runtime's permissions.
+ * - `"no file"`: the path is a directory, or can't lead to a file, as in `/dev/null/x`.
+ * - `"passing"`: any other system error, such as an I/O error or too many open files. It may be transient.
  */
 export type Fault = "absent" | "denied" | "unpermitted" | "in use" | "no file" | "passing";
 
-/** What is known of a file. */
+/** File metadata, as from `stat`. */
 export interface FileFacts {
   /** Whether it is a file. */
   readonly isFile: boolean;
@@ -51,85 +53,85 @@ export interface MachineAddress {
   readonly family: string;
 }
 
-/** A thread beside the program. */
+/** A handle to a worker thread. */
 export interface Thread {
-  /** Sends it a value. */
+  /** Posts a message to the thread. */
   send(value: unknown): void;
-  /** Stops it. */
+  /** Terminates the thread. */
   end(): void;
 }
 
-/** Where a program runs. */
+/** The JavaScript runtime that this process runs on. */
 export interface Runtime {
-  /** Its name. */
+  /** Name of the runtime. */
   readonly name: "Deno" | "Node" | "Bun";
   /** The flag that allows reading a path. */
   readonly readFlag: string;
-  /** Arguments of the program. */
+  /** Command-line arguments. */
   readonly args: readonly string[];
-  /** URL of the module with which the program began; empty if there is none. */
+  /** URL of the entry module; empty if there is none. */
   readonly mainModule: string;
-  /** Ends the program. */
+  /** Exits the process. */
   exit(code: number): never;
-  /** Writes all bytes before it returns. */
+  /** Writes all bytes synchronously. */
   print(to: "stdout" | "stderr", bytes: Uint8Array): void;
-  /** Calls `listener` at each such signal, until the returned function is called. */
+  /** Adds a signal handler. Returns a function that removes it. */
   onSignal(signal: ProgramSignal, listener: () => void): () => void;
-  /** Calls `callback` when the main module was run to its end; never where that can't be known. */
+  /** Calls `callback` once the main module has been evaluated. Never calls it on Node and Bun. */
   onceLoaded(callback: () => void): void;
-  /** Whether something is allowed. Never asks the user. */
+  /** Whether a permission is granted. Never prompts the user. */
   may(permission: Permission): boolean;
-  /** Makes the error for something that is not allowed. */
+  /** Creates the runtime's error for a missing permission. */
   notAllowed(message: string): Error;
-  /** What a failed call means; undefined for all else. */
+  /** Categorizes a system or permission error; undefined for other errors. */
   faultOf(error: unknown): Fault | undefined;
-  /** All variables of the environment. */
+  /** Returns all environment variables. */
   environment(): Record<string, string>;
-  /** A variable of the environment. */
+  /** Returns one environment variable. */
   variable(name: string): string | undefined;
-  /** IP addresses of this machine; undefined if they may not be known. */
+  /** Returns the IP addresses of this machine; undefined without the permission to list them. */
   addresses(): readonly MachineAddress[] | undefined;
   /** Reads a file. */
   readFile(path: string): Promise<Uint8Array>;
-  /** Reads a text; `signal` gives up. */
+  /** Reads a UTF-8 file. `signal` aborts the read. */
   readText(path: string, signal?: AbortSignal): Promise<string>;
-  /** Reads a file at once. */
+  /** Reads a file synchronously. */
   readFileSync(path: string | URL): Uint8Array;
-  /** Reads a text at once. */
+  /** Reads a UTF-8 file synchronously. */
   readTextSync(path: string | URL): string;
-  /** Writes a text into a file, which only its owner may read if it is new. */
+  /** Writes a UTF-8 file. A new file gets mode 0600. */
   writeText(path: string, text: string): Promise<void>;
-  /** Names in a folder. */
+  /** Lists the names in a directory. */
   namesIn(folder: string): string[];
-  /** Looks at a file. */
+  /** Returns the metadata of a file. */
   look(path: string): Promise<FileFacts>;
   /** Whether there is a folder at `path`. */
   isFolder(path: string): boolean;
   /**
-   * Compiles TypeScript as programs are; the source map is at its end. Absent where that is no public
-   * matter.
+   * Transpiles TypeScript as the runtime does, with an inline source map. Absent on runtimes that have no
+   * public API for it.
    */
   readonly compile?: (text: string) => string;
-  /** Connects; `signal` gives up. */
+  /** Opens a TCP connection. `signal` aborts the attempt. */
   connect(to: SocketPlace, signal?: AbortSignal): Promise<TcpConn>;
   /** Whether threads are allowed. */
   mayStartThreads(): boolean;
-  /** Starts a thread that runs a module; `onError` is told why it ended by itself. */
+  /** Starts a thread that runs a module. `onError` gets its uncaught error, and `onAnswer` its messages. */
   startThread(
     module: string,
     onError: (message: string) => void,
     onAnswer?: (value: unknown) => void,
   ): Thread;
-  /** In such a thread: calls `callback` with each value that is sent. */
+  /** Inside a thread from `startThread`: calls `callback` with each message from the parent. */
   onValue(callback: (value: unknown) => void): void;
-  /** In such a thread: passes a value to `onAnswer`. */
+  /** Inside a thread from `startThread`: posts a message to the parent's `onAnswer`. */
   answer(value: unknown): void;
 }
 
-/** Signals that programs of this package listen to. */
+/** Signals that this package's command-line programs handle. */
 export type ProgramSignal = "SIGINT" | "SIGTERM" | "SIGBREAK" | "SIGHUP";
 
-/** Codes of errors at paths that lead to no file. */
+/** Error codes for paths that don't lead to a regular file. */
 const NO_FILE: readonly string[] = ["ENOTDIR", "EISDIR", "ELOOP", "ENAMETOOLONG"];
 
 const DENO: Runtime = {
@@ -158,7 +160,7 @@ const DENO: Runtime = {
     if (error instanceof Deno.errors.PermissionDenied) return "denied";
     if (error instanceof Deno.errors.AddrInUse) return "in use";
     if (NO_FILE.includes(codeOf(error))) return "no file";
-    // By the text, as Deno has no code for some, such as ESTALE and ENFILE.
+    // Match the message, as Deno sets no code for some errors, such as ESTALE and ENFILE.
     return /\(os error \d+\)/.test(messageOf(error)) ? "passing" : undefined;
   },
   environment: () => Deno.env.toObject(),
@@ -186,7 +188,7 @@ const DENO: Runtime = {
     const thread = new Worker(module, { type: "module" });
     thread.addEventListener("message", ({ data }) => onAnswer?.(data));
     thread.addEventListener("error", (event) => {
-      event.preventDefault(); // else the program would end
+      event.preventDefault(); // otherwise the error would end the process
       onError(event.message);
     });
     return { send: (value) => thread.postMessage(value), end: () => thread.terminate() };
@@ -198,7 +200,7 @@ const DENO: Runtime = {
   answer: (value) => (globalThis as unknown as MessagePort).postMessage(value),
 };
 
-/** Codes of Node's errors. */
+/** Categories of Node's error codes. */
 const FAULTS: Readonly<Record<string, Fault>> = {
   ENOENT: "absent",
   EACCES: "denied",
@@ -207,10 +209,10 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   EADDRINUSE: "in use",
 };
 
-/** `node:fs`. It is not imported: Deno would take 9 ms of each start to load it, and has no use for it. */
+/** Loads `node:fs` lazily. A static import would add 9 ms to each start on Deno, which doesn't need it. */
 const fs = () => process.getBuiltinModule("node:fs");
 
-/** Node's permissions (`node --permission`); absent where there is no such thing. */
+/** Node's permission API; undefined unless Node runs with `--permission`. */
 function nodePermissions(): { has(scope: string, path?: string): boolean } | undefined {
   return process.permission;
 }
@@ -239,7 +241,7 @@ const NODE: Runtime = {
       while (written < bytes.length) written += fs().writeSync(file, bytes, written);
     } catch (error) {
       if (codeOf(error) !== "EAGAIN") throw error;
-      process[to].write(bytes.subarray(written)); // a pipe that is full
+      process[to].write(bytes.subarray(written)); // the pipe is full, so write asynchronously
     }
   },
   onSignal(signal, listener) {
@@ -260,7 +262,8 @@ const NODE: Runtime = {
   variable: (name) => process.env[name],
   addresses: () =>
     Object.entries(networkInterfaces()).flatMap(([name, own = []]) => own.map((one) => ({ name, ...one }))),
-  readFile: async (path) => new Uint8Array(await fs().promises.readFile(path)), // no `Buffer`, whose methods differ
+  // A plain `Uint8Array`, because some methods of `Buffer` behave differently.
+  readFile: async (path) => new Uint8Array(await fs().promises.readFile(path)),
   readText: (path, signal) => fs().promises.readFile(path, { encoding: "utf8", signal }),
   readFileSync: (path) => fs().readFileSync(path),
   readTextSync: (path) => fs().readFileSync(path, "utf8"),
@@ -292,15 +295,15 @@ const NODE: Runtime = {
 /** The runtime of this program. */
 export const runtime: Runtime = "Deno" in globalThis ? DENO : NODE;
 
-/** Variable that names the folder of the user. */
+/** Name of the environment variable that holds the user's home directory. */
 export const HOME: string = process.platform === "win32" ? "USERPROFILE" : "HOME";
 
-/** Whether the cause of an error of this package is a fault of the system that may pass. */
+/** Whether the `cause` of an error is a system error that may be transient. */
 export function mayPass(error: unknown): boolean {
   return error instanceof Error && runtime.faultOf(error.cause) === "passing";
 }
 
-/** The first release of Deno that this package runs on. The TLS of 2.8 ends the process. */
+/** The oldest supported Deno release. The TLS implementation of 2.8 crashes the process. */
 const OLDEST_DENO = "2.9.6";
 
 /**
@@ -319,8 +322,8 @@ export function refuseOldDeno(): void {
 }
 
 /**
- * Refuses a context of `node:vm`. Bytes and errors that Node makes are no instances of its classes there, so
- * a certificate would seem to be missing, and what a socket reads would be dropped.
+ * Throws if this package runs in a `node:vm` context. There, byte arrays and errors created by Node fail
+ * `instanceof` checks, so certificates would seem to be missing, and data read from sockets would be dropped.
  *
  * @throws {DistributedError} With code `"OTHER_REALM"`.
  */
@@ -334,7 +337,7 @@ export function refuseOtherRealm(): void {
 }
 
 /**
- * Refuses what only Deno can do.
+ * Throws unless this process runs on a supported version of Deno.
  *
  * @param what What was called, such as `"Scheduler.start"`.
  * @throws {DistributedError} On Node, Bun and a Deno that is too old; its code is `"NEEDS_DENO"`.

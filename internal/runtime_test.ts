@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { runtime } from "./runtime.ts";
 
-Deno.test("runtime.faultOf takes only a fault of the system for a passing one, and no wrong path", () => {
+Deno.test("runtime.faultOf treats system errors as transient, but not invalid paths", () => {
   const faultAt = (path: string) => runtime.faultOf(assertThrows(() => runtime.readTextSync(path)));
   assertEquals(faultAt(`${import.meta.filename}.absent`), "absent");
   if (Deno.build.os !== "windows") assertEquals(faultAt(`${import.meta.filename}/below`), "no file");

@@ -1,15 +1,15 @@
 /**
- * Names that programs give to functions and classes, as parts of keys, errors and messages to peers.
+ * Shortens and sanitizes the names of user functions and classes, for use in keys, errors and messages.
  *
  * @module
  */
 
-/** Longer names are cut; Dask cuts those of functions (`dask.utils.funcname`). */
+/** Maximum length of a name. Dask truncates function names too (`dask.utils.funcname`). */
 const LENGTH_MAX = 50;
 
 /**
- * Returns the beginning of a name without what keys can't have there: control characters, and halves of
- * surrogate pairs. Returns `otherwise` if nothing is left.
+ * Truncates a name, replaces lone surrogates and strips leading control characters, which keys can't have.
+ * Returns `otherwise` if nothing is left.
  */
 export function shortName(name: unknown, otherwise: string): string {
   if (typeof name !== "string") return otherwise;
@@ -17,8 +17,8 @@ export function shortName(name: unknown, otherwise: string): string {
 }
 
 /**
- * Returns the name of an object's class; `"Object"` if it has none. Data can have a property `constructor` of
- * its own, which does not count.
+ * Returns the name of an object's class; `"Object"` if it has none. Ignores an own property named
+ * `constructor`, which data can have.
  */
 export function classNameOf(value: object): string {
   const prototype = Object.getPrototypeOf(value) as { readonly constructor?: unknown } | null;

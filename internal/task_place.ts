@@ -1,44 +1,45 @@
 /**
- * What a thread that runs tasks offers to a client in it: links by way of the worker, which keeps the keys.
+ * The interface between a task's client and the thread that runs the task. The worker proxies the client's
+ * connections, so tasks never see the worker's TLS keys.
  *
  * @module
  */
 
 import type { SocketPlace } from "./node_conn.ts";
 
-/** A link that the worker opened, and that carries bytes; the same as a `ByteStream`. */
+/** A connection that the worker proxies for a task. Has the same shape as `ByteStream`. */
 export interface ByteLink {
-  /** The worker's end. */
+  /** Local address of the worker's socket. */
   readonly localAddr: SocketPlace;
-  /** The other end. */
+  /** Address of the peer. */
   readonly remoteAddr: SocketPlace;
-  /** Bytes of the writes that have ended. Small ones end before the worker has them. */
+  /** Total bytes of completed writes. Small writes complete before the worker has received them. */
   readonly sentBytes: number;
-  /** Next bytes, valid until the next call; `null` at the end. */
+  /** Returns the next chunk, which is valid until the next call; `null` at the end of the stream. */
   read(): Promise<Uint8Array | null>;
   /** Sends bytes. */
   write(chunks: readonly Uint8Array[]): Promise<void>;
-  /** Sends what was written, and ends the link. */
+  /** Flushes pending writes, and closes the connection. */
   close(): Promise<void>;
-  /** Ends the link at once. */
+  /** Closes the connection at once. */
   abort(): void;
 }
 
 /**
- * What the peer of a link must be by its certificate. `"machine"`: the worker only finds out whether the
- * address takes connections, and the link carries nothing.
+ * The role that the peer's certificate must have. With `"machine"`, the worker only probes whether the
+ * address accepts connections, and no data is exchanged.
  */
 export type ExpectedPeer = "scheduler" | "worker" | "machine";
 
-/** What a thread offers to the task that runs. */
+/** Services that an executor thread provides to its tasks. */
 export interface TaskPlace {
   /** Address of the worker's scheduler. */
   readonly scheduler: string;
   /** Returns an object that stands for the calling task; undefined if there is none. */
   task(): { readonly key: string } | undefined;
-  /** Has the worker open a link, and send `first` on it at once. */
+  /** Opens a connection through the worker. `first` is sent without waiting for the worker's confirmation. */
   open(address: string, expect: ExpectedPeer, first?: readonly Uint8Array[]): Promise<ByteLink>;
-  /** Makes the task's client, where links of bytes are not the way: in a simulated cluster. */
+  /** Creates the task's client directly. For simulated clusters, which have no byte streams. */
   client?(options: object, secedes: boolean): Promise<object>;
   /**
    * Notes that the calling task has a client.
@@ -48,30 +49,29 @@ export interface TaskPlace {
   noteClient(): ClientTask;
 }
 
-/** A task, as its client sees it. */
+/** The task that owns a client. */
 export interface ClientTask {
-  /** Gives its slot to other tasks, as it waits for them. Does nothing if it has ended. */
+  /** Frees the task's slot for other tasks while it waits for them. Does nothing if the task has ended. */
   readonly secede: () => void;
-  /** Resolves if it is to end at once, as it was cancelled or its time is over. It may still be at work. */
+  /** Resolves when the task must stop at once, after a cancellation or time-out. It may still be running. */
   readonly stopped: Promise<void>;
-  /** Resolves when it has ended; if it makes an actor, when that has ended. */
+  /** Resolves when the task has ended or, if the task creates an actor, when that actor has ended. */
   readonly ended: Promise<void>;
-  /** Says that it gets an error for being stopped. From then on no check stops it, so it can clean up. */
+  /** Notes that the task is getting its stop error. Stop checks then no longer throw, so it can clean up. */
   readonly spare: () => void;
 }
 
 /**
- * A task's module can import another copy of this package than its worker runs, so they meet at a global
- * symbol.
+ * A global symbol, because a task's module may import a different copy of this package than its worker runs.
  */
 const PLACE = Symbol.for("@dask/distributed/taskPlace");
 
-/** Lets clients in this thread find the place. */
+/** Registers this thread's services, so that clients created in its tasks can find them. */
 export function announcePlace(place: TaskPlace): void {
   Object.defineProperty(globalThis, PLACE, { value: place });
 }
 
-/** Returns what this thread offers; undefined if it runs no tasks. */
+/** Returns this thread's services for tasks; undefined if it is not an executor thread. */
 export function findPlace(): TaskPlace | undefined {
   return Reflect.get(globalThis, PLACE) as TaskPlace | undefined;
 }

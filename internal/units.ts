@@ -1,5 +1,5 @@
 /**
- * Texts with units, as Dask reads them: `"4 GiB"`, `"30s"`.
+ * Parses and formats byte sizes and durations, such as `"4 GiB"` and `"30s"`, as Dask does.
  *
  * @module
  */
@@ -44,19 +44,19 @@ function unit(seconds: number, ...names: string[]): Record<string, number> {
 /** A number as Python's `float` reads it, without `_`; JavaScript's `Number` also reads `0x10`. */
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 
-/** Splits `"1.5 GB"` into number and unit; a text without digits counts as one of its unit. */
+/** Splits `"1.5 GB"` into number and unit. A unit without a number means 1 of that unit. */
 function split(text: string): [number: number, unit: string] | undefined {
   const compact = text.replaceAll(" ", "");
   if (compact === "") return undefined;
-  // Peers send such texts: both patterns have only one way to divide them.
+  // Peers send these strings, so both regular expressions are unambiguous, to bound backtracking.
   const match = /^(.*[^a-zA-Z])([a-zA-Z]*)$/s.exec(/\d/.test(compact) ? compact : `1${compact}`);
   const [, digits = "", name = ""] = match ?? [];
   return DECIMAL.test(digits) ? [Number(digits), name.toLowerCase()] : undefined;
 }
 
 /**
- * Bytes of a text such as `"100 MB"`, `"4GiB"` or `"5e6"`; a number is truncated and returned. Source:
- * `dask.utils.parse_bytes`.
+ * Parses a size such as `"100 MB"`, `"4GiB"` or `"5e6"` into bytes. A number is truncated and returned.
+ * Source: `dask.utils.parse_bytes`.
  *
  * @throws {RangeError} If it has no number or an unknown unit.
  */
@@ -82,8 +82,8 @@ export function parseBytes(value: number | string): number {
 }
 
 /**
- * Seconds of a text such as `"30s"`, `"500 ms"` or `"1 hour"`; a number, or a text without a unit, is taken
- * as `defaultUnit`. Source: `dask.utils.parse_timedelta`.
+ * Parses a duration such as `"30s"`, `"500 ms"` or `"1 hour"` into seconds. A value without a unit is in
+ * `defaultUnit`. Source: `dask.utils.parse_timedelta`.
  *
  * @throws {RangeError} If it has no number or an unknown unit.
  */
@@ -104,7 +104,7 @@ export function parseTimedelta(value: number | string, defaultUnit: "s" | "ms" =
   return number * factor;
 }
 
-/** `"3.2 MiB"`; `"-"` if unknown. */
+/** Formats a size, as in `"3.2 MiB"`; `"-"` if it is unknown. */
 export function bytesText(bytes: number | undefined): string {
   if (bytes === undefined) return "-";
   const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
@@ -117,7 +117,7 @@ export function bytesText(bytes: number | undefined): string {
   return `${unit === 0 ? value : value.toFixed(1)} ${units[unit]}`;
 }
 
-/** `"1.4 s"`, `"12 min"`, `"3 h"`, `"5 days"`. */
+/** Formats a duration, as in `"1.4 s"`, `"12 min"`, `"3 h"` or `"5 days"`. */
 export function durationText(seconds: number): string {
   if (seconds < 60) return `${seconds.toFixed(1)} s`;
   if (seconds < 3600) return `${Math.floor(seconds / 60)} min`;

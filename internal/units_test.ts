@@ -57,16 +57,16 @@ for (const text of ["5 fortnights", "soon", "--3s", "toString"]) {
   });
 }
 
-Deno.test("bytesText is short", () => {
+Deno.test("bytesText formats sizes compactly", () => {
   const texts = [undefined, 0, 1023, 1536, 3 * 2 ** 30, 2 ** 70].map(bytesText);
   assertEquals(texts, ["-", "0 B", "1023 B", "1.5 KiB", "3.0 GiB", "1048576.0 PiB"]);
 });
 
-Deno.test("durationText is short", () => {
+Deno.test("durationText formats durations compactly", () => {
   assertEquals([1.25, 61, 7200, 200_000].map(durationText), ["1.3 s", "1 min", "2 h", "2 days"]);
 });
 
-Deno.test("parseTimedelta reads a text in one pass: peers send durations", () => {
+Deno.test("parseTimedelta takes linear time on hostile strings", () => {
   // To try each place where the number could end would take hours.
   for (const text of [`${"a".repeat(2 ** 22)}1`, `${"1".repeat(2 ** 22)}!`]) {
     assertThrows(() => parseTimedelta(text), RangeError, "it needs a number");

@@ -1,5 +1,5 @@
 /**
- * Environment variables for other processes.
+ * Validates environment variables for child processes.
  *
  * @module
  */
@@ -7,10 +7,10 @@
 import { wrongArgument } from "./errors.ts";
 
 /**
- * Refuses a variable with which no process can start. The error leaves out its value, which may be a secret.
+ * Throws if a variable would keep a process from starting. The error omits the value, which may be a secret.
  *
- * @param what Who was to set it, such as `"environ"`.
- * @throws {TypeError} If the system takes no such name or value.
+ * @param what The option or method that sets the variable, such as `"environ"`.
+ * @throws {TypeError} If the operating system would reject the name or the value.
  */
 export function checkVariable(what: string, name: string, value: unknown): void {
   const refusal = (cure: string) =>

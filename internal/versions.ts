@@ -1,5 +1,5 @@
 /**
- * Versions of this package and of what it runs on.
+ * The versions of this package and of the JavaScript runtime.
  *
  * @module
  */
@@ -10,13 +10,13 @@ import denoJson from "../deno.json" with { type: "json" };
 /** Version of this package. */
 export const VERSION: string = denoJson.version;
 
-/** Name of this package among others. */
+/** This package's name in version reports. */
 const NAME = "@dask/distributed";
 
-/** Runtimes and their engine, as far as they are among `process.versions`. */
+/** The keys of `process.versions` that are reported, if present. */
 const RUNTIMES = ["deno", "bun", "node", "v8"];
 
-/** Returns what Dask's roles tell of themselves (`distributed/versions.py`): the machine, and packages. */
+/** Returns host and package versions in the format of `distributed/versions.py`. */
 export function ownVersions(): {
   readonly host: Readonly<Record<string, string>>;
   readonly packages: Readonly<Record<string, string>>;

@@ -1,5 +1,5 @@
 /**
- * How people are told of a worker.
+ * Formats a worker's name and address for log lines and error messages.
  *
  * @module
  */

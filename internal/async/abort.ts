@@ -1,11 +1,11 @@
 /**
- * Listens to a signal that many share. A program may give one signal to 100,000 calls, and Deno looks through
- * all listeners of a signal for each that comes or goes.
+ * Multiplexes many callbacks onto one listener of an `AbortSignal`. User code may pass one signal to 100,000
+ * calls, and Deno scans all listeners of a signal whenever one is added or removed.
  *
  * @module
  */
 
-/** The one listener that a signal has for all who wait for it here. */
+/** The single event listener of a signal. Calls all registered callbacks. */
 class Callbacks extends Set<() => void> {
   handleEvent(): void {
     for (const callback of this) callback();
@@ -15,8 +15,8 @@ class Callbacks extends Set<() => void> {
 const listeners = new WeakMap<AbortSignal, Callbacks>();
 
 /**
- * Calls `callback` when a signal is aborted, unless the returned function is called before. The signal must
- * not be aborted yet, and `callback` must not throw.
+ * Calls `callback` when `signal` is aborted. Returns a function that unregisters the callback. The signal
+ * must not be aborted yet, and `callback` must not throw.
  */
 export function onAbort(signal: AbortSignal, callback: () => void): () => void { // hot: per wait
   const callbacks = listeners.get(signal) ?? new Callbacks();

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { getEventListeners } from "node:events";
 import { onAbort } from "./abort.ts";
 
-Deno.test("onAbort calls those who still wait, by one listener, and leaves none behind", () => {
+Deno.test("onAbort calls the registered callbacks through one listener, and leaks no listener", () => {
   const controller = new AbortController();
   const { signal } = controller;
   const listeners = () => getEventListeners(signal, "abort").length;

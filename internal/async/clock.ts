@@ -1,38 +1,36 @@
 /**
- * Time, given from outside: roles can be tested, and simulated, without waiting.
+ * An injectable clock, so that schedulers, workers and clients can be tested and simulated in virtual time.
  *
  * @module
  */
 
 import { onAbort } from "./abort.ts";
 
-/** A clock that can wait. Times to wait are in milliseconds. */
+/** A source of time and timers. Delays are in milliseconds. */
 export interface Clock {
-  /** Milliseconds since some fixed moment; never goes back. For measuring how long something took. */
+  /** Monotonic time in milliseconds, for measuring durations. */
   now(): number;
-  /** Seconds since the epoch, as in Dask's messages; may be set back or ahead. */
+  /** Wall-clock time in seconds since the epoch, as in Dask's messages. May jump in either direction. */
   time(): number;
-  /** Resolves after that many milliseconds; rejects with the signal's reason if that is aborted first. */
+  /** Resolves after the delay. Rejects with the signal's reason if the signal is aborted first. */
   sleep(milliseconds: number, signal?: AbortSignal): Promise<void>;
-  /** Calls `callback` after that many milliseconds, unless the returned function is called before. */
+  /** Calls `callback` once after the delay. Returns a function that cancels the timer. */
   timer(milliseconds: number, callback: () => void): () => void;
-  /**
-   * Calls `callback` again and again, that many milliseconds apart, until the returned function is called.
-   */
+  /** Calls `callback` at a fixed interval. Returns a function that cancels the timer. */
   every(milliseconds: number, callback: () => void): () => void;
 }
 
-/** Most milliseconds that a timer takes; with more, even with infinitely many, it would run out at once. */
+/** Maximum delay of `setTimeout` in milliseconds. A longer delay, even `Infinity`, would fire at once. */
 export const TIMER_MAX_MS: number = 2 ** 31 - 1;
 
-/** Milliseconds by which two readings of the system's clock can differ although nobody has set it. */
+/** A drift of the system clock of up to 10 ms counts as measurement noise, not as a clock change. */
 const TOLERANCE_MS = 10;
 
 let origin = performance.timeOrigin;
 
 /**
- * Milliseconds since the epoch at which `performance.now()` was 0, by the system's clock as it is now.
- * `performance.timeOrigin` follows neither a sleep of the machine nor a clock that is set.
+ * Returns the wall-clock time (ms since the epoch) at which `performance.now()` was 0. Unlike
+ * `performance.timeOrigin`, it stays correct after the machine sleeps or the system clock is changed.
  */
 export function timeOrigin(): number {
   const before = performance.now();
@@ -42,7 +40,7 @@ export function timeOrigin(): number {
   return origin;
 }
 
-/** The real one. */
+/** The system's real clock. */
 export const systemClock: Clock = {
   now: () => performance.now(),
   time: () => Date.now() / 1000,

@@ -2,7 +2,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { getEventListeners } from "node:events";
 import { systemClock } from "./clock.ts";
 
-Deno.test("systemClock does not run out at once when it should after very long, or never", async () => {
+Deno.test("systemClock does not fire very long or infinite timers at once", async () => {
   for (const milliseconds of [2 ** 31, 1e12, Infinity]) {
     let ranOut = false;
     const cancel = systemClock.timer(milliseconds, () => void (ranOut = true));
@@ -17,7 +17,7 @@ Deno.test("systemClock does not run out at once when it should after very long, 
   }
 });
 
-Deno.test("systemClock has one listener for all who sleep with one signal, and none afterwards", async () => {
+Deno.test("systemClock.sleep uses one listener per signal, and removes it afterwards", async () => {
   const controller = new AbortController();
   const { signal } = controller;
   const listeners = () => getEventListeners(signal, "abort").length;

@@ -1,6 +1,6 @@
 /**
- * One signal for "give up": the caller's signal, a time-out, or both. It is made once at a public door;
- * inside only signals travel.
+ * Combines the caller's `AbortSignal` and a time-out into one signal. Public methods create the deadline
+ * once; internal code passes only the signal.
  *
  * @module
  */
@@ -14,38 +14,38 @@ import { parseTimedelta } from "../units.ts";
 export interface DeadlineOptions {
   /** Cancels the wait. */
   readonly signal?: AbortSignal | undefined;
-  /** Time-out: milliseconds, or a text such as `"30s"`. `Infinity` is no limit. */
+  /** Time-out: milliseconds, or a string such as `"30s"`. `Infinity` is no limit. */
   readonly timeout?: number | string | undefined;
 }
 
 /**
- * Milliseconds of a time-out; `Infinity` if there is none.
+ * Converts a time-out option to milliseconds; `Infinity` if there is none.
  *
- * @throws {RangeError} If it is negative, not a number, or a text that can't be read.
+ * @throws {RangeError} If the time-out is negative, NaN, or a string that can't be parsed.
  */
 export function timeoutMs(timeout: number | string | undefined): number {
   if (timeout === undefined) return Infinity;
   const milliseconds = typeof timeout === "number"
     ? timeout
-    : Math.round(parseTimedelta(timeout, "ms") * 1e6) / 1e3; // 0.7 s are 700 ms, and not a little more
+    : Math.round(parseTimedelta(timeout, "ms") * 1e6) / 1e3; // rounded, so "0.7s" is exactly 700 ms
   if (milliseconds >= 0) return milliseconds;
   throw outOfRange(
     `Cannot wait for a time-out of "${timeout}": give milliseconds from 0 up, a text such as "30s", or Infinity`,
   );
 }
 
-/** A signal with a timer that is cleared when the wait is over. */
+/** An abort signal with a time-out. Dispose of the deadline to clear its timer. */
 export class Deadline implements Disposable {
-  /** Aborted when the wait must end; absent if nothing limits it. */
+  /** Aborted when the wait must end; undefined if there is neither a signal nor a time-out. */
   readonly signal: AbortSignal | undefined;
   readonly #clock: Pick<Clock, "timer">;
   #cancelTimer: (() => void) | undefined;
 
   /**
-   * @param options What limits the wait.
-   * @param onTimeout Makes the reason of the abort; gets the time-out in milliseconds.
+   * @param options The caller's signal and time-out.
+   * @param onTimeout Creates the abort reason, given the time-out in milliseconds.
    * @param clock Measures the time-out.
-   * @throws {RangeError} If `timeout` is negative, not a number, or a text that can't be read.
+   * @throws {RangeError} If `timeout` is negative, NaN, or a string that can't be parsed.
    */
   constructor(
     options: DeadlineOptions | undefined,

@@ -12,7 +12,7 @@ Deno.test("Deadline aborts with its reason when the time is up, and when the cal
   assertEquals(both.signal?.reason.message, "enough");
 });
 
-Deno.test("Deadline without a time-out, or with an infinite one, is the caller's signal alone", () => {
+Deno.test("Deadline without a finite time-out is just the caller's signal", () => {
   const { signal } = new AbortController();
   for (const timeout of [undefined, Infinity]) {
     using deadline = new Deadline({ timeout, signal }, late);
@@ -20,7 +20,7 @@ Deno.test("Deadline without a time-out, or with an infinite one, is the caller's
   }
 });
 
-Deno.test("Deadline waits on where the time is longer than one timer can be", async () => {
+Deno.test("Deadline supports time-outs beyond the maximum timer delay", async () => {
   using deadline = new Deadline({ timeout: "30 days" }, late);
   const { promise, resolve } = Promise.withResolvers<void>();
   setTimeout(resolve, 1); // a timer that overflows is due after 1 ms too, and was made before
@@ -28,7 +28,7 @@ Deno.test("Deadline waits on where the time is longer than one timer can be", as
   assertEquals(deadline.signal?.aborted, false);
 });
 
-Deno.test("Deadline refuses a time-out that is no time", () => {
+Deno.test("Deadline rejects an invalid time-out", () => {
   for (const timeout of [NaN, -5, "-1s"]) {
     assertThrows(() => new Deadline({ timeout }, late), RangeError, `time-out of "${timeout}"`);
   }

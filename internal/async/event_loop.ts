@@ -1,6 +1,6 @@
 /**
- * Which event loop this code runs in. Roles in one event loop are busy at the same time, so none of them can
- * be too busy to answer while another one waits for it.
+ * Identifies the current event loop. A scheduler, worker or client that shares a peer's event loop is blocked
+ * whenever that peer is, so the peer's silence is no sign of a failure.
  *
  * @module
  */

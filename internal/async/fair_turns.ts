@@ -1,7 +1,8 @@
 /**
- * Shares the event loop among the requests of many peers. An answer can take long to make, such as one about
- * all tasks, and a peer can ask on many links at once. So only one expensive request is handled in a turn of
- * the event loop. Then there is a pause in which links are read, and the peer that has used least is next.
+ * Fair scheduling of requests from many peers on one event loop. A reply can be expensive (such as one that
+ * lists all tasks), and a peer can send requests on many connections at once. So at most one expensive
+ * request is handled per event-loop turn. Then sockets are polled, and the peer that has used the least time
+ * goes next.
  *
  * @module
  */
@@ -9,12 +10,12 @@
 import { setImmediate } from "node:timers";
 import { lookAtSockets } from "./turns.ts";
 
-/** Milliseconds of work in one turn of the event loop after which further requests wait. */
+/** Time budget per event-loop turn, in milliseconds. Once it is spent, further requests are queued. */
 const SHARE_MS = 5;
-/** Less is counted only while others wait: following the turns of the event loop slows requests down. */
+/** Requests shorter than 0.5 ms are charged only while others are queued, as the accounting has overhead. */
 const CHARGED_MS = 0.5;
 
-/** Milliseconds by which somebody new is ahead of those who wait. */
+/** Credit in milliseconds that a new peer gets over the peers that are already queued. */
 const HEAD_START_MS = 100;
 
 interface Waiting {
@@ -22,29 +23,29 @@ interface Waiting {
   readonly go: () => void;
 }
 
-/** Turns of requests. What peers have used is forgotten when nobody waits. */
+/** A fair queue of requests. The time used by each peer is reset whenever the queue is empty. */
 export class FairTurns {
   readonly #waiting: Waiting[] = [];
-  /** Milliseconds by peer. */
+  /** Milliseconds used, by peer name. */
   readonly #used = new Map<string, number>();
   /** Milliseconds that requests took in this turn of the event loop. */
   #spent = 0;
-  /** Whether the end of this turn of the event loop is awaited. */
+  /** Whether a callback is scheduled for the end of this event-loop turn. */
   #isCounting = false;
 
   /**
-   * Call this before a request is handled. Returns what to wait for, if others come first.
+   * Call this before handling a request. Returns a promise to await if the request has to queue.
    *
-   * @param peer Name of the peer: what it uses on all of its links counts together.
+   * @param peer Name of the peer. Time is summed over all of its connections.
    */
   enter(peer: string): Promise<void> | undefined { // hot: per request
     if (this.#waiting.length === 0 && this.#spent < SHARE_MS) return undefined;
-    // A new peer starts just below the least use so far. From zero, it would go first until it caught up.
+    // A new peer starts just below the lowest usage. From zero, it would go first until it caught up.
     if (!this.#used.has(peer)) this.#used.set(peer, Math.max(this.#least() - HEAD_START_MS, 0));
     return new Promise((go) => this.#waiting.push({ peer, go }));
   }
 
-  /** Call this when a request was handled, or waits for something. */
+  /** Charges time to a peer. Call this when a handler returns, or suspends at an `await`. */
   charge(peer: string, milliseconds: number): void { // hot: per request
     if (milliseconds < CHARGED_MS && this.#waiting.length === 0) return;
     this.#spent += milliseconds;
@@ -52,7 +53,7 @@ export class FairTurns {
     this.#count();
   }
 
-  /** What those who wait have used at least. */
+  /** Returns the lowest usage among the queued peers, in milliseconds. */
   #least(): number {
     let least = Infinity;
     for (const { peer } of this.#waiting) least = Math.min(least, this.#used.get(peer) ?? 0);
@@ -65,7 +66,7 @@ export class FairTurns {
     setImmediate(() => this.#end());
   }
 
-  /** Ends a turn of the event loop. */
+  /** Resets the budget at the end of an event-loop turn, and admits the next request. */
   #end(): void {
     const wasLong = this.#spent >= SHARE_MS;
     this.#isCounting = false;
@@ -84,6 +85,6 @@ export class FairTurns {
     const [next] = this.#waiting.splice(first, 1);
     if (next === undefined) return;
     next.go();
-    this.#count(); // then it is the turn of another one
+    this.#count(); // schedules the next queued request
   }
 }

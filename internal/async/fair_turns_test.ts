@@ -7,7 +7,7 @@ function work(milliseconds: number): void {
   while (performance.now() - start < milliseconds);
 }
 
-Deno.test("FairTurns has who used least go first, and nobody wait for cheap requests", async () => {
+Deno.test("FairTurns serves the peer with the least usage first, and never queues cheap requests", async () => {
   const turns = new FairTurns();
   const order: string[] = [];
   const ask = async (peer: string, milliseconds: number) => {
@@ -24,7 +24,7 @@ Deno.test("FairTurns has who used least go first, and nobody wait for cheap requ
   assertEquals([turns.enter("greedy"), turns.enter("modest")], [undefined, undefined]);
 });
 
-Deno.test("FairTurns lets somebody with an expensive request go on, however many cheap ones others have", async () => {
+Deno.test("FairTurns does not starve an expensive request behind many cheap ones", async () => {
   const turns = new FairTurns();
   turns.charge("modest", 6);
   let isOver = false;
@@ -41,7 +41,7 @@ Deno.test("FairTurns lets somebody with an expensive request go on, however many
   await Promise.all(floods);
 });
 
-Deno.test("FairTurns does not put somebody first for as long as others have been here longer", async () => {
+Deno.test("FairTurns limits the head start of a new peer", async () => {
   const turns = new FairTurns();
   const order: string[] = [];
   const ask = async (peer: string) => {

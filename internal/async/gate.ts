@@ -1,5 +1,5 @@
 /**
- * Lets a limited number of callers work at a time.
+ * A weighted first-in, first-out semaphore that limits concurrency within one process.
  *
  * @module
  */
@@ -7,47 +7,48 @@
 import { onAbort } from "./abort.ts";
 import { Fifo } from "../collections/fifo.ts";
 
-/** A caller who waits. */
+/** A queued caller. */
 interface Waiter {
-  /** Number of callers that it counts as. */
+  /** Number of permits that the caller takes. */
   readonly weight: number;
-  /** Ends the wait; undefined when it has ended. */
+  /** Resolves or rejects the caller's promise; undefined once settled. */
   settle: ((error?: { readonly reason: unknown }) => void) | undefined;
 }
 
-/** Lets callers in, in the order in which they came. */
+/** A semaphore that admits callers in order of arrival. */
 export class Gate {
   #width: number;
   #inside = 0;
   #waiting = 0;
-  /** Those who gave up stay in it until it is their turn, or nobody waits. */
+  /** Aborted waiters are removed lazily: when they reach the front, or when no live waiter is left. */
   readonly #line = new Fifo<Waiter>();
 
-  /** @param width How many may be inside at a time. */
+  /** @param width Number of permits, which is the maximum concurrency. */
   constructor(width: number) {
     this.#width = width;
   }
 
-  /** How many may be inside at a time. */
+  /** Number of permits, which is the maximum concurrency. */
   get width(): number {
     return this.#width;
   }
 
-  /** Number of callers who have entered, and not left. */
+  /** Number of permits in use. */
   get inside(): number {
     return this.#inside;
   }
 
-  /** Number of callers who wait. */
+  /** Number of queued callers. */
   get waiting(): number {
     return this.#waiting;
   }
 
   /**
-   * Lets the caller in. Returns undefined if it is in at once, else a promise, which rejects with the reason
-   * of `signal`. A caller that got in must {@linkcode leave}.
+   * Acquires permits. Returns undefined on immediate success, else a promise that rejects if `signal` is
+   * aborted. An admitted caller must call {@linkcode leave}.
    *
-   * @param weight Number of callers that it counts as once it is inside, even beyond the width.
+   * @param weight Number of permits to take. One free permit is enough to be admitted, so the total may
+   * exceed the limit.
    */
   enter(signal?: AbortSignal, weight = 1): Promise<void> | undefined { // hot: per request
     if (this.#inside < this.#width) return void (this.#inside += weight);
@@ -69,19 +70,19 @@ export class Gate {
     return promise;
   }
 
-  /** Makes room for the next caller. `weight` is the one with which it entered. */
+  /** Releases permits. `weight` must be the value passed to `enter`. */
   leave(weight = 1): void { // hot: per request
     this.#inside -= weight;
     this.#admit();
   }
 
-  /** Lets so many be inside from now on, if that is more than before. */
+  /** Raises the number of permits to `width`. Never lowers it. */
   widen(width: number): void {
     this.#width = Math.max(this.#width, width);
     this.#admit();
   }
 
-  /** Rejects all waits with `reason`. */
+  /** Rejects all queued callers with `reason`. */
   turnAway(reason: unknown): void {
     for (const waiter of this.#line) waiter.settle?.({ reason });
   }

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { Gate } from "./gate.ts";
 
-/** Callers of a gate, who note how their waits end. */
+/** Callers of a semaphore that record how their waits end. */
 function callersOf(gate: Gate) {
   const seen: string[] = [];
   return {
@@ -15,7 +15,7 @@ function callersOf(gate: Gate) {
   };
 }
 
-Deno.test("Gate lets callers in by their order, as others leave or it gets wider", async () => {
+Deno.test("Gate admits callers in order as permits are released or added", async () => {
   const gate = new Gate(2);
   const { come, news } = callersOf(gate);
   for (const name of "abcdef") come(name);
@@ -29,7 +29,7 @@ Deno.test("Gate lets callers in by their order, as others leave or it gets wider
   assertEquals([await news(), gate.inside, gate.waiting], [["d", "e", "f"], 5, 1]);
 });
 
-Deno.test("Gate gives no place to those who gave up, or were turned away", async () => {
+Deno.test("Gate gives no permit to aborted or rejected callers", async () => {
   const gate = new Gate(1);
   const { come, news } = callersOf(gate);
   const controller = new AbortController();

@@ -1,5 +1,5 @@
 /**
- * Answers that many share.
+ * A cache for one asynchronous result, with a time to live.
  *
  * @module
  */
@@ -7,8 +7,8 @@
 import type { Clock } from "./clock.ts";
 
 /**
- * Makes something once for all who ask within `freshMs` milliseconds, or many would keep a role busy. Its
- * errors are for all of them, too; the next one who asks has it made again.
+ * Caches the result of `make` for `freshMs` milliseconds, so that many callers cost one computation. A
+ * rejection reaches all callers that share it, but is not cached.
  */
 export function latest<T>(
   clock: Clock,
@@ -20,8 +20,8 @@ export function latest<T>(
   return () => {
     if (clock.now() - madeAt >= freshMs) {
       madeAt = clock.now();
-      made = make(new AbortController().signal); // not that of the one who asked first
-      made.catch(() => madeAt = -Infinity); // who asks gets the error
+      made = make(new AbortController().signal); // independent of the first caller's signal
+      made.catch(() => madeAt = -Infinity); // callers get the error through `made`
     }
     return made;
   };

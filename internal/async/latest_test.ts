@@ -2,7 +2,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { systemClock } from "./clock.ts";
 import { latest } from "./latest.ts";
 
-Deno.test("latest makes one answer for all who ask at the same time, and another one after an error", async () => {
+Deno.test("latest shares one result among concurrent callers, and retries after an error", async () => {
   let [now, made] = [0, 0];
   const ask = latest({ ...systemClock, now: () => now }, 1000, () => {
     return ++made === 3 ? Promise.reject(new Error("broken")) : Promise.resolve(made);

@@ -1,10 +1,10 @@
 /**
- * Tells what a program's function returned for later.
+ * Detects promises and other thenables returned by user code.
  *
  * @module
  */
 
-/** Whether a value is a promise, also of another realm or library. */
+/** Whether a value is a thenable, including promises of other realms and libraries. */
 export function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
   return typeof value === "object" && value !== null &&
     typeof (value as { then?: unknown }).then === "function";

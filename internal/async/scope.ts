@@ -1,18 +1,19 @@
 /**
- * Owns promises: work that is not awaited is started here, so that it can be ended and waited for.
+ * Structured concurrency: a group that owns background promises, so that they can be aborted and awaited
+ * together.
  *
  * @module
  */
 
-/** How a {@linkcode Scope} behaves. */
+/** Options of a {@linkcode Scope}. */
 export interface ScopeOptions {
-  /** Told of every failure that is not the end of the group itself. Must not throw. */
+  /** Called when a task fails before the group is aborted. Must not throw. */
   readonly onError?: (error: unknown) => void;
-  /** Ends the group as {@linkcode Scope.abort} does. */
+  /** Parent signal: aborting it aborts the group. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A set of running tasks with one end. */
+/** A group of background tasks that share one abort signal. */
 export class Scope implements AsyncDisposable {
   readonly #controller = new AbortController();
   readonly #tasks = new Set<Promise<void>>();
@@ -21,7 +22,7 @@ export class Scope implements AsyncDisposable {
   readonly #onParentAbort: (() => void) | undefined;
   #failed = false;
 
-  /** An empty group. */
+  /** Creates an empty group. */
   constructor(options: ScopeOptions = {}) {
     this.#onError = options.onError;
     this.#parent = options.signal;
@@ -40,12 +41,12 @@ export class Scope implements AsyncDisposable {
     return this.#controller.signal;
   }
 
-  /** Number of tasks that still run. */
+  /** Number of running tasks. */
   get size(): number {
     return this.#tasks.size;
   }
 
-  /** Whether some task has failed, other than by the end of the group. */
+  /** Whether any task failed before the group was aborted. */
   get failed(): boolean {
     return this.#failed;
   }
@@ -67,19 +68,19 @@ export class Scope implements AsyncDisposable {
     try {
       await task(signal);
     } catch (error) {
-      if (signal.aborted) return; // what tasks throw because they were told to end
+      if (signal.aborted) return; // tasks are expected to throw when aborted
       this.#failed = true;
       this.#onError?.(error);
     }
   }
 
-  /** Tells all tasks to end, and takes no more. Idempotent. */
+  /** Aborts all tasks, and refuses new ones. Idempotent. */
   abort(reason?: unknown): void {
     if (this.#onParentAbort !== undefined) this.#parent?.removeEventListener("abort", this.#onParentAbort);
     this.#controller.abort(reason);
   }
 
-  /** Waits until no task runs, also for those that are added meanwhile. */
+  /** Waits until all tasks have settled, including tasks added during the wait. */
   async idle(): Promise<void> {
     while (this.#tasks.size > 0) await Promise.all(this.#tasks);
   }
@@ -90,7 +91,7 @@ export class Scope implements AsyncDisposable {
     await this.idle();
   }
 
-  /** As {@linkcode close}. */
+  /** Same as {@linkcode close}. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }

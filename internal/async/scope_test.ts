@@ -9,7 +9,7 @@ function untilAborted(signal: AbortSignal): Promise<never> {
   return promise;
 }
 
-Deno.test("Scope knows what runs and waits for it, also for what is added meanwhile", async () => {
+Deno.test("Scope tracks and awaits its tasks, including those added during the wait", async () => {
   const group = new Scope();
   const order: string[] = [];
   group.add(async () => {
@@ -57,7 +57,7 @@ Deno.test("Scope reports a task that throws before its first wait", async () => 
   assertEquals(errors.length, 1);
 });
 
-Deno.test("Scope close aborts, waits, and does not take its own end for a failure", async () => {
+Deno.test("Scope.close aborts and awaits its tasks, and does not report the abort as a failure", async () => {
   const errors: unknown[] = [];
   const group = new Scope({ onError: (error) => errors.push(error) });
   let cleaned = false;
@@ -75,7 +75,7 @@ Deno.test("Scope close aborts, waits, and does not take its own end for a failur
   assertEquals(errors, []);
 });
 
-Deno.test("Scope takes nothing after its end", async () => {
+Deno.test("Scope starts no task after it is aborted", async () => {
   const group = new Scope();
   group.abort();
   let started = false;
@@ -99,7 +99,7 @@ Deno.test("Scope ends with its parent's signal, with the same reason", async () 
   assert(late.signal.aborted);
 });
 
-Deno.test("Scope is closed by leaving its scope", async () => {
+Deno.test("Scope is closed by `await using`", async () => {
   let ended = false;
   {
     await using group = new Scope();

@@ -1,56 +1,56 @@
 /**
- * Turns of the event loop. What awaits things that are always there, such as the bytes of a peer that never
- * stops sending, keeps everything else in the process waiting: timers, and all other links.
+ * Cooperative yielding to the event loop. A loop whose awaits always resolve at once, such as one that reads
+ * from a peer that never stops sending, starves all timers and other connections of the process.
  *
- * While there is something to do, Deno looks at its sockets only once in 61 turns of its loop. So a pause is
- * some more turns than that, in which nothing of ours is done. Sleeping for a millisecond is not enough: V8
- * has things to do then, such as collecting garbage, and the loop goes on with them.
+ * While it has work, Deno polls its sockets only once in 61 event-loop turns. So a pause here lasts 64 turns,
+ * in which this package does nothing. Sleeping for 1 ms is not enough: V8 uses that time for its own work,
+ * such as garbage collection, and the sockets are still not polled.
  *
- * Deno runs timers by the clock, also without a look at its sockets. So only a timer that is punctual shows
- * that the process has time to spare.
+ * Deno fires timers without polling sockets. So the process counts as idle only if a probe timer fires on
+ * time.
  *
  * @module
  */
 
 import { setImmediate } from "node:timers";
 
-/** Milliseconds that all who ask here may go on together without a pause. */
+/** Milliseconds for which all callers together may run between two pauses. */
 const BUSY_MS = 10;
 const PAUSE_TURNS = 64;
-/** Milliseconds after which a pause ends in any case. V8 can make one long: it works in each turn. */
+/** Maximum length of a pause in milliseconds. V8's own work in each turn could otherwise prolong it. */
 const PAUSE_MS = 20;
-/** Milliseconds within which a timer of one millisecond counts as punctual. */
+/** A 1 ms probe timer counts as on time if it fires within 3 ms. */
 const PUNCTUAL_MS = 3;
-/** Microtasks in a row within which a small message is answered. */
+/** Number of consecutive microtasks that it takes to reply to a small message. */
 const ANSWER_STEPS = 8;
-/** A copy, because programs can replace the global function; that must not stop all links. */
+/** Captured at load time, because user code can replace the global, which must not stall all connections. */
 const later = globalThis.setTimeout;
 
-/** What somebody waits for: to begin with something new, or to go on with something long. */
+/** Why a caller waits: to start new work (`"begin"`), or to continue long-running work (`"go on"`). */
 export type Intent = "begin" | "go on";
 
-/** Those who wait for their turn, in the order in which they asked. Both lines take turns. */
+/** One FIFO queue of paused callers per intent. The two queues are served alternately. */
 const waiting: Readonly<Record<Intent, (() => void)[]>> = { "begin": [], "go on": [] };
-/** Milliseconds for which one line is served while the other waits. */
+/** Time slice of one queue, in milliseconds. */
 const LINE_MS = 5;
-/** The line that had the last turn. */
+/** The queue that was served last. */
 let served: Intent = "go on";
-/** When it got the first of its turns in a row. */
+/** When the time slice of that queue started. */
 let servedSince = -Infinity;
-/** Whether the next of them goes on after a pause that has begun. */
+/** Whether a pause is in progress, after which the next queued caller resumes. */
 let isPausing = false;
 /** Until when the process counts as busy: while a probe timer is set, and for a while after a late one. */
 let busyUntil = -Infinity;
 let since = -Infinity;
 
 /**
- * A pause, if nothing else had its turn for long; else nothing, and there is nothing to wait for. Who waited
- * may go on, and asks again when it has done something. Others have their turn before it then: whoever has
- * much to do would always be the first otherwise. What is new waits for a few milliseconds of what is
- * long, or for one part of it, and the other way round. It does not wait for a part of each.
+ * Returns a promise to await if the event loop has been busy for 10 ms, else undefined. A resumed caller does
+ * one piece of work and calls again, which puts it at the back of its queue, so that a busy caller can't
+ * starve others. New work waits for one time slice (or one piece) of long-running work, and vice versa,
+ * however many callers the other queue has.
  *
- * @param began When the caller began something that never waits, by `performance.now()`. Without it nothing
- * is known to be busy while timers are punctual.
+ * @param began `performance.now()` when the caller started work that never waits for I/O. Without it, the
+ * process counts as idle as long as timers fire on time.
  */
 export function pauseIfBusy(intent: Intent, began = Infinity): Promise<void> | undefined { // hot: per message
   if (isNobodyWaiting()) {
@@ -73,7 +73,10 @@ function probe(now: number): void {
   void setProbeTimer();
 }
 
-/** To set a timer takes as long as to answer a small message. So the answer goes first. */
+/**
+ * Sets the probe timer after a few microtasks. Setting a timer costs as much as a small reply, which goes
+ * first.
+ */
 async function setProbeTimer(): Promise<void> {
   for (let i = 0; i < ANSWER_STEPS; i++) await undefined;
   const setAt = performance.now();
@@ -91,7 +94,7 @@ function rest(): void {
   });
 }
 
-/** Calls `done` after a pause in which the process looks at all of its sockets, unless V8 has much to do. */
+/** Calls `done` after enough event-loop turns for Deno to poll all sockets, or after `PAUSE_MS` at most. */
 export function lookAtSockets(done: () => void): void {
   const began = performance.now();
   let turns = 0;
@@ -115,6 +118,6 @@ function nextTurn(): void {
   isPausing = goOn !== undefined;
   if (goOn === undefined) return;
   goOn();
-  // What it does now, it does before that.
+  // The resumed caller runs in a microtask, before this callback.
   setImmediate(() => isNobodyWaiting() || performance.now() - since < BUSY_MS ? nextTurn() : rest());
 }

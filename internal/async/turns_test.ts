@@ -10,12 +10,12 @@ function busyUntilPause(): Promise<void> {
   }
 }
 
-Deno.test("pauseIfBusy gives a pause after a while without one", async () => {
+Deno.test("pauseIfBusy pauses after a period of uninterrupted work", async () => {
   // The machine can keep this process waiting for longer than it may go on.
   do await busyUntilPause(); while (pauseIfBusy("go on") !== undefined);
 });
 
-Deno.test("pauseIfBusy gives pauses to work that fills each turn of the event loop, though timers run between", async () => {
+Deno.test("pauseIfBusy pauses work that fills every event-loop turn, although timers still fire", async () => {
   const turns = 20;
   let pauses = 0;
   for (let i = 0; i < turns; i++) {
@@ -29,7 +29,7 @@ Deno.test("pauseIfBusy gives pauses to work that fills each turn of the event lo
   assert(pauses > 1); // the first can be left from another test
 });
 
-Deno.test("pauseIfBusy lets those go on who asked first, however much others have to do", async () => {
+Deno.test("pauseIfBusy resumes callers in FIFO order, however much work others have", async () => {
   const order: string[] = [];
   const work = async (name: string, first: Promise<void>): Promise<void> => {
     await first;
@@ -42,7 +42,7 @@ Deno.test("pauseIfBusy lets those go on who asked first, however much others hav
 });
 
 for (const [busy, other] of [["go on", "begin"], ["begin", "go on"]] as const) {
-  Deno.test(`pauseIfBusy lets one who would ${other} wait for at most one of those who ${busy} slowly`, async () => {
+  Deno.test(`pauseIfBusy makes a "${other}" caller wait for at most one slow "${busy}" caller`, async () => {
     const first = busyUntilPause();
     const order: string[] = [];
     const slow = ["a", "b", "c"].map((name) =>
@@ -56,7 +56,7 @@ for (const [busy, other] of [["go on", "begin"], ["begin", "go on"]] as const) {
   });
 }
 
-Deno.test("pauseIfBusy ends its pause although somebody replaced the global timers", async () => {
+Deno.test("pauseIfBusy ends its pause even if user code replaced the global timers", async () => {
   const { setTimeout } = globalThis;
   let isAsked = false;
   globalThis.setTimeout = (() => {
@@ -72,7 +72,7 @@ Deno.test("pauseIfBusy ends its pause although somebody replaced the global time
   }
 });
 
-/** What comes first while the event loop always has more to do: the end of a pause, or what had arrived. */
+/** Returns which comes first on a busy event loop: the end of a pause, or data that had already arrived. */
 async function firstOf(client: Deno.Conn, server: Deno.Conn): Promise<string[]> {
   const seen: string[] = [];
   let isOver = false;
@@ -87,7 +87,7 @@ async function firstOf(client: Deno.Conn, server: Deno.Conn): Promise<string[]> 
   return seen;
 }
 
-Deno.test("lookAtSockets sees what had arrived, although the event loop always has more to do", async () => {
+Deno.test("lookAtSockets delivers pending data even on a busy event loop", async () => {
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   using client = await Deno.connect({ hostname: "127.0.0.1", port: listener.addr.port });
   using server = await listener.accept();

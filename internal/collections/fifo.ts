@@ -1,12 +1,13 @@
 /**
- * A queue for many items. `Array.shift` moves all others if there are more than some ten thousand.
+ * A first-in, first-out queue. `Array.shift` takes linear time once an array has some tens of thousands of
+ * items.
  *
  * @module
  */
 
-/** Items, the oldest first. */
+/** A queue with amortized constant-time `push` and `shift`. */
 export class Fifo<T> implements Iterable<T> {
-  /** Undefined in the places before {@linkcode Fifo.#start}. */
+  /** Elements before index {@linkcode Fifo.#start} are removed items, set to undefined. */
   #items: (T | undefined)[] = [];
   #start = 0;
 
@@ -37,7 +38,7 @@ export class Fifo<T> implements Iterable<T> {
     return item;
   }
 
-  /** Removes the oldest items. */
+  /** Removes the `count` oldest items. */
   drop(count = 1): void {
     const start = Math.min(this.#start + count, this.#items.length);
     for (let i = this.#start; i < start; i++) this.#items[i] = undefined;
@@ -47,7 +48,7 @@ export class Fifo<T> implements Iterable<T> {
     this.#start = 0;
   }
 
-  /** The items that it has now. */
+  /** Iterates over a snapshot of the items, oldest first. */
   [Symbol.iterator](): Iterator<T> {
     return (this.#items.slice(this.#start) as T[]).values();
   }

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { Fifo } from "./fifo.ts";
 
-Deno.test("Fifo does as an array does", () => {
+Deno.test("Fifo behaves like an array", () => {
   const [fifo, array] = [new Fifo<number>(), [] as number[]];
   for (let i = 0; i < 500; i++) {
     if (i % 7 < 5) {

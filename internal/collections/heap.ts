@@ -1,5 +1,5 @@
 /**
- * A binary heap that can also lose items from its middle.
+ * An indexed binary heap: a priority queue that supports removal of any item.
  *
  * @module
  */
@@ -8,16 +8,16 @@
  * An item of a {@linkcode Heap}. The heap keeps the position in the item, so an item can be in only one heap.
  */
 export interface HeapItem {
-  /** Position in the heap, -1 outside. Written by the heap only. */
+  /** Position in the heap; -1 while not in a heap. Only the heap writes this field. */
   heapIndex: number;
 }
 
-/** Items in an order; the first is found at once, any is added or removed in logarithmic time. */
+/** A priority queue with constant-time `peek`, and logarithmic-time `push` and `remove`. */
 export class Heap<T extends HeapItem> {
   readonly #items: T[] = [];
   readonly #isBefore: (left: T, right: T) => boolean;
 
-  /** Makes an empty heap; `isBefore` must be a strict order. */
+  /** Creates an empty heap. `isBefore` must be a strict ordering. */
   constructor(isBefore: (left: T, right: T) => boolean) {
     this.#isBefore = isBefore;
   }
@@ -27,7 +27,7 @@ export class Heap<T extends HeapItem> {
     return this.#items.length;
   }
 
-  /** First item, which stays; `undefined` if there is none. */
+  /** Returns the first item without removing it; `undefined` if the heap is empty. */
   peek(): T | undefined {
     return this.#items[0];
   }
@@ -35,7 +35,7 @@ export class Heap<T extends HeapItem> {
   /** Whether `item` is in this heap. */
   has(item: T): boolean {
     const index = item.heapIndex;
-    return index >= 0 && this.#items[index] === item; // to V8, -1 is a name, which it is slow to look up
+    return index >= 0 && this.#items[index] === item; // V8 treats index -1 as a slow property look-up
   }
 
   /** Items in no particular order. */
@@ -49,14 +49,14 @@ export class Heap<T extends HeapItem> {
     this.#up(item, this.#items.length - 1);
   }
 
-  /** Takes the first item out; `undefined` if there is none. */
+  /** Removes and returns the first item; `undefined` if the heap is empty. */
   pop(): T | undefined {
     const first = this.#items[0];
     if (first !== undefined) this.remove(first);
     return first;
   }
 
-  /** Removes an item; says whether it was here. */
+  /** Removes an item. Returns whether it was in the heap. */
   remove(item: T): boolean {
     if (!this.has(item)) return false;
     const items = this.#items;
@@ -83,7 +83,9 @@ export class Heap<T extends HeapItem> {
     item.heapIndex = index;
   }
 
-  /** `item` was the last one, so it mostly belongs near the end: it goes there first, and up from there. */
+  /**
+   * Bottom-up sift-down: `item` was the last leaf, so it is moved down to a leaf first, and then sifted up.
+   */
   #down(item: T, index: number): void {
     const items = this.#items;
     const { length } = items;

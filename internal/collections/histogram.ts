@@ -1,20 +1,23 @@
 /**
- * How often something took how long.
+ * A histogram of durations with power-of-two buckets.
  *
  * @module
  */
 
-/** Number of ranges. The first ends at a microsecond, each further one at twice as much, the last never. */
+/**
+ * Number of buckets. The first ends at 1 µs, each further bound is twice the previous, and the last is
+ * unbounded.
+ */
 const RANGES = 34;
 
-/** Durations, counted by their size. */
+/** Counts durations in power-of-two buckets. */
 export class Histogram {
-  /** Number of durations below 2^i µs, and not below half of that, by `i`. */
+  /** `counts[i]` is the number of durations from 2^(i-1) µs up to, but not including, 2^i µs. */
   readonly counts: number[] = new Array<number>(RANGES).fill(0);
   /** Sum of the durations, in seconds. */
   sum = 0;
 
-  /** Counts a duration. One that is no number counts for nothing. */
+  /** Records a duration. NaN and negative values count as 0. */
   add(seconds: number): void { // hot: per task
     if (!(seconds > 0)) seconds = 0;
     const range = seconds < 4294 ? 32 - Math.clz32(seconds * 1e6) : RANGES - 1;
@@ -29,7 +32,7 @@ export class Histogram {
     return this.sum / count;
   }
 
-  /** Adds all of another one. */
+  /** Adds the counts of another histogram to this one. */
   merge({ counts, sum }: Histogram): void {
     for (let i = 0; i < RANGES; i++) this.counts[i] = (this.counts[i] ?? 0) + (counts[i] ?? 0);
     this.sum += sum;

@@ -15,14 +15,14 @@ Deno.test("Histogram counts durations below each power of two of a microsecond",
   assertEquals([-1, NaN].map(rangeOf), [0, 0]);
 });
 
-Deno.test("Histogram.mean is that of all durations, and NaN without any", () => {
+Deno.test("Histogram.mean averages all durations, and is NaN if there are none", () => {
   const histogram = new Histogram();
   assertEquals(histogram.mean, NaN);
   for (const seconds of [0, 1, 5000, 5003]) histogram.add(seconds);
   assertEquals(histogram.mean, 2501);
 });
 
-Deno.test("Histogram.merge adds up", () => {
+Deno.test("Histogram.merge adds the counts of another histogram", () => {
   const [one, other] = [new Histogram(), new Histogram()];
   one.add(1);
   other.add(1);

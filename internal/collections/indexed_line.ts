@@ -1,33 +1,33 @@
 /**
- * Sets of tasks, in the order in which they came, that need no table of hashes.
+ * An intrusive insertion-ordered set of tasks: each task stores its own position, so no hash table is needed.
  *
  * @module
  */
 
 import { assert } from "../assert.ts";
 
-/** Length from which on a line is shortened when half of its places are empty. */
+/** Minimum array length at which the array is compacted once half of its elements are gaps. */
 const LONG = 64;
 
 /**
- * A line of tasks, of which any can leave. A task knows its place, so that no table has to be searched, or to
- * grow as that of a `Set`: with 262,144 tasks this takes 50 ms, and nobody is heard meanwhile. A `Set`
- * through which tasks pass makes new tables all the time, too.
+ * An insertion-ordered set with constant-time removal of any task. Unlike a `Set`, it never rehashes, which
+ * blocks the event loop for 50 ms at 262,144 tasks, and happens repeatedly while tasks pass through a `Set`.
  *
- * Lines are of one kind if they keep the place in the same field. A task can be in one line of each kind.
+ * Each subclass keeps the position in its own field of the task. So a task can be in only one instance of
+ * each subclass at a time.
  */
 export abstract class IndexedLine<Task> implements Iterable<Task> {
-  /** Undefined in place of tasks that left, but never as the last. */
+  /** Removed tasks leave undefined gaps. The last element is never a gap. */
   #places: (Task | undefined)[] = [];
-  /** Number of the first place. Those before it were given up. */
+  /** Position that corresponds to array index 0. Earlier positions were dropped by compaction. */
   #start = 0;
   /** Index of the first task. */
   #first = 0;
   #size = 0;
 
-  /** Returns the number of a task's place in a line of this kind, -1 if it has none. */
+  /** Returns the position stored in the task; -1 if the task is in no set of this subclass. */
   protected abstract placeOf(ts: Task): number;
-  /** Notes it in the task. */
+  /** Stores the position in the task. */
   protected abstract setPlace(ts: Task, place: number): void;
 
   /** Number of tasks. */
@@ -35,22 +35,22 @@ export abstract class IndexedLine<Task> implements Iterable<Task> {
     return this.#size;
   }
 
-  /** The task that came first; undefined if there is none. */
+  /** The oldest task; undefined if the set is empty. */
   get first(): Task | undefined { // hot: per task
     return this.#places[this.#first];
   }
 
-  /** The task that came last; undefined if there is none. */
+  /** The newest task; undefined if the set is empty. */
   get last(): Task | undefined { // hot: per task
     return this.#places.at(-1);
   }
 
-  /** Returns the task that came last of those that match. */
+  /** Returns the newest task that matches. */
   findLast(matches: (ts: Task) => boolean): Task | undefined {
     return this.#places.findLast((ts) => ts !== undefined && matches(ts));
   }
 
-  /** Whether a task is here. */
+  /** Whether the task is in this set. */
   has(ts: Task): boolean { // hot: per task
     return this.#indexOf(ts) >= 0;
   }
@@ -60,7 +60,7 @@ export abstract class IndexedLine<Task> implements Iterable<Task> {
     return index >= 0 && index < this.#places.length && this.#places[index] === ts ? index : -1;
   }
 
-  /** Adds a task that is in no line of this kind. */
+  /** Appends a task, which must not be in any set of this subclass. */
   add(ts: Task): void { // hot: per task
     assert(this.placeOf(ts) === -1, "A task stands in two lines");
     this.setPlace(ts, this.#start + this.#places.length);
@@ -68,7 +68,7 @@ export abstract class IndexedLine<Task> implements Iterable<Task> {
     this.#size++;
   }
 
-  /** Removes a task. Returns whether it was here. */
+  /** Removes a task. Returns whether it was in this set. */
   delete(ts: Task): boolean { // hot: per task
     const index = this.#indexOf(ts);
     if (index < 0) return false;
@@ -85,7 +85,7 @@ export abstract class IndexedLine<Task> implements Iterable<Task> {
 
   #closeGaps(): void {
     if (this.#first * 2 >= this.#places.length) {
-      // Most tasks leave in their order, and then the others keep the numbers of their places.
+      // Most tasks leave in FIFO order. Dropping the leading gaps keeps the other positions valid.
       this.#places = this.#places.slice(this.#first);
       this.#start += this.#first;
     } else {
@@ -96,7 +96,7 @@ export abstract class IndexedLine<Task> implements Iterable<Task> {
     this.#first = 0;
   }
 
-  /** The tasks. They may leave meanwhile; those that come meanwhile may be missing. */
+  /** Iterates in insertion order. Tasks may be removed meanwhile; tasks added meanwhile may be skipped. */
   *[Symbol.iterator](): Generator<Task, void, undefined> {
     for (const ts of this.#places) if (ts !== undefined && this.#indexOf(ts) >= 0) yield ts;
   }

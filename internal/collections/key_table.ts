@@ -1,13 +1,14 @@
 /**
- * A map for what comes and goes by the thousand, such as tasks. V8's `Map` is slow at that in two ways.
+ * A hash table for string keys with high turnover, such as task keys. V8's `Map` is slow for those in two
+ * ways:
  *
- * - It enters each new text that it is asked for into V8's table of all texts, as a copy in the old heap.
- *   That takes twenty times as long as a look-up (`docs/decisions/0103-a-hash-table-for-keys.md`).
- * - It leaves its values in the tables that it has outgrown, where they count as alive until the next full
- *   collection of garbage (`docs/decisions/0101-tasks-die-young.md`).
+ * - It interns each new string that is looked up, by copying it to the old generation of the heap. That takes
+ *   twenty times as long as a look-up.
+ * - It leaves its values in the backing tables that it has outgrown, where they stay reachable until the next
+ *   full garbage collection.
  *
- * The hash here is quick, and peers can choose keys that collide. These go to a `TextMap`, so that no look-up
- * takes more than a few steps.
+ * The hash function here is fast but not collision-resistant, and peers choose the keys. Colliding keys go to
+ * a `TextMap`, so no look-up takes more than a few probes.
  *
  * @module
  */
@@ -15,25 +16,30 @@
 import { codeAt } from "../code_at.ts";
 import { TextMap } from "./text_map.ts";
 
-/** A key is hashed from its end, through its indices, until a word has so many characters: its token. */
+/**
+ * A key is hashed backwards, over its chunk indices, until a word of 7 characters (part of its token) is
+ * read.
+ */
 const WORD = 7;
 /** Maximum number of characters that are hashed. */
 const HASHED = 40;
-/** Words are parted by the characters before the first of these, and by the second, which ends a tuple. */
+/** Word separators: all characters below `0`, and the `]` that ends a tuple key. */
 const [ZERO, BRACKET] = [0x30, 0x5d];
-/** Maximum number of slots that are tried for a hash. */
+/** Maximum number of slots that linear probing tries. */
 const PROBES = 16;
-/** In place of a slot or a place. */
+/** Sentinel for "no slot" or "no position". */
 const NONE = -1;
-/** In place of the place of a slot: several keys have its hash. */
+/** Sentinel in a slot's position field: several keys have this hash. */
 const SHARED = -2;
 /** The hash of an empty slot. No key has it. */
 const EMPTY = 0;
 
 const LEAST_PLACES = 8;
-/** A table of up to so many places keeps them: the next graph will be as large. */
+/**
+ * Tables never shrink below this capacity once they reach it, as the next graph will probably be as large.
+ */
 const KEPT_PLACES = 2 ** 15;
-/** A larger one shrinks when it has this many places for each value. */
+/** A larger table shrinks when less than 1/8 of its capacity is in use. */
 const PLACES_PER_VALUE = 8;
 
 function hashOf(key: string): number { // hot: per look-up
@@ -48,28 +54,30 @@ function hashOf(key: string): number { // hot: per look-up
   return hash ^ hash >>> 15 | 1 << 31;
 }
 
-/** A map from keys to values, in the order of their adding. Like `TextMap`, it is safe for any key. */
+/** An insertion-ordered map with string keys. Like `TextMap`, it resists hash flooding. */
 export class KeyTable<K extends string, V extends object | number> implements ReadonlyMap<K, V> {
-  /** Key and value of each place. Places are used in order; one whose entry was removed stays a gap. */
+  /** Key and value at each position. Positions are filled in order; a removed entry leaves a gap. */
   readonly #entries: (K | V | undefined)[] = [];
-  /** The hash of each place. */
+  /** Hash of the key at each position. */
   #hashes: Int32Array;
-  /** For each place, how many entries were added before. Iterators go by that, as places change. */
+  /**
+   * Insertion sequence number at each position. Iterators resume by it after compaction has moved entries.
+   */
   #ranks: Float64Array;
-  /** Hash and place of each slot. There are two slots for each place, and no two with the same hash. */
+  /** The open-addressing index: pairs of hash and position. Two slots per position; no hash occurs twice. */
   #slots: Int32Array;
-  /** The places of keys that have no slot of their own. */
+  /** Positions of the colliding keys, which have no slot of their own. */
   readonly #collided = new TextMap<K, number>();
-  /** Number of places that were used. */
+  /** Number of positions used, including gaps. */
   #used = 0;
-  /** All places before this one are gaps. Who takes the oldest entries would pass them again and again. */
+  /** All earlier positions are gaps. Saves rescanning them when a caller keeps removing the oldest entry. */
   #first = 0;
   #added = 0;
   #size = 0;
-  /** How often entries got other places. */
+  /** Number of compactions so far. */
   #moves = 0;
 
-  /** @param expected Number of values for which it has room from the start. */
+  /** @param expected Initial capacity, in entries. */
   constructor(expected = 0) {
     let places = LEAST_PLACES;
     while (places < expected) places *= 2;
@@ -94,7 +102,7 @@ export class KeyTable<K extends string, V extends object | number> implements Re
     return place === NONE ? undefined : this.#entries[2 * place + 1] as V;
   }
 
-  /** Gives `key` a value, in place of the one that it had. */
+  /** Sets or replaces the value of `key`. */
   set(key: K, value: V): void { // hot: per task
     const hash = hashOf(key);
     let place = this.#find(key, hash);
@@ -123,14 +131,14 @@ export class KeyTable<K extends string, V extends object | number> implements Re
     return true;
   }
 
-  /** Removes all. */
+  /** Removes all entries. */
   clear(): void {
     this.#entries.fill(undefined);
     this.#size = 0;
     this.#closeGaps();
   }
 
-  /** Returns the slot that has a hash, or the empty one where it belongs; `NONE` if others are in the way. */
+  /** Returns the slot with this hash, or the empty slot for it; `NONE` if the probe limit is reached. */
   #slotOf(hash: number): number { // hot: per look-up
     const slots = this.#slots;
     const mask = slots.length - 1;
@@ -142,7 +150,7 @@ export class KeyTable<K extends string, V extends object | number> implements Re
     return NONE;
   }
 
-  /** Returns the place of a key, or `NONE`. */
+  /** Returns the position of a key, or `NONE`. */
   #find(key: K, hash: number): number { // hot: per look-up
     const slot = this.#slotOf(hash);
     if (slot !== NONE) {
@@ -156,13 +164,13 @@ export class KeyTable<K extends string, V extends object | number> implements Re
     return this.#collided.get(key) ?? NONE;
   }
 
-  /** Whether the key with this hash, which is here, has a slot of its own. */
+  /** Whether the key with this hash, which must be in the table, has a slot of its own. */
   #hasSlot(hash: number): boolean {
     const slot = this.#slotOf(hash);
     return slot !== NONE && this.#slots[slot + 1] !== SHARED;
   }
 
-  /** Has a new entry found from now on. */
+  /** Adds the entry at a position to the index. */
   #enter(place: number): void { // hot: per task
     const slots = this.#slots;
     const hash = this.#hashes[place] as number;
@@ -185,7 +193,7 @@ export class KeyTable<K extends string, V extends object | number> implements Re
     this.#collided.set(this.#entries[2 * place] as K, place);
   }
 
-  /** Moves all entries to the front, with at least as many free places behind them. */
+  /** Compacts the entries, resizes to at least twice their number, and rebuilds the index. */
   #closeGaps(): void {
     if (this.#size < this.#used) this.#moveToFront();
     let places = Math.min(this.#hashes.length, KEPT_PLACES);
@@ -220,7 +228,9 @@ export class KeyTable<K extends string, V extends object | number> implements Re
     if (this.#entries.length > 2 * places) this.#entries.length = 2 * places;
   }
 
-  /** Yields what `pick` makes of each entry. As with a `Map`, entries may be added and removed meanwhile. */
+  /**
+   * Yields `pick(key, value)` for each entry. As with a `Map`, entries may be added and removed meanwhile.
+   */
   *#walk<T>(pick: (key: K, value: V) => T): Generator<T, undefined> {
     while (this.#first < this.#used && this.#entries[2 * this.#first] === undefined) this.#first++;
     for (let place = this.#first; place < this.#used; place++) {
@@ -232,7 +242,7 @@ export class KeyTable<K extends string, V extends object | number> implements Re
     }
   }
 
-  /** Returns the first place whose entry was added after the one of this rank. */
+  /** Returns the first position whose sequence number is greater than `rank`. */
   #placeAfter(rank: number): number {
     let [low, high] = [0, this.#used];
     while (low < high) {

@@ -8,7 +8,7 @@ interface Value {
   readonly number: number;
 }
 
-Deno.test("KeyTable does what a Map does", () => {
+Deno.test("KeyTable behaves like a Map", () => {
   const keys = fc.oneof(
     fc.constantFrom("a", "b", "c", "", "__proto__", "1000131072", "7"),
     fc.constantFrom("a", "b", "c").map((name) => `${name} collides`),
@@ -40,7 +40,7 @@ Deno.test("KeyTable does what a Map does", () => {
   }));
 });
 
-Deno.test("KeyTable keeps values and their order when most of many go, also while they are walked", () => {
+Deno.test("KeyTable keeps values and order when most entries are removed, even during iteration", () => {
   const table = new KeyTable<string, Value>();
   const count = 50_000;
   for (let number = 0; number < count; number++) table.set(`${1e9 + number}`, { number });
@@ -57,7 +57,7 @@ Deno.test("KeyTable keeps values and their order when most of many go, also whil
   );
 });
 
-Deno.test("KeyTable finds each of many keys, whether they have one hash or crowd its slots by chance", () => {
+Deno.test("KeyTable finds keys with equal hashes or crowded slots", () => {
   for (const keyOf of [(i: number) => `${1e9 + i} collides`, (i: number) => `x-${i}`]) {
     const table = new KeyTable<string, number>();
     const numbers = Array.from({ length: 2 ** 17 }, (_, i) => i);
@@ -102,7 +102,7 @@ Deno.test("Values that pass through a KeyTable never reach the old heap, and tho
   assert(map > 0.5, "V8 has changed: one reason for a KeyTable is gone");
 });
 
-Deno.test("KeyTable finds its oldest key at once, however many have left before it", () => {
+Deno.test("KeyTable finds its oldest key in constant time after many removals", () => {
   const count = 2 ** 20; // it takes many minutes if each walk passes all gaps
   const table = new KeyTable<string, number>();
   for (let i = 0; i < count; i++) table.set(`x-${i}`, i);

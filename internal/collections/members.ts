@@ -1,24 +1,25 @@
 /**
- * Small sets that many tasks share.
+ * Compact sets for the relations between tasks, workers and clients. Small sets are immutable, and can be
+ * shared.
  *
  * @module
  */
 
-/** Maximum number of members that are kept in a list alone. */
+/** Maximum size of a set that is stored as a plain array. */
 const FEW = 8;
 
 /**
- * A set of tasks, workers or clients. One of few members is a list that never changes: it takes less memory
- * and time than a `Set`, and tasks can have millions of them. Larger ones are of the same class, or V8 would
- * throw away its code for tasks when it meets the first of them.
+ * A set of tasks, workers or clients. A small set is an immutable array, which takes less memory and time
+ * than a `Set`; there can be millions of them. Large sets use the same class, or V8 would deoptimize the code
+ * that handles tasks when it meets the first large one.
  */
 export class Members<T> implements Iterable<T> {
-  /** Undefined from a change of `#many` until it is needed. */
+  /** The members as an array. For a large set this is a cache, which each change invalidates. */
   #list: readonly T[] | undefined;
-  /** The members, if there have been more than a few. */
+  /** The members of a set that has grown beyond `FEW`. */
   readonly #many: Set<T> | undefined;
 
-  /** @param list The members, each once. */
+  /** @param list The members, without duplicates. */
   constructor(list: readonly T[]) {
     this.#list = list;
     this.#many = list.length > FEW ? new Set(list) : undefined;
@@ -29,7 +30,7 @@ export class Members<T> implements Iterable<T> {
     return this.#list?.length ?? this.#many?.size ?? 0;
   }
 
-  /** The members, those that came first are first. To walk through them takes less than through the set. */
+  /** The members in insertion order. Looping over this array is faster than using the iterator. */
   get list(): readonly T[] { // hot: per task
     return this.#list ?? this.#listAgain();
   }
@@ -38,7 +39,7 @@ export class Members<T> implements Iterable<T> {
     return this.#list = [...this.#many ?? []];
   }
 
-  /** Whether `member` is one of them. */
+  /** Whether `member` is in the set. */
   has(member: T): boolean { // hot: per task
     if (this.#many !== undefined) return this.#many.has(member);
     const { list } = this;
@@ -46,7 +47,7 @@ export class Members<T> implements Iterable<T> {
     return false;
   }
 
-  /** The members, one by one. */
+  /** Iterates over the members. */
   values(): IteratorObject<T, undefined> {
     return (this.#many ?? this.list).values();
   }
@@ -57,8 +58,8 @@ export class Members<T> implements Iterable<T> {
   }
 
   /**
-   * Returns the set with one more member. Sets of few members may be shared, and are never changed. Larger
-   * ones are changed in place.
+   * Returns the set with `member` added. A small set is copied, as it may be shared; a large one is changed
+   * in place.
    */
   including(member: T): Members<T> { // hot: per task
     if (this.#many !== undefined) {
@@ -71,7 +72,7 @@ export class Members<T> implements Iterable<T> {
     return this.has(member) ? this : new Members(list.toSpliced(list.length, 0, member));
   }
 
-  /** Returns the set without `member`, which it need not have. */
+  /** Returns the set without `member`, which need not be in it. */
   excluding(member: T): Members<T> { // hot: per task
     if (this.#many !== undefined && this.#many.size > 2) {
       if (this.#many.delete(member)) this.#list = undefined;
@@ -83,31 +84,31 @@ export class Members<T> implements Iterable<T> {
   }
 }
 
-/** The set without members. */
+/** The empty set. */
 export const NONE: Members<never> = new Members(noObjects());
 
-/** To V8, `[]` is a list of numbers: loops over members would have to be ready for two kinds of lists. */
+/**
+ * Returns an empty array that V8 types as holding objects. `[]` is typed as integers, and would make loops
+ * polymorphic.
+ */
 function noObjects(): never[] {
   const list = [{}];
   list.pop();
   return list as never[];
 }
 
-/** A member that has a set of itself alone. */
+/** An object that caches the singleton set of itself. */
 export interface Member<T> {
-  /** The set. */
+  /** The set that contains only this object. */
   readonly alone: Members<T>;
 }
 
-/** Same as {@linkcode Members.including}; all sets of one member are the same set. */
+/** Like {@linkcode Members.including}, but reuses the member's cached singleton set. */
 export function withMember<T extends Member<T>>(set: Members<T>, member: T): Members<T> { // hot: per task
   return set.size === 0 ? member.alone : set.including(member);
 }
 
-/**
- * Same as {@linkcode Members.excluding}, for a member that the set has; all sets of one member are the same
- * set.
- */
+/** Like {@linkcode Members.excluding}, but reuses cached singleton sets. `member` must be in the set. */
 export function withoutMember<T extends Member<T>>(set: Members<T>, member: T): Members<T> { // hot: per task
   if (set.size === 1) return NONE;
   if (set.size > 2) return set.excluding(member);

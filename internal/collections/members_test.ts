@@ -5,7 +5,7 @@ class One {
   readonly alone: Members<One> = new Members([this]);
 }
 
-Deno.test("Members are those that were added and not removed, in the order in which they came", () => {
+Deno.test("Members keeps its members in insertion order", () => {
   const [a, b, c] = [new One(), new One(), new One()];
   let set: Members<One> = NONE;
   assertEquals([set.size, set.has(a), [...set]], [0, false, []]);
@@ -29,7 +29,7 @@ Deno.test("Members are those that were added and not removed, in the order in wh
   assertEquals(a.alone.size, 1);
 });
 
-Deno.test("Members are those of a Set, also while they grow to many and shrink again", () => {
+Deno.test("Members behaves like a Set as it grows and shrinks", () => {
   const all = Array.from({ length: 20 }, () => new One());
   const model = new Set<One>();
   let set: Members<One> = NONE;
@@ -52,7 +52,7 @@ Deno.test("Members are those of a Set, also while they grow to many and shrink a
   }
 });
 
-Deno.test("Members can be any values, and a set stays as it is without one that it does not have", () => {
+Deno.test("Members accepts any values, and ignores the removal of a non-member", () => {
   let set: Members<number> = NONE;
   for (let size = 0; size < 12; size++) {
     assertStrictEquals(set.excluding(-1), set);

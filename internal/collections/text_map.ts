@@ -1,25 +1,27 @@
 /**
- * Maps and sets of texts that peers choose.
+ * Maps and sets that resist hash flooding by strings that peers choose.
  *
- * V8 seeds the hashes of texts, but not of those that are the index of an array, such as `"1000131072"`: it
- * is the number itself. So a peer can choose texts that all collide, and 20,000 of them keep a `Map` busy for
- * seconds, even if it is empty and they are only looked for. Here such a text has others before it inside.
- * Shorter numbers are too few to matter.
+ * V8 seeds string hashes, except for strings that are array indices, such as `"1000131072"`, whose hash is
+ * the number itself. A peer can choose 20,000 such strings that all collide, and keep a `Map` busy for
+ * seconds, even by look-ups in an empty one. These classes store such strings with a prefix. Shorter numbers
+ * are too few to matter.
  *
  * @module
  */
 
-/** Stands before a number inside, and before a text that begins with it, as a name may but no key does. */
+/**
+ * Prefix for numeric strings, and for strings that already start with it (a name may; a task key never does).
+ */
 const GUARD = "\u0001#";
 const GUARD_FIRST = GUARD.charCodeAt(0);
 const GUARD_LENGTH = GUARD.length;
-/** Fewer digits make at most a thousand texts that collide. */
+/** With fewer than 7 digits, at most 1,000 strings can collide. */
 const DIGITS_MIN = 7;
 const DIGITS_MAX = 10;
 const ZERO = 0x30;
 const NINE = 0x39;
 
-/** Whether V8 takes a text for the index of an array, of which there are many that collide. */
+/** Whether a string has 7 to 10 digits, so that V8 may hash it as an array index. */
 export function isLongNumber(text: string): boolean {
   const { length } = text;
   if (length < DIGITS_MIN || length > DIGITS_MAX) return false;
@@ -39,16 +41,16 @@ function bare<T extends string>(text: T): T {
   return text.startsWith(GUARD) ? text.slice(GUARD_LENGTH) as T : text;
 }
 
-/** A `Map` that is as fast whatever texts a peer chooses for keys. */
+/** A `Map` with string keys that resists hash flooding. */
 export class TextMap<K extends string, V> extends Map<K, V> {
-  /** Makes a map with these entries. */
+  /** Creates a map with these entries. */
   constructor(entries?: Iterable<readonly [K, V]>) {
     super();
     if (entries !== undefined) { for (const [key, value] of entries) this.set(key, value); }
   }
 
   override get(key: K): V | undefined {
-    return this.size === 0 ? undefined : super.get(guarded(key)); // a new text takes long to look for
+    return this.size === 0 ? undefined : super.get(guarded(key)); // hashing a new string is slow
   }
 
   override has(key: K): boolean {
@@ -80,9 +82,9 @@ export class TextMap<K extends string, V> extends Map<K, V> {
   }
 }
 
-/** A `Set` that is as fast whatever texts a peer chooses. */
+/** A `Set` of strings that resists hash flooding. */
 export class TextSet<T extends string> extends Set<T> {
-  /** Makes a set of these texts. */
+  /** Creates a set of these strings. */
   constructor(texts: Iterable<T> = []) {
     super();
     for (const text of texts) this.add(text);

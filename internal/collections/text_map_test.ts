@@ -1,17 +1,17 @@
 import { assert, assertEquals } from "@std/assert";
 import { TextMap, TextSet } from "./text_map.ts";
 
-/** Texts that look like what stands for a number inside. */
+/** Strings that look like the internal encoding of numeric strings. */
 const LIKE_GUARDED = ["\u0001#x", "\u0001#1000131072"];
-/** Texts of which V8 makes one hash, and others. */
+/** Strings whose hashes collide in V8, and some others. */
 const TEXTS = ["1000131072", "x", "1000262144", "12", "\u0001[1]", "", "10000000000", ...LIKE_GUARDED];
 
-/** Whether V8 hashes a text as the number that it is. */
+/** Whether V8 hashes a string by its numeric value. */
 function isNumber(text: string): boolean {
   return /^\d{7,10}$/.test(text);
 }
 
-Deno.test("TextMap is a Map whose texts are no numbers inside", () => {
+Deno.test("TextMap behaves like a Map, and stores no numeric string without a prefix", () => {
   const map = new TextMap(TEXTS.map((text, i) => [text, i]));
   assert(![...Map.prototype.keys.call(map)].some(isNumber));
   const plain = new Map(TEXTS.map((text, i) => [text, i]));
@@ -26,7 +26,7 @@ Deno.test("TextMap is a Map whose texts are no numbers inside", () => {
   assertEquals([map.size, map.get("1000131072")], [0, undefined]);
 });
 
-Deno.test("TextSet is a Set whose texts are no numbers inside", () => {
+Deno.test("TextSet behaves like a Set, and stores no numeric string without a prefix", () => {
   const set = new TextSet(TEXTS);
   assert(![...Set.prototype.values.call(set)].some((text) => isNumber(String(text))));
   const plain = new Set(TEXTS);

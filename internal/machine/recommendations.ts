@@ -1,23 +1,22 @@
 /**
- * Transitions that other transitions of a state machine ask for, made last in, first out.
+ * Recommendations: follow-up transitions that a transition requests. They are applied last in, first out.
  *
- * Dask keeps them in a dict that it pops from the end: a second recommendation for a task replaces the first
- * in its place. Here the place is on a stack and the recommendation in the task, so that none of it
- * allocates.
+ * Dask keeps them in a dict that it pops from the end, so a second recommendation for a task replaces the
+ * first and keeps its position. Here the order is kept in a stack and the target state in the task, which
+ * avoids allocations.
  *
  * @module
  */
 
 import { assert } from "../assert.ts";
 
-/** The number that stands for no state in every machine. */
+/** The state code that means "no state" in every state machine. */
 export const NO_STATE = 0;
 
-/** What can be recommended to go to another state. */
+/** A task that can have a recommendation. */
 export interface Recommendable<State extends number> {
   /**
-   * The state that it is to go to next, {@linkcode NO_STATE} for none. Written by
-   * {@linkcode Recommendations}.
+   * The recommended next state, or {@linkcode NO_STATE}. Only {@linkcode Recommendations} writes this field.
    */
   recommended: State | typeof NO_STATE;
 }
@@ -26,7 +25,7 @@ export interface Recommendable<State extends number> {
 export class Recommendations<State extends number, Task extends Recommendable<State>> {
   readonly #stack: Task[] = [];
 
-  /** Number of places on the stack, also of those whose recommendation was taken back. */
+  /** Size of the stack, including tasks whose recommendation was withdrawn. */
   get depth(): number { // hot: per transition
     return this.#stack.length;
   }
@@ -38,14 +37,16 @@ export class Recommendations<State extends number, Task extends Recommendable<St
     ts.recommended = state;
   }
 
-  /** Takes back what was recommended for `ts`, and returns it; {@linkcode NO_STATE} if nothing was. */
+  /** Clears and returns the recommendation for `ts`; {@linkcode NO_STATE} if there is none. */
   take(ts: Task): State | typeof NO_STATE {
     const state = ts.recommended;
     ts.recommended = NO_STATE;
     return state;
   }
 
-  /** Next task that has a recommendation, which stays for {@linkcode Recommendations.take}. */
+  /**
+   * Pops the next task that has a recommendation. Read and clear it with {@linkcode Recommendations.take}.
+   */
   pop(): Task | undefined { // hot: per task
     for (;;) {
       const ts = this.#stack.pop();

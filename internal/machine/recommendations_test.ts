@@ -6,7 +6,7 @@ function taskNamed(name: string): Recommendable<number> & { readonly name: strin
   return { name, recommended: 0 };
 }
 
-Deno.test("Recommendations gives the last one first, and a second one for a task the place of the first", () => {
+Deno.test("Recommendations pops in LIFO order, and a replaced recommendation keeps its position", () => {
   const recommendations = new Recommendations<number, ReturnType<typeof taskNamed>>();
   const [x, y] = [taskNamed("x"), taskNamed("y")];
   recommendations.add(x, 1);
@@ -20,7 +20,7 @@ Deno.test("Recommendations gives the last one first, and a second one for a task
   assertEquals(recommendations.pop(), undefined);
 });
 
-Deno.test("Recommendations leaves out what was taken back", () => {
+Deno.test("Recommendations skips withdrawn recommendations", () => {
   const recommendations = new Recommendations<number, ReturnType<typeof taskNamed>>();
   const [x, y] = [taskNamed("x"), taskNamed("y")];
   recommendations.add(x, 1);
@@ -29,6 +29,6 @@ Deno.test("Recommendations leaves out what was taken back", () => {
   assertEquals(recommendations.pop()?.name, "x");
 });
 
-Deno.test("Recommendations refuses the state that is none", () => {
+Deno.test("Recommendations rejects NO_STATE", () => {
   assertThrows(() => new Recommendations().add(taskNamed("x"), 0), AssertionError, "names no state");
 });

@@ -1,45 +1,45 @@
 /**
- * The latest transitions of a state machine, to tell what happened to a task.
+ * The transition log of a state machine: a ring buffer from which the story of a task is read.
  *
  * @module
  */
 
 import { assert } from "../assert.ts";
 
-/** One thing that happened to a task. */
+/** One event in the story of a task. */
 export interface StoryEntry<StateName extends string> {
-  /** The task. */
+  /** Key of the task. */
   readonly key: string;
-  /** {@linkcode TRANSITION}, or what else was noted. */
+  /** {@linkcode TRANSITION}, or the name of another logged event. */
   readonly event: string;
   /** State before. */
   readonly start: StateName;
   /**
-   * State that was asked for: with `start` a row of the machine's table. For a note it is the name of no
-   * state.
+   * The requested state. With `start`, it selects a row of the transition table. For other events it is the
+   * name of `NO_STATE`.
    */
   readonly recommended: StateName;
-  /** State after, which need not be the one that was asked for. */
+  /** State after, which may differ from the requested state. */
   readonly finish: StateName;
-  /** What caused it. */
+  /** Id of the stimulus that caused the event. */
   readonly stimulusId: string;
-  /** When, in the unit of the machine's `now`. */
+  /** Time of the event, in the unit of the state machine's `now`. */
   readonly time: number;
 }
 
-/** An entry with what followed from it. */
+/** A story entry with the recommendations that it made. */
 export interface ToldEntry<StateName extends string> extends StoryEntry<StateName> {
-  /** Transitions that it recommended and that were made: the state that each task was to go to. */
+  /** The recommendations that were applied: the target state by task key. */
   readonly recommendations: Readonly<Record<string, StateName>>;
 }
 
-/** An entry that recommended others, which are being looked for. */
+/** A transition whose recommendations are still being matched to later entries. */
 interface Recommender<StateName extends string> {
-  /** Where on the stack of recommendations its own begin. */
+  /** Stack index of its first recommendation. */
   readonly begin: number;
-  /** Where those end that were not found yet. */
+  /** Stack index after its last unmatched recommendation. */
   end: number;
-  /** Those that were found; undefined if nobody wants to know. */
+  /** The matched recommendations; undefined if this entry is not part of the result. */
   readonly found: Record<string, StateName> | undefined;
 }
 
@@ -47,28 +47,28 @@ interface Recommender<StateName extends string> {
 export const TRANSITION = "transition";
 
 /**
- * The numbers of an entry: start, recommended and finish, of a byte each; the place of its cause; the depth
- * of the stack of recommendations before the transition, and after it.
+ * Offsets of an entry's numeric fields: the three states (one byte each), the index of its cause, and the
+ * depth of the recommendation stack before and after the transition.
  */
 const STATES = 0, CAUSE = 1, BEFORE = 2, AFTER = 3, FIELDS = 4;
 
-/** A ring of entries: adding one allocates nothing once it is full. */
+/** A ring buffer of story entries. Once it is full, adding an entry allocates nothing. */
 export class Story<StateName extends string> {
   readonly #names: readonly StateName[];
   readonly #length: number;
   readonly #keys: string[] = [];
   /** {@linkcode FIELDS} numbers for each entry. */
   readonly #numbers: Uint32Array;
-  /** A ring of causes: event, stimulus and time. Entries in a row mostly share one. */
+  /** A ring buffer of causes (event, stimulus id and time). Consecutive entries usually share a cause. */
   readonly #events: string[] = [TRANSITION];
   readonly #stimuli: string[] = [""];
   readonly #times: Float64Array;
-  /** Place of the last cause. */
+  /** Index of the latest cause. */
   #cause = 0;
   #count = 0;
-  /** Place of the next entry. */
+  /** Index of the next entry. */
   #next = 0;
-  /** Entries that nobody has taken yet; undefined if nobody wants them. */
+  /** Entries since the last `takeNews`; undefined until its first call. */
   #news: StoryEntry<StateName>[] | undefined;
 
   /**
@@ -117,7 +117,10 @@ export class Story<StateName extends string> {
     if (this.#news !== undefined) this.#news.push(this.#at(index));
   }
 
-  /** Returns the place of a cause. The ring has one for each entry, so none is replaced too early. */
+  /**
+   * Stores a cause and returns its index. The ring has room for one per entry, so no live cause is
+   * overwritten.
+   */
   #placeCause(event: string, stimulusId: string, time: number): number { // hot: per transition
     let at = this.#cause;
     if (this.#times[at] === time && this.#stimuli[at] === stimulusId && this.#events[at] === event) return at;
@@ -128,26 +131,24 @@ export class Story<StateName extends string> {
     return at;
   }
 
-  /**
-   * Returns the entries since the last call, all of them. The first call returns none: entries are collected
-   * from then on.
-   */
+  /** Returns all entries added since the last call. The first call returns none, and starts collecting. */
   takeNews(): readonly StoryEntry<StateName>[] {
     const news = this.#news ?? [];
     if (this.#news === undefined || news.length > 0) this.#news = [];
     return news;
   }
 
-  /** The entries of a task, or by a stimulus, or with no argument all; oldest first. */
+  /** Returns the entries for a task key or stimulus id (default: all entries), oldest first. */
   of(keyOrStimulus?: string): StoryEntry<StateName>[] {
     return this.since(0, keyOrStimulus);
   }
 
   /**
-   * The entries of several tasks or stimuli, each entry once; without them all.
+   * Returns the entries for several task keys or stimulus ids (default: all), each with its recommendations.
    *
-   * What an entry recommended lies on the stack from its first depth to its second. It is made from the last
-   * one on, and what follows from each lies above it. So one pass tells who recommended what.
+   * An entry's recommendations occupy the stack between its `before` and `after` depths. They are applied
+   * from the top down, and each pushes its own above itself. So one pass can match each transition to the
+   * entry that recommended it.
    */
   told(keysOrStimuli?: ReadonlySet<string>): ToldEntry<StateName>[] {
     const all: ToldEntry<StateName>[] = [];
@@ -173,7 +174,7 @@ export class Story<StateName extends string> {
     return all;
   }
 
-  /** As {@linkcode Story.of}, beginning at the entry with number `first`. */
+  /** Like {@linkcode Story.of}, starting at the entry with sequence number `first`. */
   since(first: number, keyOrStimulus?: string): StoryEntry<StateName>[] {
     const found: StoryEntry<StateName>[] = [];
     for (let i = Math.max(first, this.#count - this.#length); i < this.#count; i++) {
@@ -185,7 +186,7 @@ export class Story<StateName extends string> {
     return found;
   }
 
-  /** The entries of a task as text, one a line. */
+  /** Formats the story of a task, one entry per line. */
   text(key: string): string {
     return this.of(key).map((entry) => {
       const { event, start, recommended, finish, stimulusId, time } = entry;
@@ -220,16 +221,16 @@ export class Story<StateName extends string> {
 }
 
 /**
- * A transition that the state machine does not have: a bug of this package. It must not be caught to
- * continue.
+ * A transition that the state machine does not allow: a bug in this package. Do not catch this error in order
+ * to continue.
  */
 export class InvalidTransition extends Error {
   /** Class name. */
   override readonly name = "InvalidTransition";
-  /** The task. */
+  /** Key of the task. */
   readonly key: string;
 
-  /** Takes the story of the task along, as `Story.text` tells it. */
+  /** `story` is the task's story as formatted by `Story.text`, and becomes part of the message. */
   constructor(key: string, start: string, finish: string, reason: string, story: string) {
     super(`Cannot move task "${key}" from "${start}" to "${finish}": ${reason}. Story:\n${story}`);
     this.key = key;

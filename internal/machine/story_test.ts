@@ -12,7 +12,7 @@ function told(length: number): Story<typeof NAMES[number]> {
   return story;
 }
 
-Deno.test("Story tells of a task, of a stimulus, or all, oldest first", () => {
+Deno.test("Story returns the entries of a task, of a stimulus, or all, oldest first", () => {
   const story = told(10);
   assertEquals(story.of("x").map((entry) => entry.stimulusId), ["first", "second"]);
   assertEquals(story.of("second").map((entry) => entry.key), ["y", "x"]);
@@ -29,7 +29,7 @@ Deno.test("Story keeps the latest entries", () => {
   assertThrows(() => new Story(NAMES, 0), AssertionError, "room for one entry");
 });
 
-Deno.test("Story tells where a task was to go and went", () => {
+Deno.test("Story records both the requested and the resulting state", () => {
   const [entry] = told(10).of("y");
   assertEquals([entry?.start, entry?.recommended, entry?.finish], ["new", "old", "new"]);
   assertEquals(told(10).text("y"), "  1 transition: new → new, not old (second)");
@@ -39,7 +39,7 @@ Deno.test("Story tells where a task was to go and went", () => {
   );
 });
 
-Deno.test("InvalidTransition tells the story", () => {
+Deno.test("InvalidTransition includes the task's story", () => {
   const error = new InvalidTransition("x", "new", "old", "there is no such transition", told(10).text("y"));
   assertEquals(
     error.message,
@@ -48,7 +48,7 @@ Deno.test("InvalidTransition tells the story", () => {
   );
 });
 
-Deno.test("Story tells what a transition recommended, however deep others follow from each", () => {
+Deno.test("Story reconstructs each transition's recommendations, at any nesting depth", () => {
   const story = new Story(NAMES, 10);
   const add = (key: string, before: number, after: number, cause = "s") =>
     story.add(key, 1, 2, 2, cause, 0, undefined, before, after);
@@ -66,7 +66,7 @@ Deno.test("Story tells what a transition recommended, however deep others follow
   ]);
 });
 
-Deno.test("Story keeps the cause of each entry while its ring goes round, whichever entries share one", () => {
+Deno.test("Story keeps each entry's cause when its ring buffer wraps around", () => {
   for (const length of [1, 2, 5]) {
     const story = new Story(["none"], length);
     const added: unknown[] = [];

@@ -1,24 +1,25 @@
 /**
- * Which steps lead from one state of a machine to another.
+ * The transition table of a state machine: maps a pair of states to the function that performs the
+ * transition.
  *
  * @module
  */
 
 import { assert } from "../assert.ts";
 
-/** One row: a task in state `start` that is to go to `finish` takes `step`. */
+/** One row: `step` moves a task from state `start` to state `finish`. */
 export type TransitionRow<State extends number, Step> = readonly [start: State, finish: State, step: Step];
 
-/** All steps of a machine. A pair of states that is not in it has no direct way. */
+/** All direct transitions of a state machine. */
 export class TransitionTable<State extends number, Step> {
   readonly #width: number;
   readonly #steps: (Step | undefined)[];
 
   /**
-   * Makes a table.
+   * Creates a table.
    *
-   * @param width Number of states: all are smaller.
-   * @param rows The steps, one per pair of states.
+   * @param width Number of states. All state codes must be smaller.
+   * @param rows The transitions, at most one per pair of states.
    */
   constructor(width: number, rows: readonly TransitionRow<State, Step>[]) {
     this.#width = width;

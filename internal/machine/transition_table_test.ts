@@ -13,7 +13,7 @@ Deno.test("TransitionTable knows the rows that it was given, and no others", () 
   assertEquals([table.has(1, 2), table.has(2, 2)], [true, false]);
 });
 
-Deno.test("TransitionTable refuses two steps for a pair of states, and states that it has no room for", () => {
+Deno.test("TransitionTable rejects duplicate transitions and out-of-range states", () => {
   assertThrows(() => new TransitionTable(3, [[1, 2, "grow"], [1, 2, "again"]]), AssertionError, "Two steps");
   assertThrows(() => new TransitionTable(3, [[1, 3, "grow"]]), AssertionError, "no 1 → 3");
 });

@@ -6,20 +6,20 @@
 
 type Exports = Readonly<Record<string, unknown>>;
 
-/** Imports that are under way, by URL. */
+/** Imports in progress, by URL. */
 const underWay = new Map<string, Promise<Exports>>();
 
 /**
- * Returns what the module at `url` exports. Where this package was loaded from https itself, Deno imports
- * other https modules only by way of a local one.
+ * Imports the module at `url` and returns its exports. If this package was itself loaded over HTTPS, Deno
+ * lets it import other remote modules only through a local one, so a `data:` module re-exports them.
  *
- * @param type `"text"` if its text is wanted, as the default export.
+ * @param type `"text"` to import the module's source as the default export.
  */
 export async function importModule(url: string, type?: "text"): Promise<Exports> {
   const first = underWay.get(url);
   if (first !== undefined) {
-    // Until a module is loaded, Deno goes through all that it imports for each call.
-    await first.catch(() => {}); // each call gets an error of its own
+    // Until a module is loaded, each `import()` of it makes Deno walk its whole dependency graph.
+    await first.catch(() => {}); // the retry below gives each caller its own error
     return await importNow(url, type);
   }
   const importing = importNow(url, type).finally(() => underWay.delete(url));
@@ -36,15 +36,15 @@ async function importNow(url: string, type: "text" | undefined): Promise<Exports
   return relay.exports;
 }
 
-/** JSR looks for calls of `import.meta.resolve` with a name that it knows, and warns of others. */
+/** An alias, because JSR warns about `import.meta.resolve` calls whose argument it can't analyse. */
 const here = import.meta;
 
-/** Resolves a name by the import map of this program; throws if it is not there. */
+/** Resolves a specifier with this process's import map. Throws if it can't be resolved. */
 export function resolveHere(name: string): string {
   return here.resolve(name);
 }
 
-/** As {@linkcode resolveHere}, but undefined if the name is not there. */
+/** Like {@linkcode resolveHere}, but returns undefined on failure. */
 export function tryResolveHere(name: string): string | undefined {
   try {
     return resolveHere(name);
@@ -53,12 +53,12 @@ export function tryResolveHere(name: string): string | undefined {
   }
 }
 
-/** Returns a URL of the module with this source. */
+/** Returns a `data:` URL for a module with this source. */
 export function moduleUrl(source: string): string {
   return `data:text/javascript,${encodeURIComponent(source)}`;
 }
 
-/** Returns the URL that starts a thread of `node:worker_threads` with a module: these take no remote one. */
+/** Wraps an entry module in a `data:` URL, because `node:worker_threads` refuses remote URLs. */
 export function threadUrl(entry: string | URL): URL {
   return new URL(moduleUrl(`import ${JSON.stringify(entry)};`));
 }

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 
-/** A program of its own: hooks, once registered, leave a call of Deno waiting for ever. */
+/** Runs as a separate process, because registering hooks leaves a Deno operation pending forever. */
 const PROGRAM = `
   import { registerHooks } from "node:module";
   import { importModule } from "${import.meta.resolve("./import_module.ts")}";
@@ -16,7 +16,7 @@ const PROGRAM = `
   console.log(JSON.stringify({ values: [...new Set(modules.map(({ value }) => value))], looks }));
 `;
 
-Deno.test("importModule goes through what a module imports once, however many ask for it at once", async () => {
+Deno.test("importModule walks a module's dependencies once for concurrent imports", async () => {
   const folder = await Deno.makeTempDir();
   await using stack = new AsyncDisposableStack();
   stack.defer(() => Deno.remove(folder, { recursive: true }));

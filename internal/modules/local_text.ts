@@ -1,5 +1,5 @@
 /**
- * Reads local modules.
+ * Reads local source files without permission prompts, and locates the project of the running program.
  *
  * @module
  */
@@ -12,15 +12,15 @@ import { runtime } from "../runtime.ts";
 
 const decoder = new TextDecoder();
 
-/** A file that could not be read. */
+/** Why a file could not be read. */
 export interface Unread {
-  /** Whether it is known not to be there. */
+  /** Whether the file is known not to exist. */
   readonly isAbsent: boolean;
-  /** The reason, with what helps. */
+  /** The reason, with advice on how to fix it. */
   readonly why: string;
 }
 
-/** Returns the file at a `file:` URL, or why it can't be read. Never asks for a permission. */
+/** Returns the content of a `file:` URL, or why it can't be read. Never prompts for a permission. */
 export function readBytes(url: string): Uint8Array | Unread {
   const path = new URL(url);
   try {
@@ -42,22 +42,25 @@ export function readText(url: string): string | undefined {
   return bytes instanceof Uint8Array ? textFrom(bytes) : undefined;
 }
 
-/** Returns the text that bytes are in UTF-8. */
+/** Decodes UTF-8. */
 export function textFrom(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }
 
-/** Returns the URL of the file with which the program began. */
+/** Returns the URL of the program's entry file. */
 export function programUrl(): string {
   return pathToFileURL(process.argv[1] ?? "program").href;
 }
 
-/** Returns the file above which Deno looks for a project: the main module, or one in the current folder. */
+/**
+ * Returns the file from which Deno searches upwards for a project: the main module or, if that is a package,
+ * a file in the current directory.
+ */
 export function projectFileOf(mainModule: string): string {
   return /^(?:npm|jsr):/.test(mainModule) ? pathToFileURL("program").href : mainModule;
 }
 
-/** Yields the URLs of the folder of a file and of those above it, the nearest first. */
+/** Yields the URLs of a file's ancestor directories, nearest first. */
 export function* foldersAbove(url: string): Generator<string, void, undefined> {
   for (let folder = new URL(".", url).href, last; folder !== last; folder = new URL("..", folder).href) {
     yield last = folder;

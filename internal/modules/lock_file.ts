@@ -1,26 +1,26 @@
 /**
- * What `deno.lock` says of the packages and modules that a program uses itself, so that workers import the
- * same.
+ * Reads `deno.lock`, so that workers can import the same versions of packages and remote modules as the
+ * client program.
  *
  * @module
  */
 
 import { foldersAbove, programUrl, projectFileOf, readText } from "./local_text.ts";
 
-/** The parts of a lock file that versions are in. */
+/** The sections of a lock file that pin versions. */
 export interface Lock {
   /** Exact versions of packages, by specifier. */
   readonly specifiers: Readonly<Record<string, unknown>>;
-  /** SHA-256 of the texts of modules from the Web, by URL. */
+  /** SHA-256 of each remote module's source, by URL. */
   readonly remote: Readonly<Record<string, string>>;
-  /** Where URLs lead. */
+  /** Redirect targets, by URL. */
   readonly redirects: Readonly<Record<string, string>>;
 }
 
 /**
- * Returns the next lock file above the program, then the one above the module that imports something.
+ * Returns the nearest lock file above the program's entry file, then the nearest one above `importer`.
  *
- * @param importer URL of that module. Default: the program alone.
+ * @param importer URL of an importing module. Default: only the program's lock file is returned.
  */
 export function locksFor(importer?: string): Lock[] {
   const urls = [programUrl(), ...importer === undefined ? [] : [importer]];
@@ -41,7 +41,7 @@ function lockAbove(url: string): Lock | undefined {
   return undefined;
 }
 
-/** The lock file that was read last. A program has one, and many modules with packages. */
+/** Cache of the last parsed lock file. A program has one lock file, which is read for many modules. */
 let last: { readonly text: string; readonly lock: Lock } | undefined;
 
 function lockOf(text: string): Lock {
@@ -56,6 +56,6 @@ function parsed(text: string): Partial<Lock> | null {
   try {
     return JSON.parse(text);
   } catch {
-    return null; // Deno reports it
+    return null; // Deno itself reports a malformed lock file
   }
 }

@@ -1,9 +1,9 @@
 /**
- * Where this package is. Threads load it with the permissions of the program, and there must be no prompt for
- * more.
+ * Locates the files of this package. Threads load them with the program's permissions, and must not prompt
+ * for more.
  *
- * Threads and processes are started by the URL of a module, which `deno install` does not see. So those who
- * start them also have an `import type {}` of it: Deno fetches that, and it costs nothing at run time.
+ * Threads and processes are started by module URL, which `deno install` does not see. So each module that
+ * starts one also has an `import type {}` of the entry: Deno fetches it, and it costs nothing at run time.
  *
  * @module
  */
@@ -12,17 +12,17 @@ import { DistributedError } from "../errors.ts";
 import { runtime } from "../runtime.ts";
 
 /**
- * URL of this module, or a made-up one in a bundle that is CommonJS, which has none. Modules that a client
- * loads find files by {@linkcode PACKAGE}, not by `import.meta.resolve`, which tsx lacks in CommonJS.
+ * URL of this module, or a placeholder in a CommonJS bundle, which has no `import.meta.url`. Client modules
+ * find files through {@linkcode PACKAGE}, because tsx lacks `import.meta.resolve` in CommonJS.
  */
-const HERE: string = import.meta.url ?? "file:///C:/bundle.cjs"; // a path on every system
+const HERE: string = import.meta.url ?? "file:///C:/bundle.cjs"; // valid on Windows and POSIX
 
-/** The folder of this package, or its address. */
+/** URL of this package's root directory, local or remote. */
 export const PACKAGE: URL = new URL("../../", HERE);
 
 /**
- * Whether a bundler has put this package into a program's file. Its modules don't exist then, and files at
- * their places are somebody else's.
+ * Whether a bundler has inlined this package into a program. Then its modules don't exist as files, and any
+ * files at their paths belong to something else.
  */
 export const IS_BUNDLED: boolean = !/\/internal\/modules\/package_files\.[jt]s$/.test(new URL(HERE).pathname);
 
@@ -32,9 +32,10 @@ export function mayLoadPackage(): boolean {
 }
 
 /**
- * Refuses what starts threads or processes that load this package, if it has no files.
+ * Throws if this package is bundled. Call it before starting threads or processes that load the package's
+ * files.
  *
- * @param what Such as `"A worker"`.
+ * @param what Subject of the error message, such as `"A worker"`.
  * @throws {DistributedError} With code `"BUNDLED"`.
  */
 export function needsPackageFiles(what: string): void {

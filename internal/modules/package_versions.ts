@@ -1,6 +1,6 @@
 /**
- * Finds the exact version of a package in what a `deno.lock` has. Clients do so for local modules, workers
- * for modules from the Web.
+ * Resolves a package's version range to the exact version in a `deno.lock`. Clients do this for the imports
+ * of local modules, and workers for those of remote modules.
  *
  * @module
  */
@@ -8,7 +8,9 @@
 const PACKAGE = /^(npm|jsr):\/?((?:@[^/@]+\/)?[^/@]+)(?:@([^/]*))?(\/.*)?$/;
 const EXACT = /^=?v?\d+\.\d+\.\d+(?:[-+].*)?$/;
 const RANGE = /^([\^~]?)(\d+)(?:\.(\d+))?(?:\.(\d+)(-[^+]*)?)?$/;
-/** Workers have this package; its modules for tasks are the same in all versions. */
+/**
+ * Never pinned: workers have their own copy of this package, and its task API is the same in all versions.
+ */
 const OWN = "@dask/distributed";
 
 /** Returns the specifier of a package without version and path, such as `npm:acorn`. */
@@ -17,14 +19,15 @@ export function packageName(specifier: string): string {
   return `${scheme}:${name}`;
 }
 
-/** Whether a specifier is that of a package, and leaves its version open. */
+/** Whether a specifier names an npm or JSR package without an exact version. */
 export function isRange(specifier: string): boolean {
   const [, scheme, name, wanted = ""] = PACKAGE.exec(specifier) ?? [];
   return scheme !== undefined && name !== OWN && !EXACT.test(wanted);
 }
 
 /**
- * Returns the specifier of a range with the exact version; undefined if there is none, or it is no range.
+ * Replaces the range in a specifier by the locked version. Returns undefined if the specifier has no range,
+ * or the range is not locked.
  *
  * @param specifiers Exact versions by specifier, as in a lock file.
  */
@@ -38,15 +41,15 @@ export function lockedPackage(
   const prefix = `${scheme}:${name}@`;
   for (const [locked, version] of Object.entries(specifiers)) {
     if (!locked.startsWith(prefix) || typeof version !== "string") continue;
-    // After "_" are the versions of its peers.
+    // The part after "_" lists the versions of peer dependencies.
     if (rangeOf(locked.slice(prefix.length)) === range) return `${prefix}${version.split("_", 1)[0]}${path}`;
   }
   return undefined;
 }
 
 /**
- * Returns the specifier with a range for which a lock file has this exact version; undefined if it has none,
- * or has the exact one, too.
+ * The inverse of {@linkcode lockedPackage}: returns a range specifier that is locked to this exact version.
+ * Returns undefined if there is none, or if the lock file also lists the exact specifier.
  */
 export function rangeFor(exact: string, specifiers: Readonly<Record<string, unknown>>): string | undefined {
   const [, scheme, name, wanted = "", path = ""] = PACKAGE.exec(exact) ?? [];
@@ -65,7 +68,7 @@ export function isAt(exact: string, url: string): boolean {
     .some((folder) => url.includes(`${folder}/`) || url.includes(`${folder}_`));
 }
 
-/** Deno writes ranges into the lock file in other words, `8` for `^8`: equal ranges get equal texts here. */
+/** Normalizes a range for comparison. Deno rewrites ranges in the lock file, such as `^8` to `8`. */
 function rangeOf(wanted: string): string {
   const text = wanted.replace(/(?:\.[x*])+$/, "");
   if (text === "") return "*";

@@ -1,13 +1,13 @@
 /**
- * What `require` takes for a path. Clients give such files a version, and workers look for it, so both must
- * agree.
+ * Distinguishes file paths from package names in `require` calls. Clients version the files and workers look
+ * the versions up, so both must use the same rule.
  *
  * @module
  */
 
 const PATH = /^(?:\.{1,2}(?:[/\\]|$)|[/\\]|[a-z]:[/\\])/i;
 
-/** Whether a name in `require` is that of a local file or folder, on any system; others are packages. */
+/** Whether the argument of `require` is a POSIX or Windows path rather than a package name. */
 export function isRequiredPath(name: string): boolean {
   return PATH.test(name);
 }

@@ -1,47 +1,49 @@
 /**
- * What options and arguments of the public API must be, for `options.ts`.
+ * Validators for the options and arguments of the public API. `options.ts` applies them.
  *
  * @module
  */
 
 import { timeoutMs } from "../async/deadline.ts";
 
-/** What a value must be. */
+/** A validator: tests a value, and describes valid values for error messages. */
 export interface Kind {
-  /** Completes "must be", such as `"true or false"`. */
+  /** Description that follows "must be" in an error message, such as `"true or false"`. */
   readonly wanted: string;
-  /** Whether a value is one. */
+  /** Whether a value is valid. */
   accepts(value: unknown): boolean;
-  /** Whether numbers are meant: one that is refused is out of range. Default: false. */
+  /** Whether numbers are expected, so that a rejected number is a `RangeError`. Default: false. */
   readonly isNumber?: boolean;
-  /** All texts that are accepted, if they are few. */
+  /** The accepted strings of an enumeration, for "did you mean" hints. */
   readonly texts?: readonly string[];
-  /** What the items of a list, or the values of an object, must be: so errors can show the wrong one. */
+  /**
+   * Validator for the items of a list or the values of an object, so that errors can name the invalid one.
+   */
   readonly parts?: Kind;
-  /** Says what is wrong with a value, if neither its parts nor its class tell; undefined if they do. */
+  /** Describes an invalid value for the error message. Returns undefined to use the default description. */
   fault?(value: unknown): string | undefined;
 }
 
 /** `true` or `false`. */
 export const BOOLEAN: Kind = { wanted: "true or false", accepts: (value) => typeof value === "boolean" };
 
-/** Any number but NaN and the infinite ones. */
+/** Any number except NaN and ±Infinity. */
 export const FINITE: Kind = { wanted: "a finite number", accepts: Number.isFinite, isNumber: true };
 
-/** A time-out as `Deadline` takes it. */
+/** A time-out, as `Deadline` accepts it. */
 export const TIMEOUT: Kind = {
   wanted: 'milliseconds from 0 up, a text such as "30s", or Infinity',
   accepts: isTimeout,
   isNumber: true,
 };
 
-/** Cancels something. */
+/** An `AbortSignal`. */
 export const SIGNAL: Kind = { wanted: "an AbortSignal", accepts: (value) => value instanceof AbortSignal };
 
 /** A function. */
 export const FUNCTION: Kind = { wanted: "a function", accepts: (value) => typeof value === "function" };
 
-/** `null`, where it means something else than leaving an option out. */
+/** `null`, for options where it differs from leaving the option out. */
 export const NOTHING: Kind = { wanted: "null", accepts: (value) => value === null };
 
 /** Path of a file. */
@@ -50,13 +52,13 @@ export const PATH: Kind = {
   accepts: (value) => typeof value === "string" && value !== "" && !value.includes("\0"),
 };
 
-/** A record that is checked by its own rules later. */
+/** An object whose fields are validated elsewhere. */
 export const RECORD: Kind = {
   wanted: "an object",
   accepts: (value) => typeof value === "object" && value !== null && !Array.isArray(value),
 };
 
-/** A text of `least` to `most` characters that can be sent. */
+/** A well-formed Unicode string of `least` to `most` characters. */
 export function text(least: number, most: number): Kind {
   return {
     wanted: `a text of ${least} to ${most} characters`,
@@ -65,7 +67,7 @@ export function text(least: number, most: number): Kind {
   };
 }
 
-/** A list of up to `most` items; `what` names them in the plural. */
+/** A list of `least` to `most` items. `what` names the items in the plural. */
 export function listOf(what: string, item: Kind, least: number, most: number): Kind {
   return {
     wanted: `a list of ${least} to ${most} ${what}, each ${item.wanted}`,
@@ -94,10 +96,10 @@ export const PORT: Kind = whole(0, 65_535);
 /** A port, or a range to choose from. */
 export const PORTS: Kind = either(PORT, listOf("ports", PORT, 2, 2));
 
-/** Any text. */
+/** Any string. */
 export const TEXT: Kind = { wanted: "a text", accepts: (value) => typeof value === "string" };
 
-/** A record whose values are texts; `wanted` says what they are. */
+/** An object whose values are strings. `wanted` is the description for error messages. */
 export function textsByName(wanted: string): Kind {
   return {
     wanted,
@@ -107,7 +109,7 @@ export function textsByName(wanted: string): Kind {
   };
 }
 
-/** One of a few texts. */
+/** One of the given strings. */
 export function oneOf(...texts: readonly string[]): Kind {
   return {
     wanted: texts.map((one) => JSON.stringify(one)).join(" or "),
@@ -116,12 +118,12 @@ export function oneOf(...texts: readonly string[]): Kind {
   };
 }
 
-/** An instance of a class; `wanted` tells where to get one. */
+/** An instance of a class. `wanted` is the description for error messages, and should say how to get one. */
 export function instanceOf(Class: new (...args: never[]) => unknown, wanted: string): Kind {
   return { wanted, accepts: (value) => value instanceof Class };
 }
 
-/** One of several kinds. */
+/** A value that any of the given validators accepts. */
 export function either(...kinds: readonly Kind[]): Kind {
   const parts = kinds.find((kind) => kind.parts !== undefined)?.parts;
   return {

@@ -1,15 +1,15 @@
 /**
- * The known name that is closest to an unknown one.
+ * "Did you mean" suggestions: finds the known name that is closest to a misspelled one.
  *
  * @module
  */
 
-/** Letters from which on a name may be the beginning of another one. */
+/** Minimum length at which a name is matched as a prefix of a known name. */
 const BEGINNING = 4;
 
 /**
- * The one of `names` that is closest to `name`, if it is close: it begins with it, or at most a third of its
- * letters differ.
+ * Returns the shortest of `names` that starts with `name`, or else the closest one that differs in at most a
+ * third of the letters. Returns undefined if none is close.
  */
 export function nearest(name: string, names: readonly string[]): string | undefined {
   const wanted = plain(name);
@@ -27,7 +27,7 @@ export function nearest(name: string, names: readonly string[]): string | undefi
   return best;
 }
 
-/** Dask's spelling `tls_ca_file` and ours differ in nothing that matters here. */
+/** Ignores case and separators, so that Dask's `tls_ca_file` matches `tlsCaFile`. */
 function plain(name: string): string {
   return name.replaceAll(/[-_]/g, "").toLowerCase();
 }

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { nearest } from "./nearest.ts";
 
-Deno.test("The nearest name is one that begins so, else one with few other letters", () => {
+Deno.test("nearest prefers a prefix match, then a small edit distance", () => {
   const names = ["tls-cert", "tls-ca-file", "tls-key", "nthreads"];
   for (
     const [typed, meant] of [

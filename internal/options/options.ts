@@ -1,6 +1,6 @@
 /**
- * Options and arguments of the public API: an unknown name or a wrong value is an error of the call that it
- * was given to, never ignored.
+ * Validates the options and arguments of the public API. An unknown option or an invalid value makes the call
+ * throw, and is never ignored.
  *
  * @module
  */
@@ -10,13 +10,13 @@ import { classNameOf } from "../short_names.ts";
 import type { Kind } from "./kinds.ts";
 import { nearest } from "./nearest.ts";
 
-/** What each option of `T` must be. The compiler demands one for every option, also of a union. */
+/** A validator for each option of `T`. The compiler requires one per option, also for union types. */
 export type Kinds<T> = { readonly [Name in NamesOf<T>]: Kind };
 
 type NamesOf<T> = T extends unknown ? keyof T & string : never;
 
 /**
- * Checks options from a program. Options that are `undefined` count as not given.
+ * Validates an options object from user code. Options that are `undefined` count as not given.
  *
  * @param what The called function, such as `"Client.gather"`.
  * @throws {TypeError} If one is unknown or has a wrong value; the message names it.
@@ -53,13 +53,13 @@ export function listFrom<T>(what: string, wanted: string, value: Iterable<T>): T
   throw wrongArgument(`${what} takes ${wanted}, not ${described(value)}`);
 }
 
-/** Whether `value` can be iterated; texts don't count, as nobody means their characters. */
+/** Whether `value` is iterable. Strings don't count, as no caller means their characters. */
 function isIterable(value: unknown): value is Iterable<unknown> {
   return typeof value === "object" && value !== null &&
     typeof (value as Partial<Iterable<unknown>>)[Symbol.iterator] === "function";
 }
 
-/** Describes a wrong value for an error: short values as they are, others by their kind and size. */
+/** Describes an invalid value for an error message: short values literally, others by type and size. */
 export function described(value: unknown): string {
   switch (typeof value) {
     case "string":
@@ -81,7 +81,7 @@ export function described(value: unknown): string {
   }
 }
 
-/** Longer texts are not shown in errors. */
+/** Maximum length of a string that an error message quotes. */
 const SHOWN_MAX = 80;
 
 function isPlain(value: unknown): value is object {
@@ -102,7 +102,7 @@ function unknownOption(what: string, name: string, known: readonly string[]): Ty
   return wrongArgument(`${what} has no option "${name}"${hint}`);
 }
 
-/** Describes a list or a plain object by what is wrong in it; undefined if that is the whole. */
+/** Describes the first invalid item of a list or plain object; undefined if no item is invalid. */
 function wrongPart(value: unknown, { parts }: Kind): string | undefined {
   if (parts === undefined || !(Array.isArray(value) || isPlain(value))) return undefined;
   const entries = Array.isArray(value) ? Array.from(value.entries()) : Object.entries(value);

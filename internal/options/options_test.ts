@@ -18,7 +18,7 @@ function check(options: unknown): void {
   checkOptions("start", options as Options, KINDS);
 }
 
-Deno.test("described shows numbers as they are, also those that are none", () => {
+Deno.test("described shows numbers literally, including non-finite ones", () => {
   const values = [NaN, -0, Infinity, 1e21, 5n, true, null, undefined, "x"];
   assertEquals(values.map(described), [
     "NaN",
@@ -33,7 +33,7 @@ Deno.test("described shows numbers as they are, also those that are none", () =>
   ]);
 });
 
-Deno.test("checkOptions takes known names, also if they are not set, and refuses others, naming the nearest", () => {
+Deno.test("checkOptions accepts known options, even if undefined, and suggests a name for unknown ones", () => {
   for (const fine of [undefined, {}, { timeout: 1 }, { timeout: undefined }, Object.create(null)]) {
     check(fine);
   }
@@ -49,7 +49,7 @@ Deno.test("checkOptions takes known names, also if they are not set, and refuses
   );
 });
 
-Deno.test("checkOptions refuses what is no plain object, which would be without effect", () => {
+Deno.test("checkOptions rejects options that are not a plain object", () => {
   const wrong: readonly (readonly [unknown, string])[] = [
     [0.3, "not 0.3"],
     ["10s", 'not "10s"'],
@@ -68,7 +68,7 @@ Deno.test("checkOptions refuses what is no plain object, which would be without 
   assertThrows(() => check(new AbortController().signal), TypeError, "such as { signal }, not an instance");
 });
 
-Deno.test("checkOptions refuses wrong values, and tells those of the wrong type from those out of range", () => {
+Deno.test("checkOptions throws TypeError for a wrong type, and RangeError for a value out of range", () => {
   assertThrows(() => check({ timeout: -1 }), RangeError, `"timeout" of start must be milliseconds from 0 up`);
   assertThrows(() => check({ timeout: NaN }), TypeError, "not NaN");
   assertThrows(() => check({ timeout: "soon" }), TypeError, 'not "soon"');
@@ -78,7 +78,7 @@ Deno.test("checkOptions refuses wrong values, and tells those of the wrong type 
   assertThrows(() => check({ when: "FIRST_COMPLETED" }), TypeError, when);
 });
 
-Deno.test("checkArgument describes long texts, and those that can't be sent, without showing them", () => {
+Deno.test("checkArgument describes long or malformed strings without quoting them", () => {
   const name = text(1, 100);
   checkArgument("f", "name", "\u{1f600}", name);
   const wrong = (value: unknown) => () => checkArgument("f", "name", value, name);
@@ -91,7 +91,7 @@ Deno.test("checkArgument describes long texts, and those that can't be sent, wit
   assertThrows(wrong(Promise.resolve("a")), TypeError, "awaited first");
 });
 
-Deno.test("kinds take what they say and nothing else", () => {
+Deno.test("Validators accept exactly the values that they describe", () => {
   const count = whole(1, 5);
   const names = listOf("names", text(1, 3), 1, 2);
   const cases:
@@ -110,7 +110,7 @@ Deno.test("kinds take what they say and nothing else", () => {
   }
 });
 
-Deno.test("listFrom takes iterables, but no text", () => {
+Deno.test("listFrom accepts iterables, but not strings", () => {
   assertEquals(listFrom("f", "names", new Set([1, 2])), [1, 2]);
   assertThrows(() => listFrom("f", "names", "ab"), TypeError, 'f takes names, not "ab"');
   assertThrows(() => listFrom("f", "names", 5 as never), TypeError, "f takes names, not 5");

@@ -1,5 +1,5 @@
 /**
- * Options that all waits of the public API take.
+ * The `signal` and `timeout` options of all public methods that wait.
  *
  * @module
  */
@@ -9,11 +9,11 @@ import type { Kinds } from "./options.ts";
 
 /** Options of all methods that wait. */
 export interface WaitOptions {
-  /** When it is aborted, the wait ends. The task itself continues. */
+  /** Aborting this signal ends the wait. The task itself continues. */
   signal?: AbortSignal;
-  /** Longest time to wait: milliseconds, or a text such as `"30s"`. Default: no limit. */
+  /** Maximum time to wait: milliseconds, or a string such as `"30s"`. Default: no limit. */
   timeout?: number | string;
 }
 
-/** What {@linkcode WaitOptions} must be. */
+/** Validators for {@linkcode WaitOptions}. */
 export const WAIT_OPTIONS: Kinds<WaitOptions> = { signal: SIGNAL, timeout: TIMEOUT };

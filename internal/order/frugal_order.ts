@@ -1,6 +1,6 @@
 /**
- * Chooses between the order in which tasks were submitted, and one that holds fewer results
- * (`docs/decisions/0048-order-gives-way-to-memory.md`).
+ * Chooses the execution order of a graph: submission order, unless another order keeps far fewer results in
+ * memory.
  *
  * @module
  */
@@ -9,24 +9,24 @@ import { assert } from "../assert.ts";
 import type { Edges } from "./edges.ts";
 import { Walk } from "./walk.ts";
 
-/** Number of results that are no burden. */
+/** Holding up to 10 results at a time is not worth reordering for. */
 const FEW = 10;
-/** How many times fewer results another order must hold, to be worth more than that of the program. */
+/** Another order replaces submission order only if it holds at most half as many results. */
 const FAR_FEWER = 2;
-/** A task with more inputs collects results. These are held in any order, and are often small. */
+/** A task with more than 10 inputs is a collector. Its inputs are held in any order, and are often small. */
 const COLLECTOR_INPUTS = 10;
-/** A result with more users may be cut into pieces by them, and be far larger than each. */
+/** A result with more than 4 dependents may be split by them, and so be far larger than their results. */
 const FEW_USERS = 4;
-/** Number of tasks that are put in order between two pauses. */
+/** Number of tasks that are ordered between two yields to the event loop. */
 const TASKS_AT_ONCE = 10_000;
 
-/** Numbers of results that are held at most, if tasks run one by one. */
+/** Peak numbers of results in memory, if tasks run one at a time. */
 export interface HeldResults {
-  /** In one order. */
+  /** The peak for a given order. */
   readonly all: number;
-  /** The same without those that wait only for a collector, whose number can hide the others. */
+  /** The peak without results that only collectors still need, as those can dominate the count. */
   readonly passing: number;
-  /** In any order, because one task takes them. */
+  /** Lower bound for any order: the largest number of inputs of one task. */
   readonly needed: number;
 }
 
@@ -39,10 +39,10 @@ export function heldResults(inputs: Edges, order: Uint32Array): HeldResults {
 }
 
 /**
- * Goes backwards, so that the last use of a result is met first.
+ * Returns the peak number of results held. Walks backwards, so that the last use of a result is seen first.
  *
- * @param widest Tasks with more inputs hold none.
- * @param users If given, only results with many users count.
+ * @param widest Ignore the inputs of tasks that have more inputs than this.
+ * @param users Dependents of each task. If given, only results with more than `FEW_USERS` dependents count.
  */
 function peakOf(inputs: Edges, order: Uint32Array, widest: number, users?: Edges): number {
   const isUsed = new Uint8Array(order.length);
@@ -65,11 +65,11 @@ function peakOf(inputs: Edges, order: Uint32Array, widest: number, users?: Edges
 }
 
 /**
- * Returns an order that holds far fewer results than `submitted`; else that one. Yields where others can
- * have their turn.
+ * Returns an order that holds far fewer results than `submitted`, or `submitted` itself if none is found.
+ * Yields at points where the caller may let other work run.
  *
- * @param submitted All tasks, each behind its inputs.
- * @param few Number of held results that are not worth a search.
+ * @param submitted All tasks in submission order, which must be topological.
+ * @param few Skip the search if `submitted` holds at most this many results.
  */
 export function* frugalOrder(
   inputs: Edges,
@@ -85,17 +85,17 @@ export function* frugalOrder(
   const isBetter = held.all * FAR_FEWER <= before.all ||
     (hidesMany && held.passing * FAR_FEWER <= before.passing && held.all <= before.all + FEW);
   if (!isBetter) return submitted;
-  // A shuffle holds few pieces if it keeps all its inputs. But then it reads each again for each output.
+  // A shuffle holds few pieces only by keeping all its inputs, and then rereads each for every output.
   const widelyUsed = (tasks: Uint32Array) => peakOf(inputs, tasks, before.needed, users);
   return widelyUsed(order) > Math.max(FEW, FAR_FEWER * widelyUsed(submitted)) ? submitted : order;
 }
 
-/** An order, and what it holds. */
+/** An order, with its peak numbers of results. */
 interface Candidate extends HeldResults {
   readonly order: Uint32Array;
 }
 
-/** Detours help some graphs and harm others, so both ways are tried. */
+/** Walks the graph with and without detours, and returns the better order. Neither wins on all graphs. */
 function* bestWalk(inputs: Edges, users: Edges, submitted: Uint32Array): Generator<undefined, Candidate> {
   const winding = new Walk(inputs, users, submitted, true);
   const first = yield* finish(winding, inputs);
@@ -110,7 +110,7 @@ function* finish(walk: Walk, inputs: Edges): Generator<undefined, Candidate> {
   return { order, ...heldResults(inputs, order) };
 }
 
-/** As {@linkcode frugalOrder}, without pauses: for small graphs. */
+/** Like {@linkcode frugalOrder}, but never yields. For small graphs. */
 export function frugalOrderAtOnce(inputs: Edges, submitted: Uint32Array): Uint32Array {
   const search = frugalOrder(inputs, submitted);
   for (let step = search.next();; step = search.next()) if (step.done) return step.value;

@@ -31,7 +31,7 @@ function heldAfterOrdering(graph: GraphShape) {
   return heldResults(inputs, frugalOrderAtOnce(inputs, submitted));
 }
 
-Deno.test("Walk puts each task once, and behind those whose results it takes", () => {
+Deno.test("Walk orders each task once, after its inputs", () => {
   fc.assert(fc.property(GRAPH_SHAPES, fc.boolean(), (graph, takesDetours) => {
     const order = walk(graph, takesDetours);
     assertEquals(order.toSorted((a, b) => a - b), range(graph.length));
@@ -39,11 +39,11 @@ Deno.test("Walk puts each task once, and behind those whose results it takes", (
   }));
 });
 
-Deno.test("Walk runs the last task that takes a result at once, which frees it", () => {
+Deno.test("Walk runs the last dependent of a result at once, to free the result", () => {
   assertEquals(walk([[], [0], [], [1, 2], [0], [3, 4]], false), [0, 1, 4, 2, 3, 5]);
 });
 
-Deno.test("heldResults counts the results that are there and not used up", () => {
+Deno.test("heldResults counts the results that are computed and still needed", () => {
   const of = (...graph: number[][]) => heldResults(...submit(graph));
   assertEquals(of([], [], [], [0, 1, 2]), { all: 3, passing: 3, needed: 3 });
   assertEquals(of([], [0], [], [2], [1, 3]), { all: 3, passing: 3, needed: 2 });
@@ -59,7 +59,7 @@ Deno.test("frugalOrder keeps the order of submission if that holds few results, 
   }
 });
 
-Deno.test("frugalOrder leaves a shuffle as it is: column by column, it would read each input again and again", () => {
+Deno.test("frugalOrder does not reorder a shuffle, which would reread each input many times", () => {
   const cuts = range(20).flatMap((row) => [[], ...range(20).map(() => [21 * row])]);
   const joins = range(20, 1).map((column) => range(20).map((row) => 21 * row + column));
   const [inputs, submitted] = submit([...cuts, ...joins]);
@@ -72,15 +72,15 @@ Deno.test("frugalOrder keeps unrelated work before a graph of which only one inp
   assertEquals([...order.subarray(0, 6)], [1, 2, 0, 3, 53, 103]);
 });
 
-Deno.test("frugalOrder uses inputs up although a last task collects all results", () => {
+Deno.test("frugalOrder frees inputs early even if a final task collects all results", () => {
   assertEquals(heldAfterOrdering([...zip(100), [...range(100, 200), 0]]).passing, 2);
 });
 
-Deno.test("frugalOrder gives inputs to all their users before it goes on to a distant goal", () => {
+Deno.test("frugalOrder runs all dependents of an input before it continues to a distant goal", () => {
   const [first, second] = [range(100).map((i) => [i]), range(100).map((i) => [i, 100 + i])];
   assertEquals(heldAfterOrdering([...roots(200), ...first, ...second, range(200, 200)]).passing, 2);
 });
 
-Deno.test("frugalOrder pauses before its search, and for each 10,000 tasks", () => {
+Deno.test("frugalOrder yields before its search, and after every 10,000 tasks", () => {
   assertEquals([...frugalOrder(...submit(zip(10_000)))].length, 1 + 3);
 });

@@ -1,8 +1,9 @@
 /**
- * An order of tasks in which few results are held at a time: the purpose of `dask.order`, by simpler means.
+ * Finds a topological order that holds few results in memory at a time: a simpler counterpart of
+ * `dask.order`.
  *
- * It goes from result to result: what uses the newest one is next, with all that it needs. What frees a
- * result runs at once.
+ * The walk is depth-first: the next goal is a dependent of the newest result, preceded by its missing inputs.
+ * A ready task that frees a result runs at once.
  *
  * @module
  */
@@ -10,48 +11,51 @@
 import { assert } from "../assert.ts";
 import type { Edges } from "./edges.ts";
 
-/** Maximum number of users of a result that get a detour, and of tasks on the detour to each. */
+/** Limit for detours: at most 8 dependents of the shared result, each reachable within 8 tasks. */
 const NEAR = 8;
-/** In place of a task. */
+/** Sentinel for "no task". */
 const NONE = -1;
 
-/** One walk through a graph without cycles. */
+/** One depth-first walk through an acyclic graph. */
 export class Walk {
-  /** Whether it has taken a detour. */
+  /** Whether the walk took a detour; see the constructor's `takesDetours`. */
   tookDetour = false;
   readonly #inputs: Edges;
   readonly #users: Edges;
   readonly #submitted: Uint32Array;
   readonly #takesDetours: boolean;
-  /** The tasks that are done, in their order. */
+  /** The tasks ordered so far. */
   readonly #walked: Uint32Array;
-  /** Number of those, and of those in `#submitted` that the walk has set out for. */
+  /**
+   * Number of tasks ordered so far, and number of tasks in `#submitted` that were used as starting points.
+   */
   #placed = 0;
   #begun = 0;
   readonly #isDone: Uint8Array;
-  /** Where the present component begins in `#walked`. All tasks that are connected follow each other. */
+  /** Index in `#walked` at which the current connected component starts. Components are contiguous. */
   #component = 0;
-  /** The same for each task that is done. */
+  /** For each ordered task, the start index of its component. */
   readonly #componentOf: Uint32Array;
-  /** For each task, the number of its inputs and of its users that are done. */
+  /** For each task, the number of its inputs and of its dependents that are already ordered. */
   readonly #inputsDone: Uint32Array;
   readonly #usersDone: Uint32Array;
-  /** For each task, where the search for an input or a user that is not done goes on. */
+  /** For each task, the cursors of the searches for an unordered input and an unordered dependent. */
   readonly #inputAt: Uint32Array;
   readonly #userAt: Uint32Array;
-  /** Tasks that are to run, with all that they need; the last one first. */
+  /** Stack of tasks to order next, each after its missing inputs. */
   readonly #goals: number[] = [];
-  /** Results that may have users yet, the newest last. */
+  /** Stack of results that may still have unordered dependents. */
   readonly #results: number[] = [];
-  /** What can run and frees a result, or gives none that others use. */
+  /** Ready tasks that free a result or have no dependents. These go first. */
   readonly #free: number[] = [];
-  /** New results that a few tasks take. */
+  /** New results with 2 to `NEAR` dependents: the candidates for a detour. */
   readonly #shared: number[] = [];
 
   /**
-   * @param submitted All tasks in the order that decides ties.
-   * @param takesDetours Whether all users of a shared result run before the goal, if they are near. Else the
-   * result is held all the way to a distant goal.
+   * @param users The dependents of each task.
+   * @param submitted All tasks in submission order, which breaks ties.
+   * @param takesDetours Whether to run all nearby dependents of a shared result before continuing to the
+   * goal. Otherwise the result is held all the way to a distant goal.
    */
   constructor(inputs: Edges, users: Edges, submitted: Uint32Array, takesDetours: boolean) {
     const { length } = submitted;
@@ -68,7 +72,7 @@ export class Walk {
     this.#userAt = new Uint32Array(length);
   }
 
-  /** Puts up to `count` further tasks in order. Returns whether some are left. */
+  /** Orders up to `count` more tasks. Returns whether any are left. */
   advance(count: number): boolean {
     const until = Math.min(this.#placed + count, this.#walked.length);
     while (this.#placed < until) this.#step();
@@ -76,8 +80,8 @@ export class Walk {
   }
 
   /**
-   * Returns all tasks, when none is left. Components are sorted by their last submitted task: by the first,
-   * one early input would pull a whole graph before unrelated work.
+   * Returns the order once the walk is complete. Components are sorted by their last submitted task. Sorting
+   * by the first would let one early input pull a whole graph ahead of unrelated work.
    */
   order(): Uint32Array {
     const { length } = this.#walked;
@@ -112,7 +116,7 @@ export class Walk {
     }
   }
 
-  /** Returns the first entry of a task's list that is not done. */
+  /** Returns the first neighbour of a task that is not ordered yet, or `NONE`. */
   #next(edges: Edges, positions: Uint32Array, task: number): number { // hot: per task
     const count = edges.count(task);
     let i = positions[task] as number;
@@ -168,7 +172,7 @@ export class Walk {
     this.tookDetour = true;
   }
 
-  /** Counts a task and all that it still needs. Stops when these are more than `most`. */
+  /** Counts a task and its unordered ancestors. Stops once the count exceeds `most`. */
   #effort(task: number, most: number): number {
     if (this.#isDone[task] === 1) return 0;
     const count = this.#inputs.count(task);

@@ -6,11 +6,11 @@
 
 import { asNode, childrenOf, nodesOf, type SyntaxNode } from "./node.ts";
 
-/** The use of a name. */
+/** An occurrence of an identifier. */
 export interface NameUse {
   /** The name. */
   readonly name: string;
-  /** Offset in the text that was parsed. */
+  /** Offset in the parsed source. */
   readonly start: number;
 }
 
@@ -19,7 +19,8 @@ export interface Dependencies {
   /** Names that the function does not declare, each once, at its first use. Globals are among them. */
   readonly free: readonly NameUse[];
   /**
-   * Undeclared names after `typeof`. That is no error, so they are in `free` only if they have other uses.
+   * Undeclared names used as the operand of `typeof`. That never throws, so they are in `free` only if they
+   * have other uses too.
    */
   readonly tested: readonly NameUse[];
   /** `this`, `super`, `import.meta` and relative imports, which can't work on a worker. */
@@ -47,7 +48,7 @@ export function globalsTestedIn(program: SyntaxNode): ReadonlySet<number> {
   return new Set(analysis.tested.map(({ start }) => start));
 }
 
-/** Returns for each name in a function, except globals, a text that is the same for the same variable. */
+/** Maps each identifier in a function, except globals, to a string that identifies its variable. */
 export function resolveVariables(fn: SyntaxNode): ReadonlyMap<SyntaxNode, string> {
   const variables = new Map<SyntaxNode, string>();
   const numbers = new Map<Scope, number>();
@@ -92,7 +93,9 @@ class Analysis {
     this.#onVariable = onVariable;
   }
 
-  /** Analyses a function. `gives`: whether a function that is not an arrow function has a useful `this`. */
+  /**
+   * Analyses a function. `gives` is whether its `this` is valid on a worker; arrow functions inherit that.
+   */
   function(node: SyntaxNode, outer: Scope | undefined, gives: boolean): void {
     const isArrow = node.type === "ArrowFunctionExpression";
     let around = outer;
@@ -119,7 +122,8 @@ class Analysis {
       if (statement.type !== "ImportDeclaration") continue;
       for (const { local } of nodesOf(statement["specifiers"])) declarePattern(asNode(local), scope);
     }
-    declareStatements(statements.flatMap(({ declaration }) => asNode(declaration) ?? []), scope); // exports
+    // exported declarations
+    declareStatements(statements.flatMap(({ declaration }) => asNode(declaration) ?? []), scope);
     this.#body(program, scope);
   }
 
@@ -206,7 +210,7 @@ class Analysis {
     this.#children(node, scope);
   }
 
-  /** Visits a node one part of which is a plain name unless it is computed. */
+  /** Visits a member access or property definition. Its name is a variable use only if it is computed. */
   #named(node: SyntaxNode, value: string, name: string, inside: Scope | undefined, scope: Scope): void {
     if (node["computed"] === true) this.#child(node[name], scope);
     this.#child(node[value], inside ?? scope);

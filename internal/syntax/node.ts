@@ -1,5 +1,5 @@
 /**
- * Nodes of syntax trees as acorn makes them.
+ * Helpers for reading and traversing the ESTree syntax trees that acorn produces.
  *
  * @module
  */
@@ -10,7 +10,7 @@ export interface SyntaxNode {
   readonly type: string;
   /** Offset of the first character. */
   readonly start: number;
-  /** Offset after the last. */
+  /** Offset after the last character. */
   readonly end: number;
   /** Other fields depend on the type. */
   readonly [field: string]: unknown;
@@ -23,7 +23,7 @@ export function asNode(value: unknown): SyntaxNode | undefined {
     : undefined;
 }
 
-/** Returns the nodes of a list. Only those of elements have holes. */
+/** Returns the nodes of a list field, without the holes that array literals and patterns can have. */
 export function nodesOf(value: unknown): readonly SyntaxNode[] {
   if (!Array.isArray(value)) return [];
   return value.includes(null) ? value.filter((node) => node !== null) : value;
@@ -34,7 +34,7 @@ export function nameOf(member: SyntaxNode): string {
   return member["computed"] === true ? "" : String(asNode(member["property"])?.["name"]);
 }
 
-/** Name of a property that is used, made or taken apart; empty if the source does not show it. */
+/** Returns the name in a member access, object literal or pattern; empty if it is not statically known. */
 export function keyOf(property: SyntaxNode): string {
   const key = asNode(property["key"] ?? property["property"]);
   if (key?.type === "Literal") return String(key["value"]);
@@ -44,7 +44,7 @@ export function keyOf(property: SyntaxNode): string {
   return nodesOf(key["quasis"]).map(({ value }) => (value as { cooked: string }).cooked).join("");
 }
 
-/** Nodes inside a node, from the first look at them on: several analyses go through the same tree. */
+/** Key under which a node caches its children, as several analyses traverse the same tree. */
 const CHILDREN = Symbol("children");
 
 /** Returns the nodes directly inside `node`, in the order of the source. */

@@ -1,5 +1,6 @@
 /**
- * Finds the properties that a function or class looks for on itself, and that its source does not define.
+ * Finds properties that a function or class reads on itself (such as `fn.cache`) but does not define in its
+ * source. A copy rebuilt from the source on a worker would lack them.
  *
  * @module
  */
@@ -7,7 +8,7 @@
 import { findDependencies } from "./free_variables.ts";
 import { asNode, childrenOf, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
 
-/** Whether a property is used, and would be missing in a copy that is made of the source. */
+/** Whether the code reads a property that a copy rebuilt from its source would lack. */
 export type PropertyTest = (key: string | symbol) => boolean;
 
 /** Properties that the engine gives to functions. */
@@ -18,10 +19,10 @@ const DEFINING: ReadonlySet<unknown> = new Set(["=", "??=", "||="]);
 const ANY = "";
 /** Functions of `Object` that can read any property of an argument. */
 const LISTING = /^(assign|create|entries|keys|values|hasOwn|getOwnProperty.*)$/;
-/** Those that return their first argument. */
+/** Functions of `Object` that return their first argument. */
 const RETURNING = /^(assign|definePropert.*|freeze|seal|preventExtensions|setPrototypeOf)$/;
 
-/** Returns the test for a function; undefined if it uses no property of its own. */
+/** Returns the {@linkcode PropertyTest} for a function; undefined if it reads none of its own properties. */
 export function findOwnProperties(fn: SyntaxNode): PropertyTest | undefined {
   const name = asNode(fn["id"])?.["name"];
   if (name === undefined) return undefined;
@@ -31,7 +32,10 @@ export function findOwnProperties(fn: SyntaxNode): PropertyTest | undefined {
   return isShadowed ? undefined : test;
 }
 
-/** Returns the test for a class; undefined if it uses none, or a static block could define any. */
+/**
+ * Returns the {@linkcode PropertyTest} for a class; undefined if it reads no static property, or has a static
+ * block, which could define any.
+ */
 export function findStaticProperties(type: SyntaxNode): PropertyTest | undefined {
   const members = nodesOf(asNode(type["body"])?.["body"]);
   if (members.some((member) => member.type === "StaticBlock")) return undefined;
@@ -45,7 +49,7 @@ export function findStaticProperties(type: SyntaxNode): PropertyTest | undefined
   return testOf(type, isClass, statics.map(knownKeyOf));
 }
 
-/** Returns the test for the properties that are used on some nodes; undefined if there are none. */
+/** Builds the test from the properties read on nodes that match `namesOwner`; undefined if none is read. */
 function testOf(
   root: SyntaxNode,
   namesOwner: (node: SyntaxNode) => boolean,
@@ -74,7 +78,9 @@ function testOf(
   return (key) => !defined.has(key) && (usesAny || used.has(key));
 }
 
-/** Returns the names that `parent` reads of `owner`. A function that is passed on is mostly just called. */
+/**
+ * Returns the property names that `parent` reads on `owner`. Passing `owner` to a function counts as no read.
+ */
 function namesRead(parent: SyntaxNode, owner: SyntaxNode): readonly string[] {
   if (owner === parent["object"]) return [knownKeyOf(parent)];
   const [target, key] = nodesOf(parent["arguments"]);
@@ -86,7 +92,10 @@ function namesRead(parent: SyntaxNode, owner: SyntaxNode): readonly string[] {
   return isListed || parent.type === "SpreadElement" ? [ANY] : [];
 }
 
-/** Returns the names that a call defines on `owner`; undefined if `parent` is no such call. */
+/**
+ * Returns the property names that a call such as `Object.assign` defines on `owner`; undefined for other
+ * nodes.
+ */
 function namesGiven(parent: SyntaxNode, owner: SyntaxNode): readonly string[] | undefined {
   const [target, ...rest] = nodesOf(parent["arguments"]);
   if (target !== owner) return undefined;
@@ -96,13 +105,13 @@ function namesGiven(parent: SyntaxNode, owner: SyntaxNode): readonly string[] | 
   return rest.flatMap((source) => nodesOf(source["properties"]).map(knownKeyOf));
 }
 
-/** Returns the name of the function of a global object that a node calls; empty if it calls none. */
+/** For a call such as `Object.keys(…)`, returns `"keys"`. Empty if the node calls no method of `object`. */
 function objectFunctionOf(call: SyntaxNode, object = "Object"): string {
   const callee = asNode(call["callee"]);
   return callee !== undefined && asNode(callee["object"])?.["name"] === object ? keyOf(callee) : "";
 }
 
-/** As `keyOf`, but a private name keeps its `#`, and a template with gaps can be any name. */
+/** Like `keyOf`, but a private name keeps its `#`, and a template with substitutions can be any name. */
 function knownKeyOf(property: SyntaxNode): string {
   const key = asNode(property["key"] ?? property["property"]);
   if (key?.type === "PrivateIdentifier") return `#${keyOf(property)}`;

@@ -2,7 +2,9 @@ import { assert, assertEquals } from "@std/assert";
 import { findOwnProperties, findStaticProperties } from "./own_properties.ts";
 import { parseFunction } from "./parse_function.ts";
 
-/** Whether a class, or a function `f` with this body, would miss its property `by`. */
+/**
+ * Whether a copy of a class, or of a function `f` with this body, would lack a property `by` that it reads.
+ */
 function misses(text: string): boolean {
   const isClass = text.startsWith("class");
   const parsed = parseFunction(isClass ? text : `function f(x) { ${text} }`);
@@ -10,7 +12,7 @@ function misses(text: string): boolean {
   return (isClass ? findStaticProperties : findOwnProperties)(parsed.node)?.("by") ?? false;
 }
 
-Deno.test("Functions and classes do not miss a property that they define, or do not read", () => {
+Deno.test("An own property is not reported if the function or class defines it, or never reads it", () => {
   const texts = [
     "return f['name']",
     "f['by'] ??= 1; return f.by",
@@ -24,7 +26,7 @@ Deno.test("Functions and classes do not miss a property that they define, or do 
   assertEquals(texts.filter(misses), []);
 });
 
-Deno.test("Functions and classes miss a property that they only look for", () => {
+Deno.test("An own property is reported if the function or class reads it without defining it", () => {
   const texts = [
     "return 'by' in f",
     "for (x in f) return x",

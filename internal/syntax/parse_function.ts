@@ -1,5 +1,5 @@
 /**
- * Parses the text of a function, as `Function.prototype.toString` gives it.
+ * Parses the source of a function, as returned by `Function.prototype.toString`.
  *
  * @module
  */
@@ -7,20 +7,20 @@
 import { parseExpressionAt } from "acorn";
 import { asNode, type SyntaxNode } from "./node.ts";
 
-/** A function, or a class, and where its text stands. */
+/** A parsed function or class. */
 export interface ParsedFunction {
   /** Its syntax tree. */
   readonly node: SyntaxNode;
-  /** Number of characters before its text in what was parsed. */
+  /** Number of wrapper characters that preceded the source during parsing. Node offsets include them. */
   readonly offset: number;
-  /** As what it was defined. */
+  /** The syntactic form of the definition. */
   readonly kind: "expression" | "method" | "accessor";
 }
 
 /**
- * Returns the syntax tree of a function or class; undefined if the text is something else.
+ * Returns the syntax tree of a function or class; undefined if the source is something else.
  *
- * @throws {SyntaxError} If it is no strict JavaScript.
+ * @throws {SyntaxError} If the source is not valid strict-mode JavaScript.
  */
 export function parseFunction(text: string): ParsedFunction | undefined {
   let failure: SyntaxError | undefined;
@@ -40,7 +40,7 @@ export function parseFunction(text: string): ParsedFunction | undefined {
   return undefined;
 }
 
-/** The beginning of a private method. An object literal can have it only without the `#`. */
+/** Matches the start of a private method. The `#` must be removed to parse it inside an object literal. */
 const PRIVATE_NAME = /^((?:async|get|set)?[\s*]*)#/;
 
 const EXPRESSIONS: ReadonlySet<string> = new Set([
@@ -49,7 +49,7 @@ const EXPRESSIONS: ReadonlySet<string> = new Set([
   "FunctionExpression",
 ]);
 
-/** Returns the property that a text defines inside an object literal. */
+/** Parses source as the only member of an object literal, and returns that property node. */
 function methodOf(text: string): SyntaxNode | undefined {
   try {
     const object = expressionOf(`({${text}\n})`);
@@ -61,7 +61,7 @@ function methodOf(text: string): SyntaxNode | undefined {
   }
 }
 
-/** Returns the expression that stands in the parentheses of `text`, or the first part of it. */
+/** Parses the expression after the opening parenthesis of `text`. Trailing source is ignored. */
 function expressionOf(text: string): SyntaxNode | undefined {
   return asNode(parseExpressionAt(text, 1, { ecmaVersion: "latest", sourceType: "module" }));
 }

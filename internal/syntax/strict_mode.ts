@@ -1,5 +1,5 @@
 /**
- * Finds code to which strict mode gives another meaning, without an error.
+ * Finds code that silently behaves differently in strict mode, in which workers evaluate all functions.
  *
  * @module
  */
@@ -14,10 +14,10 @@ const ASSIGNING: ReadonlySet<string> = new Set([
   "ForOfStatement",
 ]);
 
-/** Methods of arrays that write to the elements which an object has. */
+/** Array methods that overwrite existing elements. */
 const MOVING = /^(copyWithin|fill|reverse|shift|sort|splice|unshift)$/;
 
-/** Describes the first such code in a function; undefined if there is none. */
+/** Describes the first construct in a function that strict mode changes; undefined if there is none. */
 export function findStrictDifference(fn: SyntaxNode): string | undefined {
   /** @param owner The function that gives `this` and `arguments` to `node`. */
   function visit(node: SyntaxNode, owner: SyntaxNode, isMethod: boolean): string | undefined {
@@ -48,7 +48,7 @@ function saysStrict(fn: SyntaxNode): boolean {
   return nodesOf(asNode(fn["body"])?.["body"]).some(({ directive }) => directive === "use strict");
 }
 
-/** Whether a member of `arguments` is its length, or an element after the parameters of `fn`. */
+/** Whether an access is `arguments.length`, or an index beyond the named parameters of `fn`. */
 function isNoParameter(member: SyntaxNode, fn: SyntaxNode): boolean {
   const index = asNode(member["property"])?.["value"];
   return nameOf(member) === "length" || (typeof index === "number" && index >= nodesOf(fn["params"]).length);
@@ -76,7 +76,7 @@ function hasReceiver(fn: SyntaxNode, parent: SyntaxNode, root: SyntaxNode): bool
   return isConstructed;
 }
 
-/** Whether a node that names a constructor may call it without `new`, or hand it to code that does. */
+/** Whether a node that refers to a constructor may call it without `new`, or pass it to code that does. */
 function mayCall(user: SyntaxNode): boolean {
   if (user.type === "MemberExpression") return ["", "call", "apply", "bind"].includes(nameOf(user));
   if (user.type === "Property") return keyOf(user) !== "constructor";
@@ -87,13 +87,15 @@ function isPropertyName(node: SyntaxNode, parent: SyntaxNode): boolean {
   return parent["computed"] === false && (node === parent["property"] || node === parent["key"]);
 }
 
-/** Whether a function assigns to a simple parameter or to `arguments`. Only strict mode keeps them apart. */
+/**
+ * Whether a function assigns to a simple parameter or to `arguments`. In sloppy mode they alias each other.
+ */
 function changesParameters(fn: SyntaxNode): boolean {
   const parameters = nodesOf(fn["params"]);
   if (parameters.length === 0 || parameters.some(({ type }) => type !== "Identifier")) return false;
   const names = new Set(["arguments", ...parameters.map((parameter) => parameter["name"])]);
   const lists = new Set<unknown>(["arguments"]);
-  for (const node of nodesIn(fn)) { // var args = arguments
+  for (const node of nodesIn(fn)) { // find aliases, as in `var args = arguments`
     if (asNode(node["init"])?.["name"] === "arguments") lists.add(asNode(node["id"])?.["name"] ?? "");
   }
   return nodesIn(fn).some((node) => {
@@ -135,7 +137,7 @@ function leaksFunction(block: SyntaxNode, owner: SyntaxNode): boolean {
     const statements = nodesOf(asNode(scope["body"])?.["body"]);
     if (statements.some((statement) => outerNamesOf(statement).has(name))) return true;
     return nodesIn(scope).some((node) =>
-      // `outerNamesOf` leaves `typeof` out
+      // `outerNamesOf` omits the operands of `typeof`.
       node["operator"] === "typeof" && asNode(node["argument"])?.["name"] === name &&
       (node.start < block.start || node.end > block.end)
     );

@@ -1,11 +1,10 @@
 /**
- * Which buffers can be reused for which values (`docs/decisions/0155-buffers-of-similar-sizes.md`).
- * Results of one function are often of about the same size, but not exactly.
+ * Matches values to reusable buffers. Results of one function often have similar, but not equal, sizes.
  *
  * @module
  */
 
-/** Bytes that a buffer may have to spare, as a part of what it holds. */
+/** Maximum unused space in a reused buffer, as a fraction of the value's size. */
 const SLACK = 1 / 8;
 
 type Sized = { readonly byteLength: number };
@@ -15,12 +14,12 @@ function fits(nbytes: number, size: number): boolean {
   return nbytes <= size && size <= nbytes * (1 + SLACK);
 }
 
-/** Whether bytes are at the start of their buffer, and are all or nearly all of it. */
+/** Whether a view starts at offset 0 of its buffer, and covers all or nearly all of it. */
 export function fillsBuffer({ buffer, byteLength, byteOffset }: Uint8Array): boolean {
   return byteOffset === 0 && fits(byteLength, buffer.byteLength);
 }
 
-/** Returns the index of the smallest buffer that `nbytes` fit, of equal ones the last; else -1. */
+/** Returns the index of the smallest buffer that fits `nbytes` (the last one on ties); -1 if none fits. */
 export function bestFit(buffers: readonly Sized[], nbytes: number): number {
   let [best, bestSize] = [-1, Infinity];
   buffers.forEach(({ byteLength }, i) => {
@@ -34,7 +33,9 @@ export function nearMiss(buffers: readonly Sized[], nbytes: number): number {
   return buffers.findIndex(({ byteLength }) => byteLength < nbytes && fits(byteLength, nbytes));
 }
 
-/** Returns the size of a new buffer for `nbytes`. It has room to spare only if unused ones lacked that. */
+/**
+ * Returns the size of a new buffer for `nbytes`. Adds 1/16 headroom if an unused buffer was just too small.
+ */
 export function newSize(unused: readonly Sized[], nbytes: number): number {
   return nearMiss(unused, nbytes) < 0 ? nbytes : Math.floor(nbytes * (1 + SLACK / 2));
 }

@@ -1,15 +1,17 @@
 /**
- * V8 keeps an array of floats in 8 bytes each. But optimized code that reads `list[i]` of all kinds of arrays
- * converts it for good, into one with an object for each number. That takes long, triples the memory of a
- * program's array, and slows down the program's own loops.
+ * Reads arrays of floats without making V8 box their elements.
  *
- * `list.at(i)` converts nothing. It is fast only where it sees at most four kinds of arrays, so it is for
- * those that pass {@linkcode mayBeFloatList}.
+ * V8 stores an array of floats unboxed, in 8 bytes each. But optimized code that reads `list[i]` on arrays of
+ * all element kinds permanently converts the array to one heap object per number. That is slow, triples the
+ * array's memory, and slows down the user's own loops over it.
+ *
+ * `list.at(i)` converts nothing. It is fast only at call sites that see at most four element kinds, so use it
+ * only on arrays that pass {@linkcode mayBeFloatList}.
  *
  * @module
  */
 
-/** For a shorter array it does not pay to look. */
+/** Minimum array length for which the check pays off. */
 const LENGTH_MIN = 64;
 
 const { at } = Array.prototype; // tasks may replace it
@@ -17,7 +19,7 @@ const { at } = Array.prototype; // tasks may replace it
 /** Whether an array is long, and seems to hold floats. */
 export function mayBeFloatList(list: readonly unknown[]): boolean { // hot: per array
   if (list.length < LENGTH_MIN || list.at !== at) return false;
-  // Many begin with 0. Frozen arrays would be a fifth kind.
+  // Skip index 0, which often holds 0. Frozen arrays would be a fifth element kind.
   return (isFloat(list.at(1)) || isFloat(list.at(-1))) && Object.isExtensible(list);
 }
 

@@ -1,10 +1,10 @@
 /**
- * Has JavaScript look for garbage. It does so only when it allocates, and a paused worker allocates next to
- * nothing: what it has dropped would stay, and the worker would pause for ever.
+ * Triggers garbage collection (GC). V8 collects only when it allocates, and a paused worker allocates almost
+ * nothing: the values that it has dropped would never be freed, and it would stay paused.
  *
- * A look at once stops a thread that has 100,000 results for a quarter of a second. JavaScript can also look
- * a little at a time, between other work, but begins that by itself, when it has allocated much since the
- * last look. So a large array is made, and given back at once. Nothing writes to it, so it takes no memory.
+ * A synchronous GC blocks a thread that holds 100,000 results for 250 ms. V8 can also collect incrementally,
+ * but starts doing so only after much allocation. So this module allocates a large buffer and releases it at
+ * once. Nothing writes to the buffer, so it takes no physical memory.
  *
  * @module
  */
@@ -13,33 +13,36 @@ import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { systemClock } from "../async/clock.ts";
 
-/** As long as one look took, times this, until the next one (`ThrottledGC` in distributed/utils_perf.py). */
+/**
+ * Cool-down after a synchronous GC, as a multiple of its duration (`ThrottledGC` in
+ * distributed/utils_perf.py).
+ */
 const REST = 20;
-/** The same for a look that lets others work meanwhile. */
+/** Cool-down after an incremental GC, as a multiple of its duration. */
 const SHORT_REST = 4;
-/** Bytes of a heap that is looked through at once: Deno then collects twice, in some 50 ms. */
+/** Heaps below this size in bytes are collected synchronously. Deno then collects twice, in about 50 ms. */
 const SMALL = 16 * 2 ** 20;
-/** The same if all work waits for the memory. */
+/** Heap size in bytes below which a paused worker collects synchronously. */
 const SMALL_WHEN_PAUSED = 3 * SMALL;
 /**
- * Size of the array, as a part of the limit of the heap. JavaScript usually begins a look at that; if it does
- * not, the size is doubled.
+ * Size of the trigger buffer, as a fraction of the heap limit. That usually starts a GC; if not, the size is
+ * doubled.
  */
 const MUCH = 1 / 8;
-/** The array is at least this many times the used heap: V8 lets a heap grow that much between two looks. */
+/** The trigger buffer is at least 4 times the used heap, as V8 lets a heap grow that much between two GCs. */
 const GROWTH = 4;
-/** Milliseconds in which a look ends if it has begun. */
+/** Milliseconds within which an incremental GC is expected to finish. */
 const PATIENCE_MS = 2000;
 
 let collect: (() => void) | undefined;
-/** When the last look ended, the milliseconds that it took, and how many times as long it rests. */
+/** The last GC: its end time, its duration in milliseconds, and its cool-down factor. */
 let last = { ended: -Infinity, took: 0, times: 0 };
-/** When the look began that goes on, the bytes allocated for it last, and until when others wait for it. */
+/** The incremental GC in progress: its start time, the size of its trigger buffer, and its deadline. */
 let look: { readonly begun: number; readonly bytes: number; readonly until: number } | undefined;
 
 /**
- * Dropped when a look begins, so that its end shows. Until then it gets old: JavaScript looks at young
- * objects more often.
+ * A sentinel that is dropped when an incremental GC starts; its finalizer signals the end. It is created in
+ * advance, so that it is in the old generation by then, where minor GCs don't free it.
  */
 let witness = {};
 const registry = new FinalizationRegistry(() => {
@@ -48,24 +51,25 @@ const registry = new FinalizationRegistry(() => {
 
 const listeners = new Set<() => void>();
 
-/** Calls `act` after each look that began here. Returns a function that ends this. */
+/** Calls `act` after each GC that this module triggered. Returns a function that unregisters it. */
 export function onCollected(act: () => void): () => void {
   listeners.add(act);
   return () => void listeners.delete(act);
 }
 
 /**
- * Returns the milliseconds between two looks, if the first took `took`. At most half of the time goes into
- * looks.
+ * Returns the cool-down in milliseconds after a GC that took `took` ms. It is never shorter than the GC, so
+ * at most half of the time is spent collecting.
  */
 export function restAfter(took: number, times: number, haste: number): number {
   return took * Math.max(times / haste, 1);
 }
 
 /**
- * Frees what nothing in this thread refers to, now or soon. It rests if that took long just before.
+ * Triggers a GC in this thread, synchronous or incremental. Does nothing during the cool-down of the last
+ * one.
  *
- * @param haste What the rest is divided by.
+ * @param haste Divisor of the cool-down.
  */
 export function collectGarbage(haste = 1): void {
   const now = systemClock.now();
@@ -81,13 +85,13 @@ export function collectGarbage(haste = 1): void {
   else return collectAtOnce();
   try {
     new ArrayBuffer(look.bytes).transfer(0);
-  } catch { // there is not so much memory, and JavaScript has looked for it at once
+  } catch { // the allocation failed, which made V8 run a synchronous GC
   }
 }
 
 /**
- * Frees garbage before it returns, unless that would take long. Returns whether it did. A look that lets
- * others work can take two seconds.
+ * Runs a synchronous GC if the heap is small, and returns whether it did. An incremental GC can take two
+ * seconds.
  */
 export function collectIfQuick(): boolean {
   if (getHeapStatistics().used_heap_size >= SMALL_WHEN_PAUSED) return false;
@@ -95,11 +99,11 @@ export function collectIfQuick(): boolean {
   return true;
 }
 
-/** Frees garbage before it returns, however long that takes. */
+/** Runs a synchronous GC, however long it takes. */
 export function collectAtOnce(): void {
   const begun = systemClock.now();
   if (collect === undefined) {
-    setFlagsFromString("--expose-gc"); // for contexts that are made from now on
+    setFlagsFromString("--expose-gc"); // applies only to contexts created afterwards
     collect = runInNewContext("gc") as () => void;
   }
   collect();

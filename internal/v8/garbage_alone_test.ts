@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { pollUntil } from "../../tests/support/poll.ts";
 import { collectGarbage, onCollected } from "./garbage.ts";
 
-Deno.test("collectGarbage frees what nothing refers to, also in a large heap", async () => {
+Deno.test("collectGarbage frees unreachable objects, even in a large heap", async () => {
   const large = Array.from({ length: 1e6 }, (_, i) => ({ i }));
   const used = () => Deno.memoryUsage().rss;
   let dropped = [new Uint8Array(new SharedArrayBuffer(300e6)).fill(1)];

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { programCommand, runToEnd } from "../../tests/support/processes.ts";
 import { restAfter } from "./garbage.ts";
 
-Deno.test("collectGarbage begins a look at its first call, also in a heap of 400 MiB", async () => {
+Deno.test("collectGarbage starts a collection on its first call, even in a heap of 400 MiB", async () => {
   const program = `
     import { collectGarbage, onCollected } from "${import.meta.resolve("./garbage.ts")}";
 
@@ -21,6 +21,6 @@ Deno.test("collectGarbage begins a look at its first call, also in a heap of 400
   assertEquals(await runToEnd({ command: programCommand(program) }), { code: 0, stdout: "", stderr: "" });
 });
 
-Deno.test("restAfter gets shorter in haste, but not than the look was", () => {
+Deno.test("restAfter shortens the cool-down with haste, but never below the collection's duration", () => {
   assertEquals([1, 4, 100].map((haste) => restAfter(200, 20, haste)), [4000, 1000, 200]);
 });

@@ -1,7 +1,7 @@
 /**
- * Finds arrays that have properties besides their elements. Usual ways to list properties make a text
- * of each index first, which takes a second for four million elements. V8 can leave the elements out, and
- * Node's `inspect` has it do so.
+ * Finds non-index properties on arrays and typed arrays. The standard ways to list properties convert each
+ * index to a string, which takes a second for four million elements. V8 can skip the indices, and Node's
+ * `inspect` uses that.
  *
  * @module
  */
@@ -9,12 +9,16 @@
 import process from "node:process";
 import { inspect } from "node:util";
 
-/** V8's filter for properties that can be enumerated. */
+/** V8's property filter for enumerable properties. */
 const ENUMERABLE = 2;
-/** Maximum length of a view whose keys are listed like any object's. Bun has no fast way for longer ones. */
+/**
+ * Maximum length of a view whose keys are listed with `Reflect.ownKeys`. Bun has no fast way for longer ones.
+ */
 const FEW = 16;
 
-/** What `inspect` uses itself. Only Deno gives it to others; it is five to twenty times as fast. */
+/**
+ * The internal function behind `inspect`. Only Deno exposes it. It is 5 to 20 times faster than `inspect`.
+ */
 type ListNames = (object: object, filter: number) => readonly PropertyKey[];
 
 const listNames = "Deno" in globalThis ? bound("util")["getOwnNonIndexProperties"] as ListNames : undefined;
@@ -28,7 +32,7 @@ function bound(module: string): Readonly<Record<string, unknown>> {
   }
 }
 
-/** Returns a property of a view that is no element, and can be enumerated; undefined if it has none. */
+/** Returns the key of an enumerable non-index property of a view; undefined if there is none. */
 export function nameOn(view: ArrayBufferView): PropertyKey | undefined {
   if (listNames !== undefined) return listNames(view, ENUMERABLE)[0];
   const { length = 0 } = view as { readonly length?: number };
@@ -37,12 +41,12 @@ export function nameOn(view: ArrayBufferView): PropertyKey | undefined {
     .find((name) => Object.prototype.propertyIsEnumerable.call(view, name));
 }
 
-/** Whether an array is known to have no property besides its elements, without a look at each of them. */
+/** Whether an array is known to have no enumerable non-index property. Always false outside Deno. */
 export function isSurelyNameless(array: readonly unknown[]): boolean {
   return listNames?.(array, ENUMERABLE).length === 0;
 }
 
-/** The same as {@linkcode nameOn} on Node, for a view of more than a few elements; a symbol comes as text. */
+/** Node's implementation of {@linkcode nameOn} for long views. A symbol key is returned as a string. */
 function nameInspected(view: ArrayBufferView): string | undefined {
   const options = { maxArrayLength: 0, depth: 0, customInspect: false, breakLength: Infinity } as const;
   return / more items, (.*?): /s.exec(inspect(view, options))?.[1];

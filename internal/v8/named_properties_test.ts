@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { nameOn } from "./named_properties.ts";
 
-Deno.test("nameOn finds properties of views of any length besides their elements", () => {
+Deno.test("nameOn finds non-index properties on views of any length", () => {
   const symbol = Symbol("s");
   for (const length of [0, 1, 16, 17, 100_000]) {
     const seen = (name?: PropertyKey, enumerable = true) =>

@@ -1,21 +1,21 @@
 /**
- * Stacks without the frames of this package, which say nothing to the author of a task.
+ * Removes this package's frames from stack traces, as they are of no use to the author of a task.
  *
  * @module
  */
 
 import { PACKAGE } from "../modules/package_files.ts";
 
-/** Frames from here on belong to what runs tasks. */
+/** Folders of the code that calls tasks. A stack trace is cut at the first frame in one of them. */
 const INSIDE: readonly string[] = ["worker/executor/guest/", "testing/"].map((folder) =>
   new URL(folder, PACKAGE).href
 );
-/** What runs beside tasks in a worker. */
+/** Folders of this package's code that tasks may call. Their frames are filtered out. */
 const OWN: readonly string[] = ["internal/", "protocol/", "worker/"].map((folder) =>
   new URL(folder, PACKAGE).href
 );
 
-/** Leaves out frames of this package, and all that called it to run the task. */
+/** Removes this package's frames, and all frames below the call of the task. */
 export function withoutOwnFrames(stack: string): string {
   const lines = stack.split("\n");
   const end = lines.findIndex((line) => isFrame(line) && INSIDE.some((folder) => line.includes(folder)));
@@ -24,10 +24,7 @@ export function withoutOwnFrames(stack: string): string {
     .join("\n");
 }
 
-/**
- * Leaves out all frames: of errors that this package raises itself, which no line of the task is to blame
- * for.
- */
+/** Removes all frames. For errors that this package raises itself, which no line of the task caused. */
 export function withoutFrames(stack: string): string {
   return stack.split("\n").filter((line) => !isFrame(line)).join("\n");
 }

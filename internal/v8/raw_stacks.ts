@@ -1,5 +1,6 @@
 /**
- * Stacks as lists of frames. They have the whole URL of each module, and take a tenth of the time of a text.
+ * Captures stack traces as V8 call sites. Those have each module's full URL, and are ten times faster to get
+ * than a formatted trace.
  *
  * @module
  */
@@ -14,7 +15,9 @@ export interface RawFrame {
   getColumnNumber(): number | null;
 }
 
-/** V8 makes the list of frames when `stack` is read first, other engines at once. */
+/**
+ * Target of `Error.captureStackTrace`. V8 builds `stack` when it is first read; other engines do so at once.
+ */
 export interface Stack {
   /** A list of {@linkcode RawFrame}, if it is captured and read within {@linkcode withRawStacks}. */
   readonly stack?: unknown;
@@ -24,8 +27,9 @@ const errors = Error as unknown as { prepareStackTrace?: unknown; stackTraceLimi
 const rawFrames = (_: unknown, frames: unknown): unknown => frames;
 
 /**
- * Calls `act`, during which stacks are lists of at most `frames` frames. Returns undefined if that fails.
- * `Error.prepareStackTrace` is never deleted: that would slow down all code that uses `Error` for a while.
+ * Calls `act` with stack traces switched to arrays of at most `frames` call sites. Returns undefined on
+ * failure. `Error.prepareStackTrace` is reassigned but never deleted, as that would deoptimize all code that
+ * uses `Error`.
  */
 export function withRawStacks<T>(act: () => T, frames: number): T | undefined {
   const { prepareStackTrace: before, stackTraceLimit: limit } = errors;

@@ -1,9 +1,9 @@
 /**
- * Memory that all threads of a process can read, for values that nobody changes.
+ * Allocates shared memory for immutable values, and triggers the garbage collection (GC) that frees it.
  *
- * JavaScript does not count such memory, so it would not look for garbage, however much of it there is. It is
- * freed when no thread refers to it any more. So each thread notes what it has dropped, and looks when that
- * is much, or when it has nothing else to do.
+ * V8 does not count shared memory towards its GC thresholds, and the memory is freed only once every thread
+ * has collected its references. So each thread counts the bytes that it has dropped, and triggers a GC when
+ * the count is high or the thread is idle.
  *
  * @module
  */
@@ -11,28 +11,32 @@
 import { getHeapStatistics } from "node:v8";
 import { collectAtOnce, collectGarbage, collectIfQuick, onCollected } from "./garbage.ts";
 
-/** Bytes of garbage for which it is worth while to look when a thread is idle: that takes some 20 ms. */
+/** Dropped bytes at which an idle thread triggers a GC, which takes about 20 ms. */
 const IDLE_BYTES = 32 * 2 ** 20;
-/** The same between two tasks: while large results come and go, others would wait for each look. */
+/**
+ * Dropped bytes at which a thread triggers a GC between two tasks. Higher, as each GC delays the next task.
+ */
 const BREAK_BYTES = 128 * 2 ** 20;
-/** An idle thread may drop as much between two looks. */
+/** A thread that drops fewer bytes between two calls of `freeIfIdle` counts as idle. */
 const LITTLE_BYTES = 2 ** 20;
-/** Bytes of garbage for which a thread interrupts its work. */
+/** Dropped bytes at which even a busy thread triggers a GC. */
 const BUSY_BYTES = 512 * 2 ** 20;
 
-/** Minimum bytes of a buffer that is used for a further result. `malloc` reuses smaller ones by itself. */
+/**
+ * Minimum size in bytes of a buffer that is recycled for another result. `malloc` reuses smaller ones itself.
+ */
 export const RECYCLED_BYTES_MIN: number = 128 * 1024;
 
-/** Bytes that this thread has dropped since it looked. */
+/** Bytes that this thread has dropped since its last GC. */
 let dropped = 0;
-/** The same at the last call of {@linkcode freeIfIdle}. */
+/** Value of `dropped` at the last call of {@linkcode freeIfIdle}. */
 let droppedBefore = 0;
 onCollected(() => dropped = droppedBefore = 0);
 
 /**
- * Returns new memory, filled with zeros.
+ * Allocates zero-filled shared memory.
  *
- * @throws {RangeError} If there is none.
+ * @throws {RangeError} If the allocation fails.
  */
 export function sharedMemory(bytes: number): Uint8Array<SharedArrayBuffer> {
   return new Uint8Array(new SharedArrayBuffer(bytes));
@@ -45,19 +49,20 @@ export function sharedCopy(bytes: Uint8Array): Uint8Array<SharedArrayBuffer> {
   return copy;
 }
 
-/** Notes that this thread refers no more to `bytes` of shared memory, or will soon not. */
+/** Records that this thread has dropped, or is about to drop, its references to `bytes` of shared memory. */
 export function noteDropped(bytes: number): void { // hot: per task
   dropped += bytes;
   if (dropped >= BUSY_BYTES) collectGarbage();
 }
 
-/** Returns the bytes that this thread has dropped since its last collection of garbage. */
+/** Returns the bytes that this thread has dropped since its last GC. */
 export function droppedBytes(): number {
   return dropped;
 }
 
 /**
- * Frees what was dropped, if it is worth while. Returns whether it will be when the thread is idle.
+ * Triggers a GC if enough bytes were dropped. Returns whether enough remain to call again when the thread is
+ * idle.
  *
  * @param isIdle Whether the thread has had nothing to do for a while.
  */
@@ -67,23 +72,26 @@ export function freeDropped(isIdle: boolean): boolean {
 }
 
 /**
- * Frees what was dropped, as memory is scarce. The more it is, the sooner after the last look: while a worker
- * with little memory rests, garbage could take all of it.
+ * Triggers a GC under memory pressure. The more bytes were dropped, the shorter the cool-down after the last
+ * GC: during a full cool-down, garbage could fill a small worker's memory.
  *
- * @param isPaused Whether the worker is paused until there is room.
+ * @param isPaused Whether the worker is paused until memory is freed.
  */
 export function makeRoom(isPaused = false): void {
   if (isPaused && dropped >= IDLE_BYTES && collectIfQuick()) return;
   collectGarbage(Math.max(dropped / IDLE_BYTES, 1));
 }
 
-/** As {@linkcode freeDropped}, for calls at intervals: who dropped little since the last one is idle. */
+/**
+ * {@linkcode freeDropped} for periodic calls. The thread counts as idle if it dropped little since the last
+ * call.
+ */
 export function freeIfIdle(): void {
   freeDropped(dropped - droppedBefore < LITTLE_BYTES);
   droppedBefore = dropped;
 }
 
-/** Frees what a worker has dropped as it ends, unless that is little beside the heap to look through. */
+/** Runs a GC when a worker closes, if it has dropped at least 32 MiB and more than the size of the heap. */
 export function freeAtEnd(): void {
   if (dropped >= Math.max(IDLE_BYTES, getHeapStatistics().used_heap_size)) collectAtOnce();
 }

@@ -4,7 +4,7 @@ import { freeDropped, freeIfIdle, noteDropped } from "./shared_memory.ts";
 
 const MIB = 2 ** 20;
 
-/** Calls `look` until nothing is left that is worth while. */
+/** Calls `look` until too few dropped bytes remain to trigger a collection. */
 async function untilFree(look: () => void): Promise<void> {
   for (let looks = 0; freeDropped(false); looks++) {
     assert(looks < 3000, "nobody looks for garbage"); // it rests longer on a busy machine
@@ -13,7 +13,7 @@ async function untilFree(look: () => void): Promise<void> {
   }
 }
 
-Deno.test("freeDropped looks for garbage when the thread is idle; between two tasks only if there is much", async () => {
+Deno.test("freeDropped collects when the thread is idle, and between tasks only above a higher threshold", async () => {
   noteDropped(16 * MIB);
   assertEquals(freeDropped(true), false, "it is not worth while");
   noteDropped(50 * MIB);
@@ -23,7 +23,7 @@ Deno.test("freeDropped looks for garbage when the thread is idle; between two ta
   await untilFree(() => {});
 });
 
-Deno.test("freeIfIdle takes a thread for idle that drops little", async () => {
+Deno.test("freeIfIdle treats a thread that drops little as idle", async () => {
   noteDropped(50 * MIB);
   freeIfIdle();
   assertEquals(freeDropped(false), true, "much came since the last call");
@@ -34,7 +34,7 @@ Deno.test("freeIfIdle takes a thread for idle that drops little", async () => {
 });
 
 // A process of its own, as it depends on the size of the heap.
-Deno.test("makeRoom frees much garbage before it returns if work waits, unless the heap is large", async () => {
+Deno.test("makeRoom collects synchronously for a paused worker, unless the heap is large", async () => {
   const program = `
     import { onCollected } from "${import.meta.resolve("./garbage.ts")}";
     import { makeRoom, noteDropped } from "${import.meta.resolve("./shared_memory.ts")}";

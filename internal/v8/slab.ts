@@ -1,35 +1,35 @@
 /**
- * Memory for small lists of bytes. Deno asks the system for the memory of each `ArrayBuffer`, however small,
- * and the garbage collector has to give it back. That takes fifteen times as long as to make a view.
+ * A slab allocator for small byte arrays. Deno allocates each `ArrayBuffer` separately, however small, and
+ * the garbage collector has to free it. That takes fifteen times as long as creating a view.
  *
  * @module
  */
 
 import { assert } from "../assert.ts";
 
-/** Larger views get a buffer of their own, so that little of a block is left unused. */
+/** An array larger than 1/8 of a block gets its own buffer, so that little of a block is wasted. */
 const VIEWS_PER_BLOCK = 8;
 /** Up to this length, a loop copies faster than `set`, which needs a view of the source. */
 const LOOP_BYTES = 24;
 
 /**
- * Hands out parts of larger blocks. No byte is handed out twice.
+ * Allocates views of larger blocks. Memory is never reused.
  *
- * A view keeps its whole block in memory, and its `buffer` has the bytes of others. So it must not be given
- * to code of users, and its buffer must not be sent or moved.
+ * A view keeps its whole block alive, and its `buffer` exposes the bytes of other views. So it must not reach
+ * user code, and its buffer must not be sent or transferred.
  */
 export class Slab {
   readonly #blockBytes: number;
   #block: ArrayBuffer;
   #used = 0;
 
-  /** @param blockBytes Size of a block: what one small view keeps in memory at worst. */
+  /** @param blockBytes Size of a block, which is the most memory that one small view can keep alive. */
   constructor(blockBytes: number) {
     this.#blockBytes = blockBytes;
     this.#block = new ArrayBuffer(blockBytes);
   }
 
-  /** Returns `length` bytes that are zero. */
+  /** Returns a zero-filled array of `length` bytes. */
   allocate(length: number): Uint8Array<ArrayBuffer> { // hot: per task
     assert(Number.isInteger(length) && length >= 0, "A view has a length that is none");
     if (length * VIEWS_PER_BLOCK > this.#blockBytes) return new Uint8Array(length);

@@ -2,7 +2,7 @@ import { assert, assertEquals, assertThrows } from "@std/assert";
 import { AssertionError } from "../assert.ts";
 import { Slab } from "./slab.ts";
 
-Deno.test("Slab hands out no byte twice, and all are zero", () => {
+Deno.test("Slab allocates zero-filled views that never overlap", () => {
   const slab = new Slab(256);
   const views = Array.from({ length: 200 }, (_, i) => {
     const view = slab.allocate(i % 40);
@@ -12,7 +12,7 @@ Deno.test("Slab hands out no byte twice, and all are zero", () => {
   views.forEach((view, i) => assertEquals(view, new Uint8Array(i % 40).fill(i)));
 });
 
-Deno.test("Slab refuses lengths by which it would hand out bytes again", () => {
+Deno.test("Slab rejects lengths that would make views overlap", () => {
   const slab = new Slab(256);
   const first = slab.allocate(1).fill(1);
   for (const length of [NaN, -0.9, -1, 0.5, undefined]) {
@@ -29,7 +29,7 @@ Deno.test("Slab makes one buffer for many small views, and one each for larger o
   assertEquals([...buffers(33)].map(({ byteLength }) => byteLength), new Array(64).fill(33));
 });
 
-Deno.test("Slab.copy returns the first bytes, which later changes of the source don't reach", () => {
+Deno.test("Slab.copy returns an independent copy of the first bytes", () => {
   const slab = new Slab(256);
   for (let length = 0; length < 40; length++) {
     const source = Uint8Array.from({ length: 50 }, (_, i) => i + 1).subarray(3);

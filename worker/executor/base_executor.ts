@@ -1,6 +1,6 @@
 /**
- * What executors have in common, wherever their tasks run: requests, functions, and outcomes that are told
- * later.
+ * The base class of the thread and process executors: tracks requests and function bodies, and reports
+ * outcomes.
  *
  * @module
  */
@@ -13,42 +13,42 @@ import { failureOf } from "./reports.ts";
 
 const logger = getLogger("distributed.worker.executor");
 
-/** A request that an executor has. */
+/** An executor's record of a request. */
 export interface Requested {
-  /** As it was given. */
+  /** The request as the worker submitted it. */
   readonly request: ExecutionRequest;
 }
 
-/** An executor without a place to run tasks. */
+/** The bookkeeping common to all executors. Subclasses provide the threads or processes. */
 export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisposable {
-  /** Tasks that run at the same time. */
+  /** Number of tasks that run in parallel. */
   readonly nthreads: number;
   /** Requests that have no outcome yet. */
   protected readonly entries: KeyTable<Key, Entry> = new KeyTable();
   readonly #onOutcomes: ExecutorOptions["onOutcomes"];
   readonly #bodies = new Map<FunctionHash, Uint8Array>();
   #wasFull = false;
-  /** Functions that ended the place where they ran. */
+  /** Functions for which a crash of a thread or process was already logged. */
   readonly #blamed = new Set<FunctionHash>();
-  /** Outcomes that are told at the end of the turn. */
+  /** Outcomes that will be reported in the next microtask. */
   #soon: ExecutionOutcome[] = [];
   #closing: Promise<void> | undefined = undefined;
 
-  /** Has no requests. */
+  /** Creates an executor without requests. */
   protected constructor(options: ExecutorOptions) {
     this.nthreads = options.nthreads;
     this.#onOutcomes = options.onOutcomes;
   }
 
-  /** Whether it was told to close, and tells no more outcomes. */
+  /** Whether `close` was called. No outcomes are reported after that. */
   protected get isClosing(): boolean {
     return this.#closing !== undefined;
   }
 
-  /** Removes functions from where tasks run. */
+  /** Removes functions from all threads or processes. */
   protected abstract forget(hashes: readonly FunctionHash[]): void;
 
-  /** Ends the places where tasks run. */
+  /** Stops all threads or processes. */
   protected abstract end(): Promise<void>;
 
   /** See `Executor.functionBody`. */
@@ -72,7 +72,7 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
 
   /** See `Executor.close`. */
   close(): Promise<void> {
-    // In a microtask, so that what ends meanwhile finds it closing.
+    // Deferred to a microtask, so that `isClosing` is already true when threads or processes stop.
     return this.#closing ??= Promise.resolve().then(() => {
       this.entries.clear();
       return this.end();
@@ -84,14 +84,14 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
     return this.close();
   }
 
-  /** Tells outcomes. */
+  /** Forgets the requests of these outcomes, and reports the outcomes to the worker. */
   protected tell(outcomes: readonly ExecutionOutcome[]): void { // hot: per task
     if (this.isClosing || outcomes.length === 0) return;
     for (let i = 0; i < outcomes.length; i++) this.entries.delete((outcomes[i] as ExecutionOutcome).key);
     this.#onOutcomes(outcomes);
   }
 
-  /** Ends a request; that is told at the end of the turn. */
+  /** Forgets a request now, and reports its outcome in the next microtask. */
   protected tellSoon(outcome: ExecutionOutcome): void {
     this.entries.delete(outcome.key);
     if (this.#soon.length === 0) queueMicrotask(() => this.#tellSoon());
@@ -101,21 +101,25 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
   #tellSoon(): void {
     const outcomes = this.#soon;
     this.#soon = [];
-    if (!this.isClosing) this.#onOutcomes(outcomes); // a key may have a new request already
+    // the entries are already deleted; a key may have a new one
+    if (!this.isClosing) this.#onOutcomes(outcomes);
   }
 
-  /** Ends a request as withdrawn; that is told at the end of the turn. */
+  /** Reports a request as withdrawn, in the next microtask. */
   protected giveBack({ request: { key, runId } }: Entry): void {
     this.tellSoon({ kind: "withdrawn", key, runId });
   }
 
-  /** Returns the outcome of a request that did not throw `error` itself. `thread`: where it ran. */
+  /**
+   * Forgets a request, and returns a failure with an error that the executor raised. `thread` is where it
+   * ran.
+   */
   protected failure({ request }: Entry, error: Error, thread: number, seconds: number): ExecutionOutcome {
     this.entries.delete(request.key);
     return failureOf(request, error, thread, seconds);
   }
 
-  /** Logs, once, that a place such as `Thread 1` has no room for a task, as `count` others wait in it. */
+  /** Warns, once per executor, that `count` seceded tasks fill all slots of `place`, such as `"Thread 1"`. */
   protected logFull(place: string, count: number): void {
     if (this.#wasFull) return;
     this.#wasFull = true;
@@ -125,7 +129,7 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
     );
   }
 
-  /** Logs that a place has ended, such as `Process 1`; once for each function that is to blame. */
+  /** Logs that `place`, such as `"Process 1"`, has crashed. Logs only once per `culprit` function. */
   protected logEnd(
     place: string,
     key: Key | undefined,

@@ -1,49 +1,52 @@
 /**
- * Which tasks fail when their thread or process ends, and nothing says whose fault it was. Suspects run again
- * one by one, until one ends its place alone. Tasks that have seceded can't run alone, as they wait for
- * others. So they begin again after those, and fail only if such ends keep happening around them.
+ * Crash attribution: decides which tasks fail when a thread or process crashes and the culprit is unknown.
  *
- * An executor gives the first suspect to the place that replaces the ended one. No other task has begun
- * there, so that run decides.
+ * Suspects are rerun one at a time, until one crashes while running alone. Seceded tasks can't run alone, as
+ * they wait for other tasks. So they are restarted after the suspects, and fail only if they are present at
+ * repeated crashes.
+ *
+ * The executor runs the first suspect in the replacement thread or process. No other task has run there, so a
+ * second crash is conclusive.
  *
  * @module
  */
 
 import type { ExecutionRequest } from "./executor.ts";
 
-/** Doubts at which a task that has seceded is taken for the cause. An unexplained end adds one. */
+/** Suspicion score at which a seceded task is blamed. Each unexplained crash adds 1. */
 const DOUBTS_MAX = 3;
 /**
- * What an end adds that has a likelier cause: another function is named, or a suspect ran. It is not 0: the
- * task may submit that again in each run.
+ * Score added by a crash with a likelier cause: another function is named, or a suspect was running. It is
+ * not 0, because the seceded task may resubmit the crashing task on each run.
  */
 const SMALL_DOUBT = 0.25;
 
-/** A request inside an executor. */
+/** The crash history of a request. */
 export interface Suspect {
-  /** As it was given. */
+  /** The request as the worker submitted it. */
   readonly request: ExecutionRequest;
-  /** Whether it has seceded in its last run. */
+  /** Whether the task seceded in its latest run. */
   readonly hasSeceded: boolean;
-  /** Whether it runs without others, as it may have ended a place. */
+  /** Whether the task must run alone, because it is suspected of a crash. */
   isAlone: boolean;
-  /** How much speaks against it, if it has seceded. */
+  /** Suspicion score of a seceded task. */
   doubts: number;
 }
 
-/** What is known of an end. */
+/** What is known about a crash. */
 export interface Evidence {
-  /** The function that is named for it, if one is. */
+  /** The function that the thread or process named as the cause, if any. */
   readonly functionHash: string | undefined;
-  /** Whether its cause may be older than these tasks: another task, or a process that was dead already. */
+  /** Whether the cause may predate the running tasks: an earlier task, or a process that was already dead. */
   readonly mayBeOlder: boolean;
 }
 
 /**
- * Returns the tasks that fail for an end. The others are to run again, and are marked if they must be alone.
+ * Returns the tasks that fail because of a crash. The others run again, and get `isAlone` set if they are
+ * suspects.
  *
  * @param begun The tasks that may have been running.
- * @param all All tasks of the executor: a conviction takes doubts from those that have seceded.
+ * @param all All tasks of the executor. Finding the culprit lowers the scores of seceded tasks.
  */
 export function blame<T extends Suspect>(
   begun: readonly T[],
@@ -60,7 +63,7 @@ export function blame<T extends Suspect>(
   const doubted = seceded.filter(({ doubts }) => doubts >= DOUBTS_MAX);
   if (doubted.length > 0) return doubted;
   if (alone.length > 0 && seceded.length === 0) {
-    // This one also caused the end that made it a suspect, for which the others got a doubt.
+    // The culprit also caused the earlier crash that made it a suspect, so undo that crash's score.
     for (const task of all) task.doubts = Math.max(task.doubts - 1, 0);
     return alone;
   }
@@ -69,7 +72,7 @@ export function blame<T extends Suspect>(
   return [];
 }
 
-/** Returns the reason for an end, as it is told to the tasks that fail for it. */
+/** Returns the crash reason for a task's error. Adds a caveat if several actors shared the thread. */
 export function withDoubt(
   reason: string,
   { isIrreplaceable }: { readonly isIrreplaceable: boolean },
@@ -77,7 +80,10 @@ export function withDoubt(
   return isIrreplaceable ? `${reason}. Actors share it, so another one may be the cause` : reason;
 }
 
-/** Returns tasks in the order in which they begin again: beside one that has seceded, none is alone. */
+/**
+ * Sorts tasks for restarting, seceded ones last: a suspect that starts after a seceded task would not run
+ * alone.
+ */
 export function secededLast<T extends Suspect>(tasks: readonly T[]): T[] {
   return tasks.toSorted((left, right) => Number(left.hasSeceded) - Number(right.hasSeceded));
 }

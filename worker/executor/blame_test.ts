@@ -8,7 +8,7 @@ function task(hasSeceded = false): Suspect {
 
 const UNEXPLAINED = { functionHash: undefined, mayBeOlder: false };
 
-Deno.test("blame fails the only task at once, unless one from before may be the cause", () => {
+Deno.test("blame fails a sole task at once, unless an earlier task may be the cause", () => {
   const only = [task()];
   assertEquals(blame(only, UNEXPLAINED, only), only);
   assertEquals(blame(only, { ...UNEXPLAINED, mayBeOlder: true }, only), []);
@@ -21,7 +21,7 @@ Deno.test("blame has suspects run alone, but not those that have seceded", () =>
   assertEquals(tasks.map(({ isAlone }) => isAlone), [true, false, true]);
 });
 
-Deno.test("blame fails a task that has seceded at the third end, or the twelfth that names another function", () => {
+Deno.test("blame fails a seceded task at the third crash, or at the twelfth that names another function", () => {
   const endsOf = (functionHash: string | undefined) => {
     const tasks = [task(true)];
     let ends = 1;
@@ -38,7 +38,7 @@ Deno.test("blame does not fail a suspect while a task that has seceded was besid
   assertEquals(blame([suspect], UNEXPLAINED, all), [suspect]);
 });
 
-Deno.test("blame lets a task that has seceded outlive any number of ends that others are convicted of", () => {
+Deno.test("blame never fails a seceded task for crashes that are traced to other tasks", () => {
   const waiting = task(true);
   for (let i = 0; i < 20; i++) {
     const culprit = task();

@@ -1,5 +1,5 @@
 /**
- * What a running task can learn about itself.
+ * `currentTask()`: lets a running task read its key, attempt, worker and abort signal.
  *
  * @module
  */
@@ -7,26 +7,25 @@
 import { DistributedError } from "../../internal/errors.ts";
 import type { Address, Key } from "../../protocol/messages/types/common.ts";
 
-/** Facts about a running task; see {@linkcode currentTask}. */
+/** Information about a running task; see {@linkcode currentTask}. */
 export interface CurrentTask {
-  /** Its key, unique in the cluster. */
+  /** The task's key, unique in the cluster. */
   readonly key: Key;
   /** Number of this run, from 1; it grows with each retry after a failure. */
   readonly attempt: number;
-  /** Address of the worker that runs it. */
+  /** Address of the worker that runs the task. */
   readonly worker: Address;
   /**
-   * Aborted when the task is to end: because it was cancelled, or because its `timeout` is over. The task
-   * then has a grace period (`distributed.worker.cancel-grace`, 1 s) to leave things in order; what it
-   * returns is not used. In a function that does not return to the event loop, read it anew in each round:
-   * `currentTask().signal.aborted`.
+   * Aborted when the task is cancelled or exceeds its `timeout`. The task then has a grace period
+   * (`distributed.worker.cancel-grace`, 1 s) to clean up; its return value is ignored. A loop that never
+   * yields to the event loop must read `currentTask().signal.aborted` again in each iteration.
    */
   readonly signal: AbortSignal;
 }
 
 /**
- * Where a thread says what runs in it. A module of a task can import another copy of this package than its
- * worker runs, so they meet at a global symbol.
+ * Global key of the function that finds the running task. It is global because a task's module may import a
+ * different copy of this package than its worker runs.
  */
 const PLACE = Symbol.for("@dask/distributed/currentTask");
 
@@ -39,10 +38,10 @@ export function announceTasks(find: FindTask): void {
 }
 
 /**
- * Returns the task that calls it, also after an `await`, and if others run in the same thread.
+ * Returns the calling task. Works after an `await`, and while other tasks run in the same thread.
  *
- * Functions that are sent to workers can call it like a global, as if they took it from the scope around
- * them. Modules of tasks import it as programs do.
+ * Functions that are sent to workers as source can call it without importing it on the worker. Task modules
+ * import it as usual.
  *
  * ```ts
  * import { Client, currentTask } from "jsr:@dask/distributed";
@@ -50,12 +49,12 @@ export function announceTasks(find: FindTask): void {
  * await using client = await Client.connect();
  * const name = client.with({ key: "who-am-i" }).submit(() => {
  *   const { key, attempt, signal } = currentTask();
- *   return `${key}, run ${attempt}, ${signal.aborted ? "to end" : "wanted"}`;
+ *   return `${key}, run ${attempt}, ${signal.aborted ? "aborted" : "running"}`;
  * });
- * console.log(await name.result()); // who-am-i, run 1, wanted
+ * console.log(await name.result()); // who-am-i, run 1, running
  * ```
  *
- * @throws {DistributedError} With code `"NO_TASK"`, if no task calls it.
+ * @throws {DistributedError} With code `"NO_TASK"`, if it is called outside a task.
  */
 export function currentTask(): CurrentTask {
   const find = Reflect.get(globalThis, PLACE) as FindTask | undefined;

@@ -1,7 +1,9 @@
 /**
- * The interface of executors, which run tasks for a worker. The worker's main thread keeps values as frames;
- * an executor decodes them, calls the function and encodes the result. `inside/` is the code that runs beside
- * user code; `threads/` runs it in threads of this process.
+ * The interface of executors, which run tasks for a worker. The worker's main thread keeps values serialized
+ * as frames; an executor decodes them, calls the function and encodes the result.
+ *
+ * `threads/` and `processes/` are the two implementations. `guest/` is the code that runs next to user code
+ * in those threads and processes, and `channel/` is what both sides use to communicate.
  *
  * @module
  */
@@ -18,8 +20,9 @@ import type { ServeLinks } from "./links.ts";
 export type TaskCalls = Pick<RelayedCalls, "worker" | "actor" | "calls">;
 
 /**
- * Calls an actor for tasks. `onPart` gets the answer, with a last part even if it failed. Calls without a
- * reply did not begin. `permissions` are those of the tasks; absent: the worker's.
+ * Calls an actor on behalf of tasks. `onPart` gets the reply in parts, always including a final part, even on
+ * failure. Calls that have no reply did not start. `permissions` are the calling tasks'; default: the
+ * worker's.
  */
 export type CallActor = (
   request: TaskCalls,
@@ -28,39 +31,40 @@ export type CallActor = (
   permissions?: Permissions,
 ) => void;
 
-/** One task to run, with everything it needs as frames. */
+/** One task to run, with its arguments and inputs in serialized form. */
 export interface ExecutionRequest {
-  /** Task. At most one request per key is in an executor at a time. */
+  /** Key of the task. An executor has at most one request per key at a time. */
   readonly key: Key;
-  /** Number of the assignment. The outcome has it, too. */
+  /** Id of this assignment of the task, which the outcome echoes. */
   readonly runId: number;
   /** Number of this run, from 1. Default: 1. */
   readonly attempt?: number;
-  /** Milliseconds that it may run; {@linkcode Executor.interrupt} ends it. Default: no limit. */
+  /** Time-out in milliseconds, enforced through {@linkcode Executor.interrupt}. Default: no limit. */
   readonly timeout?: number;
-  /** Function; its body was given by {@linkcode Executor.addFunction} before. */
+  /** Hash of the function, whose body must have been passed to {@linkcode Executor.addFunction}. */
   readonly functionHash: FunctionHash;
   /** Arguments as the client serialized them. */
   readonly args: TaskArguments;
-  /** Places in the arguments that take results of other tasks. */
+  /** Paths in the arguments at which results of other tasks are inserted. */
   readonly references: readonly Reference[];
   /** The result of every key that `references` names. */
   readonly dependencies: readonly (readonly [Key, Serialized])[];
-  /** Results that came with the task, and their places. Default: none. */
+  /** Inputs that were inlined in the task, with their paths in the arguments. Default: none. */
   readonly carried?: CarriedInputs | undefined;
-  /** What it may do, if that is less than other tasks may; only where {@linkcode Executor.isSandbox}. */
+  /** Permissions that restrict this task further than others. Requires {@linkcode Executor.isSandbox}. */
   readonly permissions?: Permissions | undefined;
-  /** Identity of the span below which it runs, for its own spans. Default: it has none. */
+  /** W3C trace context of the parent of the task's span. Default: none. */
   readonly traceparent?: string;
   /**
-   * The request before it in a series; only where {@linkcode Executor.runsSeries}. It begins only right after
-   * that one has returned, and only while the series has taken little time and memory. Else it is withdrawn.
-   * It never runs twice. Default: it follows none.
+   * Key of the preceding request in a series: consecutive calls that are sent ahead to run back to back.
+   * Requires {@linkcode Executor.runsSeries}. This request starts only directly after that one has returned,
+   * and only while the series is within its time and memory budget; otherwise it is withdrawn. It never runs
+   * twice. Default: none.
    */
   readonly after?: Key | undefined;
   /**
-   * Shared memory for large frames of its result; only where {@linkcode Executor.takesSpares}. An empty list
-   * only asks for {@linkcode ExecutionSuccess.isSelfContained}.
+   * Recycled shared buffers for the result's large frames. Requires {@linkcode Executor.takesSpares}. An
+   * empty list only asks for {@linkcode ExecutionSuccess.isSelfContained}.
    */
   readonly spares?: readonly Uint8Array[];
 }
@@ -69,49 +73,52 @@ export interface ExecutionRequest {
 export interface ExecutionSuccess {
   /** Always `"success"`. */
   readonly kind: "success";
-  /** Task. */
+  /** Key of the task. */
   readonly key: Key;
   /** Echo of {@linkcode ExecutionRequest.runId}. */
   readonly runId: number;
   /** The result; its frames belong to the receiver. */
   readonly result: Serialized;
-  /** Whether neither the result nor anything that the task left is in memory of others. Default: unknown. */
+  /**
+   * Whether the task retained no input, and its result aliases none, so their memory can be recycled.
+   * Default: unknown.
+   */
   readonly isSelfContained?: boolean;
   /** Name of the result's type. */
   readonly typename: string;
-  /** Begin, seconds since the epoch. */
+  /** Start time, in seconds since the epoch. */
   readonly start: number;
-  /** End, seconds since the epoch. */
+  /** End time, in seconds since the epoch. */
   readonly stop: number;
-  /** Seconds of them for decoding its arguments. Default: 0. */
+  /** Seconds of the run spent decoding the arguments. Default: 0. */
   readonly deserialize?: number;
-  /** Seconds of them in which it waited for a promise. Default: 0. */
+  /** Seconds of the run spent awaiting the task's promise. Default: 0. */
   readonly waited?: number;
-  /** Seconds of them for encoding its result. Default: 0. */
+  /** Seconds of the run spent encoding the result. Default: 0. */
   readonly serialize?: number;
-  /** Number of the thread, the first is 1. */
+  /** Number of the thread, starting at 1. */
   readonly thread: number;
 }
 
-/** A task threw, could not be called, or ended its thread. */
+/** A task threw, could not be called, or crashed its thread. */
 export interface ExecutionFailure {
   /** Always `"failure"`. */
   readonly kind: "failure";
-  /** Task. */
+  /** Key of the task. */
   readonly key: Key;
   /** Echo of {@linkcode ExecutionRequest.runId}. */
   readonly runId: number;
   /** The error as `protocol/values/remote_error.ts` encodes it. */
   readonly error: Serialized;
-  /** Short text: class and message. */
+  /** The error's class name and message. */
   readonly exceptionText: string;
-  /** Stack, or nothing. */
+  /** The stack trace; empty if there is none. */
   readonly tracebackText: string;
-  /** Begin, seconds since the epoch. */
+  /** Start time, in seconds since the epoch. */
   readonly start: number;
-  /** End, seconds since the epoch. */
+  /** End time, in seconds since the epoch. */
   readonly stop: number;
-  /** Number of the thread, the first is 1. */
+  /** Number of the thread, starting at 1. */
   readonly thread: number;
 }
 
@@ -119,17 +126,17 @@ export interface ExecutionFailure {
 export interface ExecutionWithdrawal {
   /** Always `"withdrawn"`. */
   readonly kind: "withdrawn";
-  /** Task. */
+  /** Key of the task. */
   readonly key: Key;
   /** Echo of {@linkcode ExecutionRequest.runId}. */
   readonly runId: number;
 }
 
-/** A task asked to be assigned anew; see `Reschedule`. */
+/** A task threw `Reschedule`, to be scheduled again. */
 export interface ExecutionRescheduled {
   /** Always `"rescheduled"`. */
   readonly kind: "rescheduled";
-  /** Task. */
+  /** Key of the task. */
   readonly key: Key;
   /** Echo of {@linkcode ExecutionRequest.runId}. */
   readonly runId: number;
@@ -142,20 +149,20 @@ export type ExecutionOutcome =
   | ExecutionWithdrawal
   | ExecutionRescheduled;
 
-/** Why a task is to end: it was cancelled, or took longer than it may. */
+/** Why a task must stop. */
 export type StopReason = "cancelled" | "timeout";
 
-/** Resources that processes use. */
+/** Resource usage of task processes. */
 export interface ProcessUsage {
   /** Resident bytes. */
   readonly memory: number;
-  /** Processor time since they began, in seconds. */
+  /** CPU time since the processes started, in seconds. */
   readonly cpuSeconds: number;
 }
 
-/** Runs tasks: `nthreads` at a time, or more if they wait for something. */
+/** Runs `nthreads` tasks in parallel, and more concurrently if they are asynchronous or have seceded. */
 export interface Executor extends AsyncDisposable {
-  /** Tasks that run at the same time, as long as no thread is lost. */
+  /** Number of tasks that run in parallel, as long as no thread is lost. */
   readonly nthreads: number;
   /** Whether requests can have permissions of their own. Default: false. */
   readonly isSandbox?: boolean;
@@ -163,9 +170,9 @@ export interface Executor extends AsyncDisposable {
   readonly runsSeries?: boolean;
   /** Whether requests can have {@linkcode ExecutionRequest.spares}. Default: false. */
   readonly takesSpares?: boolean;
-  /** What other processes use for tasks, with those that have ended. Default: there are none. */
+  /** Resource usage of the task processes, including the CPU time of exited ones. Absent for threads. */
   readonly usage?: ProcessUsage;
-  /** Takes over requests, in order of priority. Each has exactly one outcome. */
+  /** Queues requests, which are given in priority order. Each gets exactly one outcome. */
   execute(batch: readonly ExecutionRequest[]): void;
   /**
    * Withdraws requests that have not begun. Their outcome is `"withdrawn"`; others continue. Outcomes are
@@ -175,64 +182,62 @@ export interface Executor extends AsyncDisposable {
   /** Seconds since a request began to run; `undefined` if it has not begun. */
   runningFor(key: Key): number | undefined;
   /**
-   * Asks a request to end, which aborts the signal of `currentTask()`. Whatever it returns from now on, its
-   * outcome is `"withdrawn"` if it was cancelled, and the failure `TaskTimeoutError` if its time is over. One
-   * that has not begun is withdrawn.
+   * Asks a request to stop, which aborts the signal of `currentTask()`. Whatever the task returns afterwards,
+   * its outcome is `"withdrawn"` if it was cancelled, and a `TaskTimeoutError` if it timed out. A request
+   * that has not started is withdrawn.
    */
   interrupt(key: Key, reason: StopReason): void;
   /**
-   * Ends a request that was interrupted and does not end by itself. It was cancelled, or its time was over,
-   * `seconds` ago. Its thread is replaced; what else ran there runs again in another one. A thread that can't
-   * be ended is lost.
+   * Forcibly stops a request that was interrupted `seconds` ago and is still running. Its thread is replaced,
+   * and the other tasks of that thread run again elsewhere. A thread that can't be stopped counts as lost.
    */
   abandon(key: Key, seconds: number): void;
-  /** Keeps the body of a function (`docs/wire.md`); tasks that are executed from now on may name it. */
+  /** Stores the body of a function (`docs/wire.md`), so that later requests can refer to its hash. */
   addFunction(hash: FunctionHash, body: Uint8Array): void;
   /** Returns the body of a function that was added. */
   functionBody(hash: FunctionHash): Uint8Array | undefined;
-  /** Removes bodies. Earlier requests still run. */
+  /** Removes function bodies. Requests that were already queued still run. */
   removeFunctions(hashes: readonly FunctionHash[]): void;
-  /** Returns what the stacks of tasks were; undefined if nothing looks at them. */
+  /** Returns the sampled call tree of the tasks; undefined if profiling is off. */
   stacks?(asked: Profiled): Profile | undefined;
-  /** Has idle threads free what nothing refers to: memory has become scarce. */
+  /** Triggers garbage collection in idle threads. Called under memory pressure. */
   collectGarbage(): void;
-  /** Ends the threads. Unfinished requests have no outcome. Idempotent. */
+  /** Stops the threads. Unfinished requests get no outcome. Idempotent. */
   close(): Promise<void>;
 }
 
-/** Number of threads that an executor has left, and the lost ones. */
+/** An executor's remaining capacity, and its lost threads. */
 export interface Threads {
-  /** Number of tasks that run at the same time, at least 1. */
+  /** Number of tasks that can still run in parallel, at least 1. */
   readonly nthreads: number;
   /**
-   * Keys of abandoned tasks whose threads could not be ended, with the seconds for which they should not
-   * have run.
+   * Abandoned tasks whose threads could not be stopped: by key, the seconds since each should have stopped.
    */
   readonly lost: ReadonlyMap<string, number>;
-  /** Number of threads that could not be ended; each keeps a core busy. */
+  /** Number of threads that could not be stopped. Each keeps a core busy. */
   readonly lostCount: number;
-  /** Why it has no thread at all, whatever `nthreads` says. It tries again with the next task. */
+  /** Set if no thread could be started, whatever `nthreads` says. The executor retries on the next task. */
   readonly failure?: Error;
 }
 
-/** How urgent a line is that a task wrote to its console. */
+/** Log level of a task's console output. */
 export type LineLevel = "debug" | "info" | "warning" | "error";
 
-/** What a task wrote to its console by one call. */
+/** The output of one `console` call in a task. */
 export interface ConsoleLine {
-  /** The task. */
+  /** Key of the task. */
   readonly key: Key;
-  /** Number of its run, from 1. */
+  /** Number of the task's run, from 1. */
   readonly attempt: number;
-  /** How urgent it is. */
+  /** Log level. */
   readonly level: LineLevel;
-  /** What. */
+  /** The formatted output. */
   readonly text: string;
 }
 
-/** How threads look at their stacks. */
+/** Settings of the sampling profiler in executor threads. */
 export interface Sampling {
-  /** Milliseconds between two looks. */
+  /** Milliseconds between two samples. */
   readonly interval: number;
   /** Milliseconds between two reports. */
   readonly cycle: number;
@@ -240,27 +245,27 @@ export interface Sampling {
 
 /** Options of an executor. */
 export interface ExecutorOptions {
-  /** Tasks that run at the same time. */
+  /** Number of tasks that run in parallel. */
   readonly nthreads: number;
-  /** Asynchronous tasks that overlap in a thread. Default: 1. */
+  /** Maximum number of asynchronous tasks that run concurrently in a thread. Default: 1. */
   readonly tasksPerThread?: number;
-  /** Address of the worker, for tasks that ask for it. Default: none. */
+  /** Address of the worker, for `currentTask().worker`. Default: none. */
   readonly address?: Address;
-  /** Whether loops of functions get checks, so that they can be stopped. Default: true. */
+  /** Whether stop checks are inserted into functions, so that loops can be interrupted. Default: true. */
   readonly loopChecks?: boolean;
-  /** Milliseconds that a task has to end by itself after it was interrupted. Default: 1000. */
+  /** Milliseconds that a task gets to stop by itself after it is interrupted. Default: 1000. */
   readonly grace?: number;
-  /** Whether results that tasks only read are compared before and after. Default: false. */
+  /** Whether to verify that tasks leave shared inputs unchanged. Default: false. */
   readonly validate?: boolean;
   /**
-   * Whether tasks need what those before them have left, so that threads and processes are replaced only if
-   * they have ended. Then no task runs twice, each outcome is reported before the next task begins, and
-   * threads accept series. Default: false.
+   * Whether tasks depend on state left by earlier ones, as actor calls do. Then threads and processes are
+   * replaced only after they exit, no task runs twice, each outcome is reported before the next task starts,
+   * and threads accept series. Default: false.
    */
   readonly keepsState?: boolean;
   /**
-   * Whether a thread has the states of several actors, so that it is kept though a task does not end.
-   * Then no task may put off the stop of its loops, and one that only waits is given up after the grace.
+   * Whether a thread holds several actors, and so is kept even if a task does not stop. Then loops are
+   * stopped without a grace period, and a task that is only awaiting fails when the grace period expires.
    * Default: false.
    */
   readonly isIrreplaceable?: boolean;
@@ -268,21 +273,21 @@ export interface ExecutorOptions {
   readonly heapBytes?: number;
   /** Bytes of memory that each process of tasks may use; 0 for no limit. Default: 0. */
   readonly memoryBytes?: number;
-  /** How threads look at their stacks, which needs `--allow-sys`. Default: not at all. */
+  /** Settings of the sampling profiler, which needs `--allow-sys`. Default: off. */
   readonly sampling?: Sampling | undefined;
   /** Called with outcomes in batches. May call `execute` and `withdraw`. */
   readonly onOutcomes: (outcomes: readonly ExecutionOutcome[]) => void;
   /** Called when threads were lost or replaced. */
   readonly onThreads?: (threads: Threads) => void;
-  /** Called when a task gives its place to others, as it waits for them; `seconds`: how long it ran. */
+  /** Called when a task secedes in order to wait for other tasks. `seconds` is its run time so far. */
   readonly onSecede?: (key: Key, seconds: number) => void;
-  /** Address of the worker's scheduler, for clients of tasks. Default: none. */
+  /** Address of the scheduler, for clients created in tasks. Default: none. */
   readonly scheduler?: Address;
-  /** Opens links for the clients of tasks. Default: tasks can't have clients. */
+  /** Proxies connections for clients created in tasks. Default: tasks can't have clients. */
   readonly serveLinks?: ServeLinks;
-  /** Calls the actors that tasks have as arguments. Default: all count as lost. */
+  /** Calls the actors that tasks get as arguments. Default: all actors count as lost. */
   readonly callActor?: CallActor;
-  /** Called when a task writes to its console, which is in the log anyway. */
+  /** Called when a task writes to its console. The output is logged in any case. */
   readonly onConsole?: (line: ConsoleLine) => void;
 }
 

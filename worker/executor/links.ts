@@ -1,6 +1,6 @@
 /**
- * What a place where tasks run and its worker say to each other about links that the worker opens for tasks.
- * The worker dials, and passes bytes on; so tasks need none of its keys.
+ * The protocol by which a worker proxies connections for clients in its task threads and processes. The
+ * worker dials and forwards the bytes, so tasks need none of its TLS keys.
  *
  * @module
  */
@@ -9,86 +9,88 @@ import type { SocketPlace } from "../../internal/node_conn.ts";
 import type { ExpectedPeer } from "../../internal/task_place.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 
-/** A message about one link, in either direction. */
+/** A message about one proxied connection, in either direction. */
 export type LinkMessage =
   | {
-    /** Task → worker: open a link. */
+    /** Task → worker: open a connection. */
     readonly kind: "open";
-    /** Number of the link, chosen by the sender. */
+    /** Id of the connection, chosen by the sender. */
     readonly id: number;
     /** Address to dial. */
     readonly address: string;
-    /** What the peer must be. */
+    /** The role that the peer must have. */
     readonly expect: ExpectedPeer;
   }
   | {
-    /** Worker → task: the link is up. */
+    /** Worker → task: the connection is open. */
     readonly kind: "opened";
-    /** Number of the link. */
+    /** Id of the connection. */
     readonly id: number;
-    /** The worker's end. */
+    /** Local address of the worker's socket. */
     readonly local: SocketPlace;
-    /** The peer's end. */
+    /** Address of the peer. */
     readonly remote: SocketPlace;
   }
   | {
-    /** Bytes to the peer, or from it. */
+    /** A chunk of data to or from the peer. */
     readonly kind: "bytes";
-    /** Number of the link. */
+    /** Id of the connection. */
     readonly id: number;
-    /** The bytes; they may be moved. */
+    /** The chunk. Its buffer may be transferred. */
     readonly bytes: ArrayBuffer;
   }
   | {
-    /** A receipt for bytes: the back-pressure. {@linkcode Receipts} says after which pieces. */
+    /** Acknowledges data, for back-pressure. {@linkcode Receipts} decides which chunks are acknowledged. */
     readonly kind: "taken";
-    /** Number of the link. */
+    /** Id of the connection. */
     readonly id: number;
   }
   | {
-    /** The link has ended, or is to end. */
+    /** The connection has closed, or must be closed. */
     readonly kind: "end";
-    /** Number of the link. */
+    /** Id of the connection. */
     readonly id: number;
-    /** Why, if it broke; null if it ended in order. */
+    /** The error message if the connection failed; null for a graceful close. */
     readonly error: string | null;
   };
 
-/** The worker's half of the links of one thread or process. */
+/** The worker's side of the proxied connections of one thread or process. */
 export interface LinkServer {
-  /** Takes a message. */
+  /** Handles a message from the thread or process. */
   handle(message: LinkMessage): void;
-  /** Ends all links, because the thread or process has ended. */
+  /** Closes all connections, because the thread or process has exited. */
   close(): void;
 }
 
 /**
- * Creates the worker's half; `answer` sends messages back. `permissions` are those of the tasks; absent: the
- * worker's.
+ * Creates the worker's side of the proxy. `answer` sends messages back to the tasks. `permissions` are the
+ * tasks'; default: the worker's.
  */
 export type ServeLinks = (answer: (message: LinkMessage) => void, permissions?: Permissions) => LinkServer;
 
-/** Why a function without a worker around it has no links. */
+/** The error with which an executor that has no proxy refuses to open a connection. */
 export const NO_LINKS = "there are no links for functions that are no tasks";
 
-/** Frees the bytes of a message at once. As garbage, those of large values would cause full collections. */
+/**
+ * Frees a large chunk at once. Left as garbage, the chunks of large values would trigger full collections.
+ */
 export function freePiece(bytes: ArrayBuffer): void {
   if (bytes.byteLength >= 16 * 1024) bytes.transfer(0);
 }
 
-/** A receipt is due after so many bytes, or so many pieces. */
+/** An acknowledgement is due after 32 KiB or 16 chunks, whichever comes first. */
 const RECEIPT_BYTES = 32 * 1024;
 const RECEIPT_PIECES = 16;
 
 /**
- * Tells which pieces of one direction are answered with `taken`; the sender waits for that. Both ends count
- * alike. A receipt for each small piece would cost as much as the piece.
+ * Decides which chunks in one direction are acknowledged with `taken`, for which the sender waits. Both sides
+ * count in the same way. Acknowledging every small chunk would double its cost.
  */
 export class Receipts {
   #bytes = 0;
   #pieces = 0;
 
-  /** Counts the next piece. Returns whether it gets a receipt. */
+  /** Counts the next chunk. Returns whether it must be acknowledged. */
   count(bytes: number): boolean {
     this.#bytes += bytes;
     if (++this.#pieces < RECEIPT_PIECES && this.#bytes < RECEIPT_BYTES) return false;

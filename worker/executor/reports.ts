@@ -1,5 +1,5 @@
 /**
- * What all executors say about tasks: failures that the tasks did not throw, and their lines in the log.
+ * Reporting shared by all executors: failures that the executor raises for a task, and tasks' console output.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import type { ExecutionFailure, ExecutionRequest, ExecutorOptions, LineLevel } f
 
 const taskLogger = getLogger(TASK_LOG);
 
-/** The failure of a request that did not throw `error` itself, after it had been running for `seconds`. */
+/** Returns the outcome of a request that the executor fails with `error`, after it ran for `seconds`. */
 export function failureOf(
   { key, runId }: Pick<ExecutionRequest, "key" | "runId">,
   error: unknown,

@@ -1,5 +1,5 @@
 /**
- * How a task asks to run somewhere else.
+ * `Reschedule`: the error that a task throws to be scheduled again.
  *
  * @module
  */
@@ -9,18 +9,18 @@ import { DistributedError, keepErrorClasses } from "../../internal/errors.ts";
 const CODE = "RESCHEDULE";
 
 /**
- * A task throws this to be assigned anew, perhaps to another worker (`distributed.Reschedule`): it is in the
- * wrong place, and another one may have what it needs. That is no failure, and costs no retry. The scheduler
- * decides as it does for all tasks, so it may choose the same worker; nothing keeps a task from asking again.
+ * A task throws this error to be scheduled again, perhaps on another worker that has what it needs
+ * (`distributed.Reschedule`). That is not a failure, and uses up no retry. The scheduler places the task as
+ * usual, so it may choose the same worker. A task can reschedule itself any number of times.
  *
- * Functions that are sent to workers can use it like a global, as if they took it from the scope around them.
+ * Functions that are sent to workers as source can use this class without importing it on the worker.
  *
  * ```ts
  * import { Client, Reschedule } from "jsr:@dask/distributed";
  *
  * await using client = await Client.connect();
  * const ready = client.submit((time: number) => {
- *   if (Date.now() < time) throw new Reschedule(); // what it needs is not here yet
+ *   if (Date.now() < time) throw new Reschedule(); // not ready yet
  *   return "ready";
  * }, Date.now() + 100);
  * console.log(await ready.result()); // ready
@@ -30,7 +30,7 @@ export class Reschedule extends DistributedError {
   /** Class name. */
   override readonly name = "Reschedule";
 
-  /** Nothing is to be said: the scheduler only learns that the task is to run again. */
+  /** Takes no message: the scheduler learns only that the task must run again. */
   constructor() {
     super(CODE, "A task asks to be assigned anew: only a worker that runs it can do that");
   }
@@ -38,11 +38,11 @@ export class Reschedule extends DistributedError {
 
 keepErrorClasses([Reschedule, CODE]);
 
-/** Whether a task threw it, also that of another copy of this package. */
+/** Whether an error is a {@linkcode Reschedule}, possibly from another copy of this package. */
 export function isReschedule(error: unknown): boolean {
   try {
     return error instanceof Error && error.name === "Reschedule" && (error as DistributedError).code === CODE;
   } catch {
-    return false; // its own methods fail
+    return false; // one of the error's getters threw
   }
 }

@@ -1,4 +1,4 @@
-/** Tasks that gave their place to others, and then keep their thread or process busy. */
+/** Tests of tasks that secede, and then keep their thread or process busy. */
 
 import { assert, assertEquals } from "@std/assert";
 import type { TaskPlace } from "../../internal/task_place.ts";
@@ -31,14 +31,17 @@ async function startLong(harness: Harness<Executor>, path: string): Promise<void
   await waitForFile(path);
 }
 
-/** Resolves when "long" has run for so long, or has ended: executors act on silence that lasts. */
+/**
+ * Resolves when the task "long" has run for the given time, or has ended. Executors react only to long
+ * silence.
+ */
 async function ranFor(harness: Harness<Executor>, seconds: number): Promise<void> {
   while ((harness.executor.runningFor("long" as Key) ?? Infinity) < seconds) {
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
 }
 
-Deno.test("ThreadExecutor keeps a thread in which a task computes that has seceded", async () => {
+Deno.test("ThreadExecutor keeps a thread in which a seceded task is computing", async () => {
   using log = new LogWatch();
   await using harness = await Harness.start();
   await using files = new EndlessTasks();
@@ -53,7 +56,7 @@ Deno.test("ThreadExecutor keeps a thread in which a task computes that has seced
 });
 
 for (const [name, start] of [["Thread", Harness.start], ["Process", Harness.startProcesses]] as const) {
-  Deno.test(`${name}Executor runs elsewhere what waits behind a task that has seceded`, async () => {
+  Deno.test(`${name}Executor moves requests that are queued behind a seceded task`, async () => {
     using log = new LogWatch();
     await using harness: Harness<Executor> = await start({ nthreads: 2 });
     await using files = new EndlessTasks();
@@ -69,7 +72,7 @@ for (const [name, start] of [["Thread", Harness.start], ["Process", Harness.star
     assertEquals(log.lines.filter((line) => !line.includes("INFO")), []);
   });
 
-  Deno.test(`${name}Executor ends a task that has seceded and computes, if its time is over`, async () => {
+  Deno.test(`${name}Executor stops a computing seceded task when it times out`, async () => {
     using _log = new LogWatch();
     await using harness: Harness<Executor> = await start();
     await using files = new EndlessTasks();
@@ -108,7 +111,7 @@ for (
     ["Process", Harness.startProcesses, 2, [disturbs, disturbs, () => 1]],
   ] as const
 ) {
-  Deno.test(`${name}Executor does not fail a suspect for a task beside it that has seceded`, async () => {
+  Deno.test(`${name}Executor does not fail a suspect for a crash by a seceded task`, async () => {
     using _log = new LogWatch();
     const seceded = { w0: Promise.withResolvers<void>(), w1: Promise.withResolvers<void>() };
     const onSecede = (key: Key) => seceded[key as keyof typeof seceded].resolve();

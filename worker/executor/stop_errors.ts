@@ -6,7 +6,7 @@
 
 import type { Key } from "../../protocol/messages/types/common.ts";
 
-/** Returns the error of a task that took longer than it may. Clients know it by its name. */
+/** Returns the error for a task that exceeded its time-out. Clients recognize it by its name. */
 export function timeoutError(key: Key, milliseconds: number): Error {
   const error = new Error(`Task "${key}" took longer than its time-out of ${milliseconds} ms`);
   return named(error, "TaskTimeoutError", { code: "TASK_TIMEOUT", timeout: milliseconds });

@@ -1,4 +1,4 @@
-/** The order to stop reaches the loops of its own task, and no others. */
+/** Tests that a stop request reaches the loops of its own task, and no others. */
 
 import { assertEquals } from "@std/assert";
 import type { TaskPlace } from "../../internal/task_place.ts";

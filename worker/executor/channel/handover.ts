@@ -1,5 +1,5 @@
 /**
- * The executor's end of batches: packs tasks for where they run, and unpacks their outcomes.
+ * The executor's side of the batch codec: packs tasks for a thread or process, and unpacks their outcomes.
  *
  * @module
  */
@@ -26,20 +26,22 @@ import {
 
 const NONE: readonly never[] = [];
 
-/** A value of fewer bytes is packed for each task that takes it: that is quicker than to look for it. */
+/** Values below 64 bytes are packed once per task, which is faster than deduplicating them. */
 const TINY_BYTES = 64;
 
-/** A request with its place in the flags. */
+/** A request that has been assigned a slot. */
 export interface SlottedRequest {
-  /** As it was given. */
+  /** The request as the worker submitted it. */
   readonly request: ExecutionRequest;
-  /** Body of its function; empty if there is none. */
+  /** Body of the task's function; empty if the executor has none. */
   readonly body: Uint8Array;
-  /** Slot that its outcome will name. */
+  /** Index in the shared `Slots`, which also identifies the task in its outcome. */
   readonly slot: number;
-  /** Whether no other task may run beside it. */
+  /** Whether the task must run alone, because it is suspected of a crash. */
   readonly isAlone?: boolean;
-  /** Number of threads that may begin it, or may have begun it. Only the first gets its spares. */
+  /**
+   * Number of threads that may start, or may have started, the task. Only the first gets the spare buffers.
+   */
   readonly handovers?: number;
 }
 
@@ -48,21 +50,21 @@ export class TaskPacker<Large> {
   readonly #known = new Set<FunctionHash>();
   #forgotten: FunctionHash[] = [];
   readonly #packer: Packer<Large>;
-  /** A number for each large payload that was packed. */
+  /** An id for each large payload that was packed, by which the receiver caches decoded inputs. */
   readonly #numbers = new WeakMap<Serialized, number>();
   #lastNumber = 0;
 
-  /** `large` and `medium` make of such frames what is sent; see {@linkcode Packer}. */
+  /** `large` and `medium` convert frames of those sizes for sending; see {@linkcode Packer}. */
   constructor(large: (frame: Uint8Array) => Large, medium?: (frame: Uint8Array) => Large) {
     this.#packer = new Packer(large, medium);
   }
 
-  /** Forgets functions, which are sent again if a task needs them. The next batch tells the other end. */
+  /** Forgets functions; they are sent again if a task needs them. The next batch notifies the receiver. */
   forget(hashes: readonly FunctionHash[]): void {
     for (const hash of hashes) if (this.#known.delete(hash)) this.#forgotten.push(hash);
   }
 
-  /** Whether the other end has functions that are forgotten here. */
+  /** Whether the receiver has yet to be notified of forgotten functions. */
   get hasForgotten(): boolean {
     return this.#forgotten.length > 0;
   }
@@ -115,7 +117,7 @@ export class TaskPacker<Large> {
         request.dependencies.length === 0 ? NONE : request.dependencies.map((input) => pack(input[1])),
       ];
       const { attempt = 1, timeout = Infinity, traceparent, carried, after } = request;
-      // An earlier run may still write to them, or have kept an input.
+      // An earlier run may still write to the spare buffers, or may have retained an input.
       const spares = handovers === 1 ? request.spares : undefined;
       if (
         attempt > 1 || timeout < Infinity || isAlone || traceparent !== undefined || carried !== undefined ||
@@ -149,13 +151,14 @@ function extrasOf<Large>(
   };
 }
 
-/** Returns the references with positions for keys, which take long to write, to read and to look up. */
+/** Replaces the key in each reference by its index in `dependencies`. Keys are slow to encode and look up. */
 function packReferences({ references, dependencies }: ExecutionRequest): PackedReference[] { // hot: per task
   let positions: Map<Key, number> | undefined;
   return references.map((reference, i) => {
     const key = reference[0];
     const packed: (string | number)[] = reference.slice();
-    if (i < dependencies.length && dependencies[i]?.[0] === key) packed[0] = i; // mostly in the same order
+    // both lists usually have the same order
+    if (i < dependencies.length && dependencies[i]?.[0] === key) packed[0] = i;
     else {
       positions ??= new TextMap(dependencies.map(([name], position) => [name, position]));
       packed[0] = positions.get(key) ?? key;
@@ -165,8 +168,8 @@ function packReferences({ references, dependencies }: ExecutionRequest): PackedR
 }
 
 /**
- * Unpacks the outcome of a request. `timeOrigin` is that of where it ran, in milliseconds since the epoch;
- * `thread` its number.
+ * Unpacks the outcome of a request. `timeOrigin` (ms since the epoch) and the number `thread` belong to the
+ * thread or process that ran it.
  */
 export function unpackOutcome(
   { key, runId }: ExecutionRequest,

@@ -1,6 +1,6 @@
 /**
- * The line between the main thread and an executor thread: a port for everything, and beside it, in each
- * direction, shared memory for small batches. That wakes the other end in half the time.
+ * The channel between the main thread and an executor thread. A `MessagePort` can carry any message. Small
+ * batches use a shared-memory mailbox in each direction instead, which wakes the receiver in half the time.
  *
  * @module
  */
@@ -8,52 +8,52 @@
 import type { MessagePort } from "node:worker_threads";
 import { listenTo, type PackedBytes } from "./packing.ts";
 
-/** Bytes of batches that the shared memory takes: enough for the short tasks that wait in a thread. */
+/** Capacity of a mailbox in bytes: enough for the short tasks that are queued in a thread. */
 const ROOM = 128 * 1024;
-/** Each batch begins with three numbers: the bytes of its frames, of the text behind them, and its op. */
+/** Bytes of a batch's header: three integers for the size of its frames, the size of its JSON, and its op. */
 const SIZES = 12;
-/** The ops of batches, by these numbers. */
+/** The ops that a mailbox can carry. The header stores the index in this list. */
 const OPS = ["run", "outcomes", "calls"] as const;
 
-/** Counters in the head of a tray. */
+/** Indices of the counters in a mailbox's header. */
 const Cell = {
-  /** Batches left here so far; both ends wait for a change. */
+  /** Number of batches written. The receiver waits for this counter to change. */
   left: 0,
-  /** Those of them that were taken. */
+  /** Number of batches read. */
   taken: 1,
-  /** Messages of this direction that came by the port. */
+  /** Number of messages received through the port, in this direction. */
   heard: 2,
-  /** Those that were sent by it. */
+  /** Number of messages sent through the port, in this direction. */
   posted: 3,
-  /** Where the first batch is that was not taken. */
+  /** Byte offset of the first unread batch. */
   first: 4,
 } as const;
 const HEAD = 4 * 5;
 
-/** Bytes of the memory of a line. */
+/** Size in bytes of a channel's shared memory: one mailbox per direction. */
 export const LINE_BYTES = 2 * (HEAD + ROOM);
 
-// Tasks run in the same realm, and may replace what is global.
+// Captured at load time: tasks run in the same realm, and may replace globals.
 const { load, add, notify, waitAsync } = Atomics;
 const encoder = new TextEncoder();
 const encodeInto = encoder.encodeInto.bind(encoder);
 const decoder = new TextDecoder();
 const decode = decoder.decode.bind(decoder);
 
-/** A message that the shared memory can take, if it is small. */
+/** A message that can go through a mailbox if it is small. */
 interface Batch {
   readonly op: string;
   readonly text: string;
   readonly bytes: PackedBytes;
 }
 
-/** One direction of a line, seen from either end. */
+/** The shared-memory queue for one direction of the channel. Both threads have an instance. */
 class Tray {
   readonly cells: Int32Array<SharedArrayBuffer>;
   readonly #room: Uint8Array<SharedArrayBuffer>;
-  /** The same memory as numbers. */
+  /** The same memory, viewed as 32-bit integers. */
   readonly #sizes: Int32Array<SharedArrayBuffer>;
-  /** Where the writer puts the next batch. */
+  /** Byte offset at which the writer puts the next batch. */
   #end = 0;
   #scratch: Uint8Array<ArrayBuffer> | undefined = undefined;
 
@@ -63,24 +63,24 @@ class Tray {
     this.#sizes = new Int32Array(memory, at + HEAD, ROOM / 4);
   }
 
-  /** Whether all that was sent by the port has been heard. */
+  /** Whether all messages sent through the port have been received. */
   get isPortEmpty(): boolean {
     return load(this.cells, Cell.heard) === load(this.cells, Cell.posted);
   }
 
-  /** Number of batches that were left, and not taken yet. */
+  /** Number of unread batches. */
   get waiting(): number {
     return load(this.cells, Cell.left) - load(this.cells, Cell.taken) | 0;
   }
 
-  /** Leaves a batch behind those that wait, if it fits. */
+  /** Appends a batch. Returns false if it does not fit. */
   leave({ text, bytes: { arena, buffers, headers } }: Batch, op: number): boolean { // hot: per batch
     const { cells } = this;
     if (this.waiting === 0) this.#end = cells[Cell.first] = 0;
     const frames = arena.byteLength;
     const at = this.#end + SIZES;
     if (buffers.length > 0 || headers.length > 0 || at + frames + text.length > ROOM) return false;
-    this.#scratch ??= new Uint8Array(ROOM); // not shared, as a text can't be encoded into shared memory
+    this.#scratch ??= new Uint8Array(ROOM); // `encodeInto` can't write to shared memory
     const { read, written } = encodeInto(text, this.#scratch);
     if (read < text.length || at + frames + written > ROOM) return false;
     this.#sizes[this.#end / 4] = frames;
@@ -93,12 +93,12 @@ class Tray {
     return true;
   }
 
-  /** Op of the first of the batches that wait. */
+  /** Op of the first unread batch. */
   get nextOp(): string {
     return OPS[this.#sizes[this.cells[Cell.first] as number / 4 + 2] as number] as string;
   }
 
-  /** Takes that batch. */
+  /** Removes and returns the first unread batch. */
   take(): Batch { // hot: per batch
     const { cells, nextOp: op } = this;
     const first = cells[Cell.first] as number;
@@ -106,27 +106,27 @@ class Tray {
     const end = first + SIZES + frames + (this.#sizes[first / 4 + 1] as number);
     const copy = this.#room.slice(first + SIZES, end) as Uint8Array<ArrayBuffer>;
     cells[Cell.first] = aligned(end);
-    add(cells, Cell.taken, 1); // from now on the writer may begin at the front again
+    add(cells, Cell.taken, 1); // once all batches are read, the writer may restart at offset 0
     const text = decode(copy.subarray(frames));
     return { op, text, bytes: { arena: copy.buffer, buffers: [], headers: [] } };
   }
 }
 
-/** As `OPS.indexOf`, which a task may have replaced. */
+/** Same as `OPS.indexOf(op)`, but a task may have replaced `indexOf`. */
 function numberOf(op: string): number { // hot: per batch
   for (let i = 0; i < OPS.length; i++) if (OPS[i] === op) return i;
   return -1;
 }
 
-/** Returns the next place at which a number can be. */
+/** Rounds an offset up to a multiple of 4. */
 function aligned(at: number): number {
   return at + 3 & ~3;
 }
 
-/** Gets a message. If a batch of the same op follows in this turn, `isLast` is false. */
+/** Message handler. `isLast` is false if another batch with the same op follows immediately. */
 type OnMessage<Heard> = (message: Heard, isLast: boolean) => void;
 
-/** One end of a line. */
+/** One end of the channel between the main thread and an executor thread. */
 export class Line<Sent extends { readonly op: string }, Heard extends { readonly op: string }> {
   readonly #port: MessagePort;
   readonly #out: Tray;
@@ -147,9 +147,9 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
     [this.#out, this.#in] = isMain ? trays : [trays[1], trays[0]];
   }
 
-  /** Sends a message; `moved` buffers are no longer ours. */
+  /** Sends a message. The buffers in `moved` may be transferred, and must not be used afterwards. */
   post(message: Sent, moved: ArrayBuffer[] = []): void {
-    // A batch must not overtake what is still on its way through the port.
+    // A batch in the mailbox must not overtake messages that are still in the port.
     const out = this.#out;
     const op = numberOf(message.op);
     if (op >= 0 && out.isPortEmpty && out.leave(message as unknown as Batch, op)) {
@@ -160,11 +160,11 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
     }
   }
 
-  /** Calls `onMessage` with what arrives, in the order in which it was sent. */
+  /** Calls `onMessage` with each incoming message, in the order of sending. */
   listen(onMessage: OnMessage<Heard>): void {
     this.#onMessage = onMessage;
     listenTo<Heard>(this.#port, (message) => {
-      this.take(); // it was left before
+      this.take(); // batches in the mailbox were sent earlier
       add(this.#in.cells, Cell.heard, 1);
       onMessage(message, true);
     });
@@ -180,7 +180,7 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
     }
   }
 
-  /** Hands on all batches that wait. To be called once more when the other end is gone. */
+  /** Delivers all unread batches. Call it a last time after the other thread has exited. */
   take(): void {
     for (let count = this.#in.waiting; count > 0; count--) {
       const batch = this.#in.take();
@@ -188,7 +188,7 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
     }
   }
 
-  /** Listens to the shared memory no more. */
+  /** Stops watching the mailbox. */
   close(): void {
     this.#isClosed = true;
     notify(this.#in.cells, Cell.left);

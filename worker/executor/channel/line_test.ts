@@ -6,7 +6,7 @@ import { Packer, shared, type ThreadCommand, type ThreadReport, transferList } f
 
 const SEED = 20261220;
 
-/** Both ends of a line, and the number of messages that went by its port. */
+/** Both ends of a channel, and the number of messages that went through its port. */
 function makeLine() {
   const { port1, port2 } = new MessageChannel();
   const memory = new SharedArrayBuffer(LINE_BYTES);
@@ -38,7 +38,7 @@ function batch(text: string, ...frames: Uint8Array[]): Extract<ThreadCommand, { 
   return { op: "run", text, bytes: packer.take() };
 }
 
-/** The texts of batches, and the slots of other messages, that `line` hears until there are `count`. */
+/** Receives `count` messages. Returns the JSON of batches, and the slots of other messages. */
 function heard(line: Line<ThreadReport, ThreadCommand>, count: number): Promise<(string | number)[]> {
   if (count === 0) return Promise.resolve([]);
   const { promise, resolve } = Promise.withResolvers<(string | number)[]>();
@@ -50,7 +50,7 @@ function heard(line: Line<ThreadReport, ThreadCommand>, count: number): Promise<
   return promise;
 }
 
-Deno.test("Line gives a small batch as it was sent, and does not use the port for it", async () => {
+Deno.test("Line delivers a small batch through shared memory, not the port", async () => {
   await using line = makeLine();
   const { promise, resolve } = Promise.withResolvers<ThreadCommand>();
   line.thread.listen(resolve);
@@ -62,7 +62,7 @@ Deno.test("Line gives a small batch as it was sent, and does not use the port fo
   assertEquals(command.op === "run" && [...new Uint8Array(command.bytes.arena, 0, 4)], [1, 2, 3, 4]);
 });
 
-Deno.test("Line keeps the order of messages, whichever way they take", async () => {
+Deno.test("Line keeps messages in order across shared memory and the port", async () => {
   const message = fc.oneof(
     fc.constant("small" as const),
     fc.constant("more than the room" as const),
@@ -97,7 +97,7 @@ Deno.test("Line keeps the order of messages, whichever way they take", async () 
   );
 });
 
-Deno.test("Line has room for several batches, tells which is the last, and begins at the front again", async () => {
+Deno.test("Line queues several batches, marks the last one, and then reuses its memory", async () => {
   await using line = makeLine();
   const seen: unknown[] = [];
   line.thread.listen((command, isLast) => {
@@ -115,7 +115,7 @@ Deno.test("Line has room for several batches, tells which is the last, and begin
   assertEquals(line.posted(), 0);
 });
 
-Deno.test("Line gives what was left there by an end that is gone", async () => {
+Deno.test("Line delivers batches left by a thread that has exited", async () => {
   await using line = makeLine();
   const heard: string[] = [];
   line.main.listen((report) => heard.push(report.op));

@@ -1,6 +1,6 @@
 /**
- * Carries the calls that tasks make of actors to the worker's main thread, and the answers back. They are
- * packed like tasks, so threads share large frames, or move them.
+ * Carries actor calls from tasks to the worker's main thread, and the replies back. Calls are packed like
+ * tasks, so large frames are shared or transferred between threads, not copied.
  *
  * @module
  */
@@ -30,25 +30,25 @@ import {
   unpackPayload,
 } from "./packing.ts";
 
-/** A payload: the index of its header, then place and length of each frame. */
+/** A packed payload: the index of its header, then the location and length of each frame. */
 type Row = [header: number, ...places: number[]];
 
-/** The text of calls. */
+/** The JSON of a batch of calls. */
 type Request = readonly [id: number, worker: Address, actor: Key, calls: readonly Row[]];
 
-/** The text of a part of their answer. */
+/** The JSON of one part of the reply to a batch of calls. */
 type Part = readonly [id: number, hasMore: boolean, replies: readonly PackedReply[]];
 type PackedReply = readonly [status: ActorReply["status"], payload: Row | null];
 
-/** One end. */
+/** How one side of the channel sends. */
 interface End<Large, Other = never> {
-  /** Makes of a large frame what is sent. */
+  /** Converts a large frame for sending. */
   readonly large: (frame: Uint8Array) => Large;
-  /** Sends to the other end. */
+  /** Sends a message to the other side. */
   readonly post: (message: PackedCalls<Large> | Other) => void;
 }
 
-/** The end at which tasks run. */
+/** The tasks' side: sends actor calls, and dispatches the replies. */
 export class CallSender<Large> {
   readonly #end: End<Large, DroppedCalls>;
   readonly #open = new Map<number, (part: ActorReplies) => boolean>();
@@ -67,36 +67,36 @@ export class CallSender<Large> {
     this.#end.post({ op: "calls", text: JSON.stringify(request), bytes: packer.take() });
   }
 
-  /** Takes a part of an answer. */
+  /** Handles one part of a reply. */
   handle({ text, bytes }: PackedCalls): void {
     const [id, hasMore, replies] = JSON.parse(text) as Part;
     notePassed(bytes);
     const onPart = this.#open.get(id);
-    if (onPart === undefined) return; // it was under way when they were dropped
+    if (onPart === undefined) return; // the reply was in flight when its calls were dropped
     if (onPart({ replies: replies.map((reply) => unpackReply(bytes, reply)), hasMore })) return;
     this.#open.delete(id);
     if (hasMore) this.#end.post({ op: "calls-dropped", id });
   }
 }
 
-/** The worker's end, for one thread or process. */
+/** The worker's side: serves the actor calls of one thread or process. */
 export class CallServer<Large> {
   readonly #end: End<Large>;
   readonly #callActor: CallActor;
   readonly #permissions: Permissions | undefined;
-  /** Requests under way, by their numbers. */
+  /** Requests in progress, by id. */
   readonly #open = new Map<number, AbortController>();
   #isClosed = false;
   #packer: Packer<Large> | undefined = undefined;
 
-  /** @param permissions Those of the tasks. Default: the worker's. */
+  /** @param permissions Permissions of the calling tasks. Default: the worker's. */
   constructor(end: End<Large>, callActor: CallActor = findNone, permissions?: Permissions) {
     this.#end = end;
     this.#callActor = callActor;
     this.#permissions = permissions;
   }
 
-  /** Takes a message. That of a process must have been checked; if it was forged, this may still throw. */
+  /** Handles a message. One from a process must be validated first, and may still throw if it was forged. */
   handle(message: PackedCalls | DroppedCalls): void {
     if (this.#isClosed) return;
     if (message.op === "calls") return this.#call(message);
@@ -122,7 +122,7 @@ export class CallServer<Large> {
     const packer = this.#packer ??= new Packer(this.#end.large);
     const packed: PackedReply[] = [];
     replies.forEach((reply, i) => { // hot: per call
-      // All calls of a request that failed have one reply.
+      // If a request fails as a whole, all its calls share one reply, which is packed once.
       packed.push(
         i > 0 && reply === replies[i - 1] ? packed[i - 1] as PackedReply : packReply(packer, reply),
       );
@@ -132,7 +132,7 @@ export class CallServer<Large> {
     if (!hasMore) this.#open.delete(id);
   }
 
-  /** Gives up all calls, as the thread or process has ended. */
+  /** Aborts all calls, because the thread or process has exited. */
   close(): void {
     this.#isClosed = true;
     for (const dropped of this.#open.values()) dropped.abort();
@@ -147,7 +147,7 @@ function pack<Large>(packer: Packer<Large>, value: Uint8Array | Serialized): Row
   return row;
 }
 
-/** Plain arguments can be large, so they are not copied. */
+/** Wraps inline arguments in a payload. Plain data can be large, so it is not copied. */
 function payloadOf(inline: Uint8Array): Serialized {
   return isMarked(inline) ? fromInline(inline) : payloadOfKind(PayloadKind.plain, inline);
 }
@@ -163,7 +163,7 @@ function unpackReply(bytes: PackedBytes, [status, row]: PackedReply): ActorReply
   return status === "OK" ? { status, result: payload } : { status, exception: payload };
 }
 
-/** Nobody keeps the shared frames of a message. */
+/** Counts a message's shared frames as dropped, as this thread keeps no reference to them. */
 function notePassed({ buffers }: PackedBytes): void {
   noteDropped(sum(buffers, (buffer) => isShared(buffer) ? buffer.byteLength : 0));
 }

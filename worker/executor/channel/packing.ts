@@ -1,10 +1,10 @@
 /**
- * Batches of tasks and of outcomes as they travel between the main thread and an executor thread.
+ * The format of the task and outcome batches that the main thread exchanges with an executor thread.
  *
- * Deno's `node:worker_threads` walks every message for ports, typed arrays element by element (1 MB: 70 ms),
- * and clones small objects slowly; so a batch is one JSON text of numbers and names, one transferred
- * `ArrayBuffer` with all small frames, and a buffer of its own for each large frame, which is shared. Once a
- * batch of tasks has 4 MiB of small frames, medium ones get buffers of their own, too.
+ * Deno's `node:worker_threads` scans every message for ports, including typed arrays element by element (70
+ * ms for 1 MB), and clones small objects slowly. So a batch consists of one JSON string, one transferred
+ * `ArrayBuffer` with all small frames (the arena), and one shared buffer per large frame. Once the arena of a
+ * task batch reaches 4 MiB, medium frames get their own buffers too.
  *
  * @module
  */
@@ -23,54 +23,61 @@ import { Serialized, type SerializedHeader } from "../../../protocol/msgpack/ser
 
 /** Minimum bytes of a frame that always gets its own buffer. */
 const LARGE_FRAME_BYTES = 64 * 1024;
-/** Minimum bytes of a piece of a link that is moved to the other thread. */
+/** Minimum bytes of a proxied connection's chunk that is transferred, not copied, to the other thread. */
 const MOVED_BYTES_MIN = 4096;
 const ARENA_BYTES_START = 64 * 1024;
-/** Above this an arena is full for medium frames, and is not kept for the next batch. */
+/** Above this size in bytes, an arena takes no more medium frames, and is not reused for the next batch. */
 const ARENA_BYTES_KEPT = 4 * 2 ** 20;
 /** Minimum bytes of a frame that can get its own buffer when the arena is full. */
 const MEDIUM_FRAME_BYTES = 4096;
 
-/** Smaller payloads are decoded for each task: to keep their values saves little. */
+/** Minimum bytes of an input whose decoded value may be cached. Caching smaller ones saves little. */
 export const REUSED_BYTES_MIN = 4096;
 
 /** Header index of plain data. A negative index is `-1 - kind`, and the batch has no header for it. */
 export const PLAIN: number = -1 - PayloadKind.plain;
-/** That of a value of the family `javascript` in one frame. */
+/** Header index of a single-frame value of the `javascript` serializer family. */
 export const JAVASCRIPT: number = -1 - PayloadKind.javascript;
 
 /**
- * Where a frame is: an offset in the arena, or `-1 - i` for buffer `i`; and its bytes. Two numbers per frame.
+ * Two numbers per frame: its location (an offset in the arena, or `-1 - i` for buffer `i`) and its length in
+ * bytes.
  */
 type Places = number[];
 
-/** A payload: index of its header, number of tasks that use it, its frames. */
+/** A packed payload: the index of its header, the number of tasks that use it, and its frame locations. */
 export type PackedValue = [header: number, uses: number, ...places: Places];
 
-/** What only some tasks need. */
+/** Optional fields of a packed task. */
 export interface PackedExtras {
   /** Number of this run; default: 1. */
   readonly attempt?: number;
-  /** Milliseconds that it may take; default: no limit. */
+  /** Time-out in milliseconds; default: no limit. */
   readonly timeout?: number;
-  /** Whether no other task may run beside it: a thread ended, and it may be to blame. */
+  /** Whether the task must run alone, because it is suspected of crashing a thread. */
   readonly alone?: true;
-  /** Identity of the span below which it runs; default: it has none. */
+  /** W3C trace context of the parent span; default: none. */
   readonly traceparent?: string;
-  /** The task before it in a series; default: none. */
+  /** Key of the preceding task in a series; default: none. */
   readonly after?: Key;
-  /** Places of buffers that its result may be copied to; default: nobody reuses memory for it. */
+  /**
+   * Locations of recycled buffers that the result may be copied to. Absent if the worker recycles none for
+   * this task.
+   */
   readonly spares?: readonly number[];
-  /** Inputs that it carries: the frame of their list, and their places; default: none. */
+  /** Inputs inlined in the task: the frame that lists their values, and their paths in the arguments. */
   readonly carried?: readonly [place: number, length: number, places: CarriedInputs[1]];
 }
 
-/** The place of a result: its position among the task's dependencies, or its key if it is none of them. */
+/**
+ * Where an input goes: its index in the task's dependencies (or its key, if it is missing), then its path in
+ * the arguments.
+ */
 export type PackedReference = readonly [dependency: number | Key, ...path: readonly (string | number)[]];
 
 /**
- * A task. `place` and `length` are the frame of its arguments; if `length` is -1, `place` is the index of a
- * value. `dependencies` are indices of values.
+ * A packed task. `place` and `length` locate the frame of its arguments; if `length` is -1, `place` is an
+ * index into the batch's `values`. `dependencies` are indices into `values` too.
  */
 export type PackedTask = [
   slot: number,
@@ -84,13 +91,13 @@ export type PackedTask = [
 ];
 
 /**
- * A sparse array with the indices of a batch's values; holes arrive as null. In an object, one number as a
- * name would make `JSON.stringify` four times as slow. It is read by `at`, as an index behind its end would
- * be looked up in prototypes, which tasks can change.
+ * A sparse array, indexed like a batch's `values`; JSON turns its holes into null. An object with numeric
+ * keys would make `JSON.stringify` four times slower. Read it with `at`: an out-of-bounds index would be
+ * looked up in prototypes, which tasks can change.
  */
 export type ByValueIndex<T> = Pick<readonly (T | null)[], "at">;
 
-/** The text of a batch of tasks. */
+/** The JSON of a batch of tasks. */
 export interface PackedTasks {
   /** Functions by index. */
   readonly functions: readonly FunctionHash[];
@@ -98,11 +105,11 @@ export interface PackedTasks {
   readonly values: readonly PackedValue[];
   /** Tasks, in order. */
   readonly tasks: readonly PackedTask[];
-  /** For large payloads that several tasks take: by their index, a number that is theirs in all batches. */
+  /** Ids of large payloads that several tasks use, by value index. An id is stable across batches. */
   readonly reused: ByValueIndex<number>;
-  /** Bodies that the thread has not got yet: index of the function, place and length, in turns. */
+  /** Function bodies that the thread lacks, as flat triples of function index, location and length. */
   readonly bodies: readonly number[];
-  /** Functions that are forgotten before: no task will need them, or their bodies come again. */
+  /** Functions to forget before running this batch. If one is needed later, its body is sent again. */
   readonly forgotten: readonly FunctionHash[];
 }
 
@@ -112,19 +119,23 @@ export const OutcomeKind = {
   success: 1,
   /** The task failed. */
   failure: 0,
-  /** The task had been withdrawn, and its slot is free. */
+  /** The task was withdrawn before it started. Its slot is now free. */
   skipped: 2,
-  /** The task asked to be assigned anew. */
+  /** The task threw `Reschedule`. */
   rescheduled: 3,
-  /** The task did not begin, as its series had ended. */
+  /** The task did not start, because its series had ended. */
   declined: 4,
-  /** As `success`, for a task that was offered spares: the memory of its inputs and result can be reused. */
+  /**
+   * Like `success`, for a task that was offered spare buffers: its inputs' and result's memory can be
+   * recycled.
+   */
   selfContained: 5,
 } as const;
 
 /**
- * An outcome. Times are microseconds: `start` and `stop` since the thread's time origin, the others are parts
- * of what is between them. `name` is the type's name or the short text. `detail` is the traceback, or empty.
+ * A packed outcome. Times are in microseconds: `start` and `stop` count from the thread's time origin, and
+ * the other three are parts of that interval. `name` is the result's type name or the exception text.
+ * `detail` is the traceback, or empty.
  */
 export type PackedOutcome = [
   slot: number,
@@ -141,39 +152,39 @@ export type PackedOutcome = [
 ];
 
 /**
- * Bytes and headers of a batch. Between threads, each large frame has a buffer of its own, shared if others
- * read it.
+ * The binary part of a batch. Between threads, each large frame has its own buffer, which is shared memory if
+ * other threads read it too.
  */
 export interface PackedBytes<Large = ArrayBufferLike> {
   /** Frames without a buffer of their own. */
   readonly arena: ArrayBuffer;
   /** Large frames, and medium ones that found the arena full. */
   readonly buffers: readonly Large[];
-  /** Headers of payloads that are of no kind (`protocol/values/payload_kinds.ts`). */
+  /** Headers of the payloads that match no predefined kind (`protocol/values/payload_kinds.ts`). */
   readonly headers: readonly SerializedHeader[];
 }
 
-/** Runs tasks. */
+/** The command to run a batch of tasks. */
 export interface RunTasks<Large = ArrayBufferLike> {
   /** Operation. */
   readonly op: "run";
   /** JSON of {@linkcode PackedTasks}. */
   readonly text: string;
-  /** Their frames. */
+  /** The frames that the JSON refers to. */
   readonly bytes: PackedBytes<Large>;
 }
 
-/** Calls of an actor by tasks, or a part of their answer (`packed_calls.ts`). */
+/** A batch of actor calls from tasks, or one part of the reply (`packed_calls.ts`). */
 export interface PackedCalls<Large = ArrayBufferLike> extends Omit<RunTasks<Large>, "op"> {
   /** Operation. */
   readonly op: "calls";
 }
 
-/** No task waits for the rest of some calls any more, so they need not begin. */
+/** Cancels the remaining actor calls of a request, because no task waits for them any more. */
 export interface DroppedCalls {
   /** Operation. */
   readonly op: "calls-dropped";
-  /** Number of the request. */
+  /** Id of the request. */
   readonly id: number;
 }
 
@@ -182,23 +193,23 @@ export type ThreadCommand =
   | RunTasks
   | PackedCalls
   | {
-    /** Aborts the signal of a task that is to end; the order for it is in the shared memory. */
+    /** Aborts the signal of a task that must stop. The stop request itself is in the shared `Slots`. */
     readonly op: "interrupt";
     /** Slot of the task. */
     readonly slot: number;
   }
   | {
-    /** Something about a link that the worker opens for a task. */
+    /** A message for a connection that the worker proxies for a task. */
     readonly op: "link";
-    /** What. */
+    /** The message. */
     readonly message: LinkMessage;
   }
   | {
-    /** Frees what nothing refers to. */
+    /** Triggers garbage collection. */
     readonly op: "collect-garbage";
   }
   | {
-    /** Ends the thread. */
+    /** Shuts the thread down. */
     readonly op: "close";
   };
 
@@ -207,130 +218,133 @@ export type ThreadReport<Large = ArrayBufferLike> =
   | PackedCalls<Large>
   | DroppedCalls
   | {
-    /** The thread runs. */
+    /** The thread has started, and accepts commands. */
     readonly op: "ready";
-    /** Its time origin, milliseconds since the epoch. */
+    /** The thread's time origin, in milliseconds since the epoch. */
     readonly timeOrigin: number;
   }
   | {
-    /** Tasks ended. */
+    /** A batch of task outcomes. */
     readonly op: "outcomes";
     /** JSON of {@linkcode PackedOutcome}s. */
     readonly text: string;
-    /** Their frames. */
+    /** The frames that the JSON refers to. */
     readonly bytes: PackedBytes<Large>;
   }
   | {
-    /** The heap was full while a task was awaited, and the thread ends. */
+    /** The heap filled up during an asynchronous task, and the thread is exiting. */
     readonly op: "out-of-memory";
   }
   | {
-    /** It is about to end by itself. */
+    /** The thread is about to exit. */
     readonly op: "exit";
-    /** Slot of the task that has it end; -1 if none does. */
+    /** Slot of the task that caused the exit; -1 if no running task did. */
     readonly slot: number;
   }
   | {
-    /** What the thread did since the last time. */
+    /** Profiler samples since the last such report. */
     readonly op: "stacks";
-    /** Calls of tasks. */
+    /** Call tree of the tasks. */
     readonly stacks: Profile;
   }
   | {
-    /** Something threw outside of any task's promise. */
+    /** An uncaught error or unhandled rejection that failed no task. */
     readonly op: "stray";
-    /** What, with its task and its stack. */
+    /** Description of the error, with its stack trace and the task that threw it. */
     readonly text: string;
   }
   | {
     /** A task wrote to its console. */
     readonly op: "log";
-    /** How urgent it is. */
+    /** Log level. */
     readonly level: LineLevel;
-    /** What, without a line break at its end. */
+    /** The output, without a trailing line break. */
     readonly text: string;
     /** Slot of the task; -1 if none runs. */
     readonly slot: number;
   }
   | {
-    /** A task gives its place to others, as it waits for them. */
+    /** A task has seceded: it frees its thread for other tasks while it waits for them. */
     readonly op: "secede";
     /** Slot of the task. */
     readonly slot: number;
   }
   | {
-    /** Something about a link that the worker opens for a task. */
+    /** A message for a connection that the worker proxies for a task. */
     readonly op: "link";
-    /** What. */
+    /** The message. */
     readonly message: LinkMessage;
   }
   | {
-    /** The thread runs no more tasks, and is to be ended. */
+    /** The thread can run no more tasks, and must be replaced. */
     readonly op: "unusable";
-    /** Why, as the end of a sentence about the thread. */
+    /** The reason, as a clause for an error message about the thread. */
     readonly reason: string;
-    /** Function of the task that is to blame for it, if any. */
+    /** Function of the task that caused this, if known. */
     readonly functionHash: FunctionHash | undefined;
   };
 
-/** State of a task in the flags that both sides share; both sides change it by compare-and-exchange. */
+/** State of a task in the shared `Slots`. Both threads change it with compare-and-exchange. */
 export const SlotState = {
-  /** Handed to the thread. */
+  /** Sent to the thread, and not started yet. */
   queued: 0,
-  /** Runs. */
+  /** Running. */
   begun: 1,
-  /** Ended; the outcome is on its way. */
+  /** Finished, but the outcome may not have arrived yet. */
   finished: 2,
-  /** Taken back before it began. */
+  /** Withdrawn before it started. */
   withdrawn: 3,
 } as const;
 
-/** Tasks that a thread can have at a time. */
+/** Maximum number of tasks that a thread can hold at a time. */
 export const SLOTS = 4096;
 
 /**
  * Data that a thread gets at its start. The thread removes it from `workerData`, so that tasks can't find it.
  */
 export interface ThreadData {
-  /** Memory of its `Slots`. */
+  /** Shared memory of the thread's `Slots`. */
   slots?: SharedArrayBuffer;
-  /** Its end of the channel for commands and reports. */
+  /** The thread's port for commands and reports. */
   port?: MessagePort;
-  /** Memory of its `Line`. */
+  /** Shared memory of the thread's `Line`. */
   mail?: SharedArrayBuffer;
   /** `processMemoryLimit` of the main thread. */
   processLimit?: Float64Array;
   /** Main module of the process. */
   program?: string;
-  /** How it runs tasks. A thread that is started ahead gets them as its first message. */
+  /** Settings for running tasks. A pre-started thread gets them in its first message instead. */
   rules?: TaskRules;
 }
 
-/** Calls `listener` with what arrives, a third sooner than by an event of Node's. */
+/** Calls `listener` with each message. `onmessage` has a third less latency than Node's `"message"` event. */
 export function listenTo<Message>(port: MessagePort, listener: (message: Message) => void): void {
   const own = port as unknown as { onmessage: (event: MessageEvent<Message>) => void };
   own.onmessage = ({ data }) => listener(data);
 }
 
-/** Whether other threads may read a buffer, so that nobody may change it. */
+/** Whether a buffer is shared memory. Other threads may read it, so it must not be modified. */
 export function isShared(buffer: ArrayBufferLike): buffer is SharedArrayBuffer {
   return buffer instanceof SharedArrayBuffer;
 }
 
 /**
- * Returns the memory of a large frame if threads share it; else a copy that they can share. The frame is at
- * its start. Bytes of an earlier result may follow.
+ * Returns a shared buffer that starts with a large frame: the frame's own if possible, else a copy. A
+ * recycled buffer may have bytes of an earlier result after the frame.
  */
 export function shared(frame: Uint8Array): SharedArrayBuffer {
   return isShared(frame.buffer) && fillsBuffer(frame) ? frame.buffer : sharedCopy(frame).buffer;
 }
 
-/** Returns the memory of a large frame that nobody else needs; a copy if its buffer has more. */
+/**
+ * Returns a transferable buffer for a large frame that the caller owns. Copies if the frame is only part of
+ * its buffer.
+ */
 export function movable(frame: Uint8Array): ArrayBufferLike {
   return frame.buffer.byteLength === frame.byteLength ? frame.buffer : frame.slice().buffer;
 }
 
-/** Gathers the bytes of a batch. Reused from batch to batch. */
+/** Collects the frames of a batch. One instance is reused for consecutive batches. */
 export class Packer<Large = ArrayBuffer> {
   readonly #large: (frame: Uint8Array) => Large;
   readonly #medium: ((frame: Uint8Array) => Large) | undefined;
@@ -340,21 +354,21 @@ export class Packer<Large = ArrayBuffer> {
   #headers: SerializedHeader[] = [];
 
   /**
-   * @param large Makes of a large frame what is sent: {@linkcode shared}, or the frame as it is.
-   * @param medium The same for a medium frame that finds the arena full. Default: the arena grows, and all in
-   * it is in memory three times over.
+   * @param large Converts a large frame for sending: {@linkcode shared}, or the identity.
+   * @param medium Converts a medium frame once the arena is full. Without it the arena keeps growing, and its
+   * contents are in memory three times.
    */
   constructor(large: (frame: Uint8Array) => Large, medium?: (frame: Uint8Array) => Large) {
     this.#large = large;
     this.#medium = medium;
   }
 
-  /** Whether a frame has a buffer of its own. */
+  /** Whether any frame of the current batch has its own buffer. */
   get hasLarge(): boolean {
     return this.#buffers.length > 0;
   }
 
-  /** Takes a frame and returns its place. */
+  /** Adds a frame, and returns its location. */
   frame(frame: Uint8Array): number { // hot: per task
     const size = frame.byteLength;
     if (size >= LARGE_FRAME_BYTES) return -this.#buffers.push(this.#large(frame));
@@ -368,7 +382,7 @@ export class Packer<Large = ArrayBuffer> {
     return place;
   }
 
-  /** Takes the frames of a payload: appends their places to `row`, and returns the index of the header. */
+  /** Adds the frames of a payload, appends their locations to `row`, and returns the index of the header. */
   payload(payload: Serialized, row: (number | string)[]): number { // hot: per task
     const { frames, header } = payload;
     for (let i = 0; i < frames.length; i++) {
@@ -379,7 +393,9 @@ export class Packer<Large = ArrayBuffer> {
     return kind === undefined ? this.#headers.push(header) - 1 : -1 - kind;
   }
 
-  /** The bytes of the batch, to be moved with {@linkcode transferList}. Begins the next batch. */
+  /**
+   * Returns the binary part of the batch, to be sent with {@linkcode transferList}, and starts a new batch.
+   */
   take(): PackedBytes<Large> {
     const bytes = {
       arena: this.#arena.slice(0, this.#used).buffer,
@@ -400,12 +416,12 @@ export class Packer<Large = ArrayBuffer> {
   }
 }
 
-/** Buffers that are moved with a message about a link. To copy a small one is faster. */
+/** Returns the transfer list for a proxied connection's message. Small chunks are faster to copy. */
 export function movedWith(message: LinkMessage): ArrayBuffer[] {
   return message.kind === "bytes" && message.bytes.byteLength >= MOVED_BYTES_MIN ? [message.bytes] : [];
 }
 
-/** Buffers that are moved with a batch; large frames that are shared stay. */
+/** Returns the transfer list for a batch: all of its buffers that are not shared memory. */
 export function transferList(bytes: PackedBytes): ArrayBuffer[] {
   if (bytes.buffers.length === 0) return [bytes.arena]; // hot: per batch
   return [bytes.arena, ...bytes.buffers.filter((buffer): buffer is ArrayBuffer => !isShared(buffer))];
@@ -413,22 +429,22 @@ export function transferList(bytes: PackedBytes): ArrayBuffer[] {
 
 /** Which frames are copied when a payload is unpacked. */
 export const Copied = {
-  /** Small ones, so that they don't keep the memory of all others. */
+  /** Only small frames, so that they don't keep the whole arena alive. */
   small: 0,
-  /** Shared ones as well, so that the value can be changed. */
+  /** Small frames and those in shared memory, so that the value can be modified. */
   shared: 1,
-  /** All, because somebody else gets the same payload. */
+  /** All frames, because another task gets the same payload. */
   all: 2,
 } as const;
 
-/** A small frame as part of the arena, a large one whole. Nothing is copied. */
+/** Returns a view of a frame, in the arena or in its own buffer, without copying. */
 export function frameView(bytes: PackedBytes, place: number, length: number): Uint8Array {
   return place >= 0
     ? new Uint8Array(bytes.arena, place, length)
     : new Uint8Array(bufferAt(bytes, place), 0, length);
 }
 
-/** Returns the buffers of those frames of a payload that have their own. */
+/** Returns the buffers of a payload's frames that are outside the arena. */
 export function largeFramesOf(bytes: PackedBytes, row: PackedValue): ArrayBufferLike[] {
   const buffers: ArrayBufferLike[] = [];
   for (let i = 2; i < row.length; i += 2) {
@@ -438,14 +454,14 @@ export function largeFramesOf(bytes: PackedBytes, row: PackedValue): ArrayBuffer
   return buffers;
 }
 
-/** Returns the buffer of a frame that has its own. */
+/** Returns the buffer of a frame that is outside the arena. */
 export function bufferAt(bytes: PackedBytes, place: number): ArrayBufferLike {
   const buffer = bytes.buffers[-place - 1];
   if (buffer === undefined) throw new RangeError(`A batch has no buffer ${-place - 1}`);
   return buffer;
 }
 
-/** Unpacks a payload whose places begin at `row[first]`. `copied`: see {@linkcode Copied}. */
+/** Unpacks a payload whose frame locations start at `row[first]`. For `copied`, see {@linkcode Copied}. */
 export function unpackPayload(
   bytes: PackedBytes,
   header: number,

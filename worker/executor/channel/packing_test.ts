@@ -46,7 +46,7 @@ Deno.test("Packer gives medium frames buffers of their own once they are many, a
   assertEquals(packer.frame(new Uint8Array(60_000)), 0, "the next batch begins anew");
 });
 
-Deno.test("Packer says nothing of the header of plain data", () => {
+Deno.test("Packer omits the header of plain data", () => {
   const packer = new Packer(shared);
   const row: (number | string)[] = [];
   const header = packer.payload(serializeValue([1, "two"]), row);
@@ -97,7 +97,7 @@ Deno.test("unpackPayload copies small frames, and shared ones if they are to be 
   assertStrictEquals(large.buffer, bytes.buffers[0]);
 });
 
-Deno.test("unpackPayload refuses places and headers that a batch has not", () => {
+Deno.test("unpackPayload rejects buffers and headers that the batch lacks", () => {
   const bytes = new Packer(shared).take();
   assertThrows(() => unpackPayload(bytes, 0, [], 0, Copied.small), RangeError, "no header 0");
   assertThrows(() => unpackPayload(bytes, -1, [-1, 5], 0, Copied.small), RangeError, "no buffer 0");

@@ -1,54 +1,60 @@
 /**
- * Memory that an executor shares with a thread: where each task is, since when, and whether it is to end. It
- * also tells while the thread runs a loop and reads no messages.
+ * Shared memory between an executor and one thread, with each task's state, start time and stop request.
+ * Unlike messages, it works while the thread is busy in a loop.
  *
  * @module
  */
 
 import { SLOTS } from "./packing.ts";
 
-/** Whether a task is to end, and why. */
+/** A request to stop a task, with its reason. */
 export const StopOrder = {
-  /** It may go on. */
+  /** The task may continue. */
   none: 0,
-  /** It was cancelled. */
+  /** The task was cancelled. */
   cancelled: 1,
-  /** Its time is over. */
+  /** The task timed out. */
   timeout: 2,
-  /** Added to one of the others when its grace is over, too. */
+  /** Flag that is combined with a reason once the grace period has expired. */
   now: 4,
 } as const;
 
-/** Beside the order for a task: it has its signal, and may want to end by itself. */
+/**
+ * Flag in a stop request: the task has read its abort signal, so it gets a grace period to stop by itself.
+ */
 export const PATIENT = 8;
 
-/** Index of the order for the task in the first slot. */
+/** Index in `Slots.stops` of the stop request for slot 0. */
 export const FIRST_ORDER = 3;
 
-/** In place of a number of tasks: the whole thread is to end. */
+/** Sentinel for the number of tasks to stop: the whole thread must stop. */
 export const ALL = -1;
 
-/** In place of the slot of the task that runs: none does, or the loops of several may take turns. */
+/** Sentinel for the running slot: no task is running, or several may be interleaved. */
 export const NOBODY = SLOTS;
 
-/** In place of that slot: loops are to end. It is the only negative value there. */
+/** Sentinel for the running slot: running loops must throw. It is the only negative value of that field. */
 export const STOP = -1;
 
-/** One slot per task that a thread can have. */
+/** A thread's shared task table, with one slot per task that the thread can hold. */
 export class Slots {
-  /** What both sides share. */
+  /** The underlying shared memory. */
   readonly memory: SharedArrayBuffer;
   /** A `SlotState` per slot. */
   readonly states: Int32Array;
-  /** When the task in a slot began, in milliseconds since the thread's time origin. */
+  /** Start time of the task in each slot, in milliseconds since the thread's time origin. */
   readonly begins: Float64Array;
   /**
-   * The slot of the task that runs, or {@linkcode STOP}. The number of tasks that are to end, or
-   * {@linkcode ALL}. Whether loops are to let V8 interrupt them. Then the order for the task in each slot.
+   * The control words that stop checks read:
+   *
+   * - Index 0: the slot of the running task, {@linkcode NOBODY} or {@linkcode STOP}.
+   * - Index 1: the number of tasks with a stop request, or {@linkcode ALL}.
+   * - Index 2: nonzero if loops should give V8 a chance to check the heap.
+   * - From {@linkcode FIRST_ORDER}: the {@linkcode StopOrder} of each slot.
    */
   readonly stops: Int32Array;
 
-  /** Makes new memory, or takes that of the other side. */
+  /** Allocates the shared memory, or attaches to the other thread's. */
   constructor(memory: SharedArrayBuffer = new SharedArrayBuffer(16 * SLOTS + 4 * FIRST_ORDER)) {
     this.memory = memory;
     this.states = new Int32Array(memory, 0, SLOTS);
@@ -56,17 +62,20 @@ export class Slots {
     this.stops = new Int32Array(memory, 12 * SLOTS, FIRST_ORDER + SLOTS);
   }
 
-  /** Whether any task, or the thread, is to end. */
+  /** Whether any task, or the whole thread, must stop. */
   get hasOrders(): boolean { // hot: per task
     return this.stops[1] !== 0;
   }
 
-  /** Whether the thread is to end. */
+  /** Whether the whole thread must stop. */
   get isClosing(): boolean {
     return this.stops[1] === ALL;
   }
 
-  /** Sets the number of tasks that are to end, before their orders; or {@linkcode ALL}, which is final. */
+  /**
+   * Sets the number of tasks to stop, or {@linkcode ALL}, which is final. Call it before
+   * {@linkcode Slots.order}.
+   */
   setCount(tasks: number): void {
     Atomics.store(this.stops, 1, tasks);
     if (tasks !== ALL) return;
@@ -75,9 +84,9 @@ export class Slots {
   }
 
   /**
-   * Says that all loops from now on are those of the task in a slot, or of {@linkcode NOBODY}, or are to
-   * {@linkcode STOP}. Only the thread calls this. An order stops loops only if it finds its own slot there,
-   * so it can't hit the next task.
+   * Publishes the slot of the task that is running now, or {@linkcode NOBODY} or {@linkcode STOP}. Only the
+   * executor thread calls this. A stop request takes effect only if it finds its own slot there, so it can't
+   * hit the next task.
    */
   setRunner(slot: number): void { // hot: per task
     Atomics.store(this.stops, 0, slot);
@@ -86,14 +95,16 @@ export class Slots {
     if (count === ALL || (slot >= 0 && slot < SLOTS && this.isDue(slot))) Atomics.store(this.stops, 0, STOP);
   }
 
-  /** Calls `act` when the thread is to end. Unlike a message, that arrives whatever tasks did to objects. */
+  /**
+   * Calls `act` when the thread must stop. Unlike a message, this works even if tasks have broken built-ins.
+   */
   async onClosing(act: () => void): Promise<void> {
     const { waitAsync, load } = Atomics; // tasks may replace them
     for (let count; (count = load(this.stops, 1)) !== ALL;) await waitAsync(this.stops, 1, count).value;
     act();
   }
 
-  /** Has a loop call a function, or ends that wish: V8 looks there whether the heap is full. */
+  /** Sets whether loops should make a function call, which is where V8 checks whether the heap is full. */
   setPause(isWanted: boolean): void {
     Atomics.store(this.stops, 2, isWanted ? 1 : 0);
   }
@@ -103,28 +114,33 @@ export class Slots {
     return Atomics.load(this.stops, FIRST_ORDER + slot) & ~PATIENT;
   }
 
-  /** Forgets the last task in a slot. */
+  /** Clears the stop request that a slot's previous task left. */
   clearOrder(slot: number): void { // hot: per task
     Atomics.store(this.stops, FIRST_ORDER + slot, StopOrder.none);
   }
 
-  /** Orders the task in a slot to end. `processes/relay.ts` has a copy, as it can import nothing. */
+  /**
+   * Requests that the task in a slot stop. `processes/relay.ts` duplicates this, as it can't import modules.
+   */
   order(slot: number, order: number): void {
     Atomics.or(this.stops, FIRST_ORDER + slot, order);
     if (this.isDue(slot)) Atomics.compareExchange(this.stops, 0, slot, STOP);
   }
 
-  /** The task in a slot has its signal. */
+  /** Records that the task in a slot has read its abort signal, and so gets a grace period. */
   setPatient(slot: number): void {
     Atomics.or(this.stops, FIRST_ORDER + slot, PATIENT);
   }
 
-  /** Whether the task in a slot was told to end, or may be cut short with its thread. */
+  /** Whether the task in a slot, or the whole thread, has been asked to stop. */
   isToEnd(slot: number): boolean { // hot: per task
     return this.hasOrders && (this.isClosing || this.orderFor(slot) !== StopOrder.none);
   }
 
-  /** Whether the task in a slot is to end, and has no grace, or no use for it. */
+  /**
+   * Whether the task in a slot must stop now: its grace period has expired, or it never read its abort
+   * signal.
+   */
   isDue(slot: number): boolean {
     const value = Atomics.load(this.stops, FIRST_ORDER + slot);
     return (value & ~PATIENT) !== StopOrder.none &&

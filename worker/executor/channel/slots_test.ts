@@ -6,7 +6,7 @@ function cancel(slots: Slots, slot: number): void {
   slots.order(slot, StopOrder.cancelled);
 }
 
-Deno.test("Slots stops the loops of a task, whether its order comes before or after it runs", () => {
+Deno.test("Slots stops a task's loops, whether the stop request comes before or after it starts", () => {
   const [early, late] = [new Slots(), new Slots()];
   cancel(early, 5);
   early.setRunner(5);
@@ -15,7 +15,7 @@ Deno.test("Slots stops the loops of a task, whether its order comes before or af
   assertEquals([early.stops[0], late.stops[0]], [STOP, STOP]);
 });
 
-Deno.test("Slots does not stop the loops of the next task, whenever the order comes", () => {
+Deno.test("Slots never applies a stop request to the next task", () => {
   const slots = new Slots();
   slots.setRunner(5);
   cancel(slots, 5);
@@ -25,7 +25,7 @@ Deno.test("Slots does not stop the loops of the next task, whenever the order co
   assertEquals(slots.stops[0], 6);
 });
 
-Deno.test("Slots stops all loops for good if the thread is to end", () => {
+Deno.test("Slots stops all loops permanently when the thread closes", () => {
   const slots = new Slots();
   slots.setCount(ALL);
   for (const slot of [5, NOBODY]) {

@@ -1,5 +1,5 @@
 /**
- * How tasks run, wherever that is: what threads and processes are told of their worker's options.
+ * The worker's settings for running tasks, in the form that executor threads and processes receive.
  *
  * @module
  */
@@ -10,47 +10,50 @@ import type { ExecutorOptions, Sampling } from "../executor.ts";
 import type { GivenPermissions } from "../guest/guards/missing_permission.ts";
 
 /**
- * JavaScript heap of a task. V8 tries for long to make room in a full heap, the longer the larger it is.
+ * Default limit of a thread's JavaScript heap. The larger a full heap is, the longer V8 takes to give up on
+ * it.
  */
 const HEAP_BYTES_DEFAULT = 2 * 2 ** 30;
-/** Milliseconds that a task has to end by itself after it was told to. */
+/** Default grace period: milliseconds that a task gets to stop by itself after a stop request. */
 const GRACE_MS_DEFAULT = 1000;
-/** Part of the memory limit that garbage of earlier tasks may take, in all threads together. */
+/** Fraction of the memory limit that garbage from earlier tasks may take, summed over all threads. */
 const GARBAGE_SHARE = 1 / 8;
-/** Bytes of it that a thread may have in any case: young objects alone can take as much. */
+/** Minimum garbage allowance per thread, in bytes. V8's young generation alone can be that large. */
 const GARBAGE_BYTES_MIN = 48 * 2 ** 20;
 
-/** How tasks run; the same in all threads of a worker. */
+/** Settings for running tasks. They are the same in all threads of a worker. */
 export interface TaskRules {
-  /** Address of the worker, for tasks that ask for it. */
+  /** Address of the worker, for `currentTask().worker`. */
   readonly worker: Address;
-  /** Address of its scheduler, for clients of tasks. */
+  /** Address of the scheduler, for clients created in tasks. */
   readonly scheduler: Address;
-  /** Asynchronous tasks that a thread runs at a time. */
+  /** Maximum number of asynchronous tasks that run concurrently in a thread. */
   readonly tasksPerThread: number;
-  /** Whether functions get checks, so that their loops can be stopped. */
+  /** Whether stop checks are inserted into functions, so that their loops can be interrupted. */
   readonly loopChecks: boolean;
-  /** Milliseconds that a task has to end by itself after it was told to. */
+  /** Milliseconds that a task gets to stop by itself after a stop request. */
   readonly grace: number;
-  /** Whether shared results are compared before and after a task. */
+  /** Whether to verify that tasks leave shared inputs unchanged. */
   readonly validate: boolean;
-  /** Whether tasks need what those before them have left, so that they can't run again. */
+  /** Whether tasks depend on state left by earlier ones, as actor calls do. Such tasks can't be rerun. */
   readonly keepsState: boolean;
-  /** Whether a thread is kept though a task does not end; see {@linkcode ExecutorOptions.isIrreplaceable}. */
+  /**
+   * Whether a thread is kept even if a task does not stop; see {@linkcode ExecutorOptions.isIrreplaceable}.
+   */
   readonly isIrreplaceable: boolean;
   /** Number of threads or processes that run tasks. */
   readonly nthreads: number;
-  /** Bytes of garbage from which on a thread collects it between two tasks; 0 for never. */
+  /** Bytes of garbage at which a thread collects between two tasks; 0 for never. */
   readonly garbageBytes: number;
-  /** Characters that messages of errors can have. */
+  /** Maximum length of an error message, in characters. */
   readonly errorLength: number;
-  /** How threads look at their stacks, if they do. */
+  /** Settings of the sampling profiler; undefined if it is off. */
   readonly sampling: Sampling | undefined;
-  /** What they may do, if that is not simply what their worker may. */
+  /** Permissions of the tasks; absent if they have the worker's. */
   readonly permissions?: GivenPermissions;
 }
 
-/** Fills in defaults. */
+/** Derives the task settings from an executor's options, and fills in defaults. */
 export function rulesOf(options: ExecutorOptions): TaskRules {
   const { memoryBytes = 0, nthreads } = options;
   return {

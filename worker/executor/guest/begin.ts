@@ -1,5 +1,5 @@
 /**
- * Begins to run tasks in this thread: the task loop, and what has to be around it.
+ * Sets up a thread or process to run tasks: the task loop, console capture, error handlers and the task API.
  *
  * @module
  */
@@ -29,33 +29,33 @@ import { TaskLinks } from "./task_links.ts";
 import { TaskLoop, type TaskLoopParts } from "./task_loop.ts";
 import type { TaskRules } from "../channel/task_rules.ts";
 
-/** What a place to run tasks in gives. */
+/** What the hosting thread or process provides to the task loop. */
 export interface Surroundings<Large> extends Pick<TaskLoopParts<Large>, "sharesResults" | "processLimit"> {
-  /** Where tasks are, shared with whoever takes them back, or has them end. */
+  /** The shared task table, through which tasks are withdrawn and stopped. */
   readonly slots: Slots;
-  /** How tasks run. */
+  /** Settings for running tasks. */
   readonly rules: TaskRules;
-  /** Reports to the executor. */
+  /** Sends a report to the executor. */
   readonly post: (report: ThreadReport<Large>) => void;
-  /** Makes of a large frame of a result what is reported. */
+  /** Converts a large frame of a result for sending. */
   readonly large: (frame: Uint8Array) => Large;
-  /** The same for arguments with which tasks call actors. Default: `large`. */
+  /** Converts a large frame of an actor call's arguments for sending. Default: `large`. */
   readonly largeArgument?: (frame: Uint8Array) => Large;
-  /** Ends this thread or process at once. */
+  /** Exits this thread or process at once. */
   readonly exit: () => void;
-  /** Called when it begins or stops waiting for a promise. */
+  /** Called when the loop starts or stops awaiting asynchronous tasks. */
   readonly onAwait?: (isAwaiting: boolean) => void;
 }
 
-/** Tasks run. */
+/** Handle to a running task loop. */
 export interface RunningTasks {
   /** Handles a command. */
   readonly handle: (command: ThreadCommand) => void;
-  /** Ends this thread. Idempotent. */
+  /** Exits this thread. Idempotent. */
   readonly end: () => void;
 }
 
-/** Calls `act` before this thread or process ends by itself: Node and Deno tell that in different ways. */
+/** Calls `act` before this thread or process exits. Node and Deno have different events for that. */
 function onExit(act: () => void): void {
   process.on("exit", act);
   addEventListener("unload", act);
@@ -66,26 +66,30 @@ function freeMemory(inputs: SharedInputs): void {
   makeRoom();
 }
 
-/** The client of a task that makes an actor is the actor's. */
+/**
+ * Registers a client for the calling task. If the task creates an actor, the client lives as long as the
+ * actor.
+ */
 function noteClient<Large>(loop: TaskLoop<Large>): ClientTask {
   const ended = THREAD.endOfActorMadeBy(loop.caller() ?? loop.origin());
   if (ended === undefined) return loop.noteClient();
-  // A constructor can't wait, so its task may be over when the client's code is loaded.
+  // A constructor can't await, so its task may have ended by the time the client's code is loaded.
   if (loop.caller() === undefined) return { stopped: new Promise(() => {}), ended, spare() {}, secede() {} };
   return { ...loop.noteClient(), ended };
 }
 
-/** Begins. */
+/** Starts the task loop in this thread. */
 export function beginTasks<Large>(surroundings: Surroundings<Large>): RunningTasks {
   const { rules, post, large, largeArgument, exit, onAwait = () => {} } = surroundings;
   let isEnding = false;
-  // A thread is told to end in two ways, as a task can block either. Listeners of the exit must run once.
+  // The close request arrives both as a message and through the slots, as a task can block either one. Exit
+  // listeners must run only once.
   const end = (): void => {
     if (isEnding) return;
     isEnding = true;
     try {
       exit();
-    } catch { // a frozen `globalThis` is enough
+    } catch { // fails if a task has frozen `globalThis`, for example
       post({ op: "unusable", reason: "it could not end by itself", functionHash: undefined });
     }
   };
@@ -103,7 +107,8 @@ export function beginTasks<Large>(surroundings: Surroundings<Large>): RunningTas
   const calls = new CallSender({ large: largeArgument ?? large, post });
   const { at: actorAt } = new TaskActors({
     send: (request, onPart) => calls.send(request, onPart),
-    stopOfCaller: () => loop.caller() && loop.noteClient().stopped, // the same notice as for a client
+    // actor calls are stopped like a client's waits
+    stopOfCaller: () => loop.caller() && loop.noteClient().stopped,
   });
   const parts = { ...surroundings, onAwait, pauses, inputs, actorAt, builtins };
   const loop: TaskLoop<Large> = new TaskLoop(parts);
@@ -119,9 +124,10 @@ export function beginTasks<Large>(surroundings: Surroundings<Large>): RunningTas
   captureConsole((level, text) => post({ op: "log", level, text, slot: loop.slot }));
 
   const throwerOf = noteThrowers(loop.origin);
-  // A task may leave promises and timers behind: what they throw is told, and ends neither the thread nor
-  // another task. But a task that runs fails: what it waits for may never come, and a program of its own
-  // would end here. Listeners for that don't count: they may be what an earlier task left behind.
+  // An uncaught error from a timer or promise of a finished task is only logged, and affects neither the
+  // thread nor other tasks. If the task is still running, it fails: its promise might never settle, and a
+  // standalone program would exit here. User listeners for these events are ignored, as an earlier task may
+  // have left them.
   const onStray = (error: unknown, thrower: ReturnType<typeof throwerOf>): void => {
     if (thrower !== undefined && loop.failAwaited(thrower, error)) return THREAD.giveUp(thrower.hash, error);
     const who = thrower === undefined ? "a task" : `task "${keyText(thrower.key)}"`;
@@ -129,13 +135,13 @@ export function beginTasks<Large>(surroundings: Surroundings<Large>): RunningTas
     try {
       text = tracebackText(error, cleanStack);
     } catch {
-      // The error's own methods fail.
+      // The error's own getters or methods threw.
     }
     post({ op: "stray", text: `what ${who} threw outside of its promise: ${text}` });
   };
   process.on("uncaughtException", (error) => onStray(error, throwerOf(error)));
   process.on("unhandledRejection", (error) => onStray(error, loop.origin()));
-  // A task that ends its thread must not take the results of others with it.
+  // A task that exits its thread must not lose the unreported results of other tasks.
   onExit(() => {
     loop.flush();
     post({ op: "exit", slot: loop.slot });

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 
-Deno.test("beginTasks ends its thread once, though it is told by a message and by the slots", async () => {
+Deno.test("beginTasks exits its thread once, although both a message and the slots request it", async () => {
   const beside = (name: string) => JSON.stringify(import.meta.resolve(name));
   // In a thread of its own, as it takes over the console and the listeners of errors.
   const source = `

@@ -1,10 +1,10 @@
 /**
- * Entry of an executor thread. Started by `threads/launch.ts`, also from a remote URL, with no permissions
- * but the worker's.
+ * Entry point of an executor thread. `threads/launch.ts` starts it, possibly from a remote URL, with the
+ * worker's permissions.
  *
- * Tasks may do anything in here: replace globals, remove listeners, leave timers behind. So this folder holds
- * on to the functions of the platform that it needs before the first task runs, speaks to the main thread
- * over a channel of its own, and leaves the built-ins of the language to {@linkcode Builtins}.
+ * Tasks may do anything in this thread: replace globals, remove listeners, or leave timers running. So the
+ * code in this folder captures the platform functions that it needs before the first task runs, uses a
+ * private channel to the main thread, and relies on {@linkcode Builtins} to restore the language's built-ins.
  *
  * @module
  */
@@ -51,18 +51,18 @@ const post = (report: ThreadReport): void => {
   else line.post(report, report.op === "link" ? movedWith(report.message) : []);
 };
 
-/** How often a thread that waits for a promise looks whether its heap was full. */
+/** Milliseconds between checks for a heap overflow while asynchronous tasks are pending. */
 const HEAP_CHECK_MS = 250;
 const heapLimit = getHeapStatistics().heap_size_limit;
 let heapTimer: ReturnType<typeof setInterval> | undefined;
 let isAwaiting = false;
 
 /**
- * A full heap in a microtask ends the asynchronous function at once, without an error: its promise never
- * settles. But Deno has raised the limit to get so far, and that shows.
+ * Detects a heap overflow in a microtask, which silently aborts the async function, so that its promise never
+ * settles. The only trace is that Deno has raised the heap limit in order to continue.
  */
 function checkHeap(): void {
-  if (!isAwaiting) { // cleared here, so that short tasks do not make a timer each
+  if (!isAwaiting) { // the timer is cleared lazily, so that short tasks don't each create one
     clearInterval(heapTimer);
     heapTimer = undefined;
   } else if (getHeapStatistics().heap_size_limit > heapLimit) {
@@ -76,20 +76,23 @@ function onAwait(is: boolean): void {
   if (is) heapTimer ??= setInterval(checkHeap, HEAP_CHECK_MS);
 }
 
-/** A frame is the worker's as soon as it is reported. */
+/** Moves a result's frame to shared memory. Once it is reported, only the worker refers to it. */
 function toShared(frame: Uint8Array): ArrayBufferLike {
   const buffer = shared(frame);
-  if (buffer !== frame.buffer) noteDropped(frame.byteLength); // else it was counted when it came
+  if (buffer !== frame.buffer) noteDropped(frame.byteLength); // an existing buffer was counted on arrival
   return buffer;
 }
 
-/** What an actor returns has one reader. So it is moved, and that reader needs no copy. */
+/** An actor's result has only one reader, so it is transferred, not shared. That saves the reader a copy. */
 const large = rules.keepsState ? (frame: Uint8Array) => frame.slice().buffer : toShared;
 
-// Threads of Node have no such name, which modules for Web Workers use.
+// Node's threads lack the global `self`, which modules written for Web Workers use.
 Object.defineProperty(globalThis, "self", { value: globalThis, writable: true, configurable: true });
 
-/** The folder is the whole worker's: it finds its certificates there. Node refuses this in threads, too. */
+/**
+ * The working directory is process-wide, and the worker's certificate paths depend on it. Node refuses this
+ * too.
+ */
 Deno.chdir = () => {
   throw new Deno.errors.NotSupported(
     "Cannot change the current folder in a task, as it is that of its worker and of all other tasks: use absolute paths, " +
@@ -102,25 +105,28 @@ const dispatch = globalThis.dispatchEvent.bind(globalThis);
 const emit = process.emit.bind(process);
 
 /**
- * Does what `process.exit` does, except that Deno waits in there, in a loop, for the end of the thread. If
- * the thread is terminated at that moment, it stays in that loop for ever, and keeps a core busy.
+ * Like `process.exit`, but without Deno's busy-wait for the thread to end. A thread that is terminated during
+ * that wait spins forever, and keeps a core busy.
  */
 function exit(): void {
   try {
     emit("exit", 0);
     dispatch(new Event("unload"));
-  } finally { // listeners of tasks may throw
+  } finally { // listeners added by tasks may throw
     close();
   }
 }
 
-/** Milliseconds for V8 to stop a thread that has ended. `exit` says why there must be a limit. */
+/**
+ * Maximum milliseconds to busy-wait for V8 to stop an exiting thread. See `exit` for why there is a limit.
+ */
 const END_MS = 1000;
 const now = performance.now.bind(performance);
 
 /**
- * Returns `end` as a function that waits until V8 stops the thread. Deno only asks for that, and forgets it
- * if the module that is being imported gets to its end before: the task would go on as if nothing happened.
+ * Wraps an exit function so that it busy-waits until V8 stops the thread. Deno only requests the stop, and
+ * drops the request if a module being imported finishes first. The task would then continue as if it had not
+ * exited.
  */
 function final<A extends unknown[], R>(end: (...args: A) => R): (...args: A) => R {
   return (...args) => {

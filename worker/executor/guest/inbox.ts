@@ -1,6 +1,6 @@
 /**
- * Batches that a thread has not looked at yet. They can come while a task is awaited, so their list takes no
- * method that this task could have replaced.
+ * A queue of task batches that the thread has not unpacked yet. Batches can arrive while an asynchronous task
+ * is running, so it is a linked list that uses no built-in method which the task could have replaced.
  *
  * @module
  */
@@ -17,12 +17,12 @@ export class Inbox {
   #first: Letter | undefined = undefined;
   #last: Letter | undefined = undefined;
 
-  /** Whether it has none. */
+  /** Whether no batch is queued. */
   get isEmpty(): boolean {
     return this.#first === undefined;
   }
 
-  /** Adds one at the end. */
+  /** Appends a batch. */
   add(batch: RunTasks): void { // hot: per batch
     const letter: Letter = { batch, next: undefined };
     if (this.#last === undefined) this.#first = letter;
@@ -30,7 +30,7 @@ export class Inbox {
     this.#last = letter;
   }
 
-  /** Removes all, and passes them to `read` in their order. */
+  /** Removes all batches, and passes each to `read` in order. */
   drain(read: (batch: RunTasks) => void): void { // hot: per batch
     for (let letter = this.#first; letter !== undefined; letter = letter.next) read(letter.batch);
     this.#first = this.#last = undefined;

@@ -1,30 +1,32 @@
 /**
- * Pauses between long tasks, for the clients of those that wait in the same thread. Without them such a
- * client would get one round trip for each long task, and a `scatter` alone takes a dozen.
+ * Pauses a thread after a long task, so that the clients of seceded tasks in that thread can do their I/O.
+ * Otherwise such a client would get one round trip per long task, and a `scatter` alone takes a dozen.
  *
  * @module
  */
 
 import { setTimeout } from "node:timers";
 
-/** Milliseconds for which a task must have held the thread to be followed by a pause. */
+/** Minimum milliseconds for which a task must block the thread to be followed by a pause. */
 export const LONG_MS = 100;
-/** A pause takes at most this share of that time, and so many milliseconds. */
+/** A pause lasts at most 5 % of the task's duration, and at most 500 ms. */
 const SHARE = 0.05;
 const PAUSE_MAX_MS = 500;
-/** Milliseconds in which the messages that waited are handled. If there are none, the pause ends. */
+/** Milliseconds allowed for handling already queued messages. If there are none, the pause ends. */
 const FIRST_MS = 1;
-/** It also ends when the links were quiet for so long. */
+/** A pause also ends after 20 ms without a message. */
 const QUIET_MS = 20;
 
 const { min } = Math; // tasks may replace it
 
-/** The pauses of one thread. */
+/** Runs the I/O pauses of one thread. */
 export class LinkPauses {
-  /** Messages about links so far, in both directions. */
+  /** Number of messages on proxied connections so far, in both directions. */
   messages = 0;
 
-  /** Calls `done` when the links are quiet, or the pause after a task of `heldMs` is over. */
+  /**
+   * Pauses after a task that blocked for `heldMs`. Calls `done` when the connections are quiet or time is up.
+   */
   take(heldMs: number, done: () => void): void {
     const look = (ms: number, left: number): void => {
       const before = this.messages;

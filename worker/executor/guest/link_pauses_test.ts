@@ -3,7 +3,7 @@ import { Harness, success } from "../../../tests/support/executor_harness.ts";
 import { deserializeValue } from "../../../protocol/values/values.ts";
 import { LinkPauses } from "./link_pauses.ts";
 
-/** Returns how often a pause looked at the links, on which the first `busy` looks find messages. */
+/** Returns the number of polls in a pause, if the first `busy` polls find messages. */
 async function looksOf(heldMs: number, busy: number): Promise<number> {
   const pauses = new LinkPauses();
   let reads = 0;
@@ -12,14 +12,14 @@ async function looksOf(heldMs: number, busy: number): Promise<number> {
   return Math.ceil(reads / 2);
 }
 
-Deno.test("LinkPauses last while messages come, for a twentieth of the task at most", async () => {
+Deno.test("LinkPauses last while messages arrive, for at most 5 % of the task's duration", async () => {
   assertEquals(await looksOf(60_000, 0), 1);
   assertEquals(await looksOf(60_000, 3), 4);
   assertEquals(await looksOf(1000, Infinity), 4, "1 ms, then 20, 20 and 10");
   assertEquals(await looksOf(60_000, Infinity), 26);
 });
 
-Deno.test("A task that has seceded gets a turn after a long one, before the next of the same batch", async () => {
+Deno.test("A seceded task gets to run after a long task, before the next task of the same batch", async () => {
   await using harness = await Harness.start();
   const seceding = harness.request(async () => {
     Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")).noteClient().secede();

@@ -1,5 +1,5 @@
 /**
- * Outcomes that an executor thread has not reported yet.
+ * Buffers the task outcomes of an executor thread until they are reported as a batch.
  *
  * @module
  */
@@ -17,29 +17,29 @@ export class OutcomeBatch<Large> {
   #rows: PackedOutcome[] = [];
   #since = 0;
 
-  /** `large` makes of a large frame what is sent. */
+  /** `large` converts a large frame for sending. */
   constructor(large: (frame: Uint8Array) => Large) {
     this.#packer = new Packer(large);
   }
 
-  /** Whether there are large results: they may still be in the hands of their tasks. */
+  /** Whether the batch has a large result, whose memory its task may still be able to modify. */
   get hasLarge(): boolean {
     return this.#packer.hasLarge;
   }
 
-  /** Outcomes gathered. */
+  /** Number of buffered outcomes. */
   get size(): number {
     return this.#rows.length;
   }
 
-  /** Milliseconds since the first of them ended. */
+  /** Milliseconds since the first buffered task finished. */
   age(now: number): number {
     return this.#rows.length === 0 ? 0 : now - this.#since;
   }
 
   /**
-   * Adds the result of a task, whose function ended at `ended`. If its name or frames can't be packed, it
-   * throws and adds nothing.
+   * Adds the result of a task whose function returned at the time `ended`. Throws, and adds nothing, if the
+   * result can't be packed.
    */
   // hot: per task
   success(job: Job, ended: number, stop: number, typename: string, result: Serialized): void {
@@ -65,12 +65,12 @@ export class OutcomeBatch<Large> {
     this.#add(slot, OutcomeKind.failure, start, stop, text, traceback, payload);
   }
 
-  /** Adds a task without a result: one that did not begin, or that asks to be assigned anew. */
+  /** Adds an outcome without a payload: the task did not start, or threw `Reschedule`. */
   empty(slot: number, kind: typeof OutcomeKind["skipped" | "declined" | "rescheduled"]): void {
     this.#rows.push([slot, kind, 0, 0, "", "", 0, 0, 0, 0]);
   }
 
-  /** The report. Begins the next batch. */
+  /** Returns the report, and starts a new batch. */
   take(): ThreadReport<Large> {
     const report = { op: "outcomes", text: JSON.stringify(this.#rows), bytes: this.#packer.take() } as const;
     this.#rows = [];

@@ -1,6 +1,6 @@
 /**
- * Spans of runs. What a task does itself in OpenTelemetry, and what Deno does for it, such as the span of a
- * `fetch`, comes below them.
+ * OpenTelemetry spans for task runs. They are the parents of the spans that a task creates itself, and of
+ * those that Deno creates for it, as for `fetch`.
  *
  * @module
  */
@@ -21,13 +21,13 @@ export class RunSpans {
     this.#tracing = tracing;
   }
 
-  /** Returns undefined if no spans are wanted. */
+  /** Returns undefined if tracing is off. */
   static open(): RunSpans | undefined {
     const tracing = Tracing.open();
     return tracing === undefined ? undefined : new RunSpans(tracing);
   }
 
-  /** Returns the function of a task so that its call is a span, if the task is part of a trace. */
+  /** Wraps a task's function in a span, if the task is part of a trace. */
   around(job: Job, fn: TaskFunction): TaskFunction {
     const traceparent = job.task[7]?.traceparent;
     if (traceparent === undefined) return fn;
@@ -35,14 +35,15 @@ export class RunSpans {
       const attributes = { "dask.task.key": job.key };
       const options = { kind: SpanKind.consumer, attributes };
       const span = this.#tracing.continue(traceparent, `run ${keySplit(keyText(job.key))}`, options);
-      // Below no span, each of the task's own would begin a trace, which may be recorded.
+      // Keep the unsampled parent, or each span that the task creates would start a new, possibly sampled,
+      // trace.
       if (span === undefined) return belowSpan(traceparent, () => fn(...args));
       this.#open.set(job, span);
       return this.#tracing.within(span, () => fn(...args));
     };
   }
 
-  /** The task has ended, with `error` if it failed. */
+  /** Ends a task's span. `error` is set if the task failed. */
   end(job: Job, error?: unknown): void {
     const open = this.#open.get(job);
     if (open === undefined) return;

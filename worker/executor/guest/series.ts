@@ -1,5 +1,6 @@
 /**
- * Decides how far a series of requests runs; see `ExecutionRequest.after`.
+ * Limits the time and memory of a series: requests that run back to back in a thread. See
+ * `ExecutionRequest.after`.
  *
  * @module
  */
@@ -8,17 +9,17 @@ import type { Key } from "../../../protocol/messages/types/common.ts";
 
 /** Milliseconds after which a series ends, so that other callers get their turn. */
 const SERIES_MS = 2;
-/** Bytes of results after which it ends: its caller may be slow to send them on. */
+/** Bytes of results after which a series ends, as the caller may be slow to forward them. */
 const SERIES_BYTES = 2 ** 20;
 
-/** The series that a thread runs. */
+/** The budget of the series that a thread is running. */
 export class Series {
-  /** The request that began last, once it has returned. */
+  /** Key of the latest request, if it has returned. */
   #returned: Key | undefined = undefined;
   #beganAt = 0;
   #bytes = 0;
 
-  /** Returns whether a request may begin at the time `now`. One that follows no other begins a new series. */
+  /** Returns whether a request may start at the time `now`. A request without `after` starts a new series. */
   admit(after: Key | undefined, now: number): boolean { // hot: per call
     const returned = this.#returned;
     this.#returned = undefined;

@@ -4,7 +4,7 @@ import { Series } from "./series.ts";
 
 const [A, B] = ["a", "b"] as [Key, Key];
 
-Deno.test("Series goes on only right after a result, and within its time and bytes", () => {
+Deno.test("Series continues only directly after a result, and within its time and byte budgets", () => {
   const series = new Series();
   const goesOn = (returned: Key | undefined, nbytes: number, ms: number) => {
     series.admit(undefined, 100);

@@ -1,6 +1,6 @@
 /**
- * The actors that tasks get as arguments. Their calls need no client: the worker passes them on
- * (`docs/decisions/0143-actors-as-arguments.md`).
+ * Handles for the actors that tasks get as arguments. Their calls need no client, because the worker forwards
+ * them.
  *
  * @module
  */
@@ -26,17 +26,19 @@ import type { TaskCalls } from "../executor.ts";
 
 const ERRORS = new ErrorBuilder();
 
-/** The cause of a loss, if the worker knows none. */
+/** The cause given for a lost actor if the worker reports none. */
 const WHY_LOST = "it failed, or its program disposed of it before the tasks that call it had ended";
 
-/** Parts of {@linkcode TaskActors}. */
+/** Dependencies of {@linkcode TaskActors}. */
 export interface TaskActorsParts {
   /**
-   * Sends calls, and copies their arguments at once. `onPart` gets the parts of the answer, in later turns,
-   * until it returns false.
+   * Sends calls, copying their arguments at once. `onPart` is called asynchronously with each part of the
+   * reply, until it returns false.
    */
   readonly send: (request: TaskCalls, onPart: (part: ActorReplies) => boolean) => void;
-  /** Resolves if the calling task is to end at once. It is one promise for each task; undefined outside. */
+  /**
+   * Returns a promise, one per task, that resolves when the calling task must stop; undefined outside a task.
+   */
   readonly stopOfCaller: () => Promise<void> | undefined;
 }
 
@@ -48,18 +50,18 @@ interface Call {
   readonly method: string;
   readonly args: TaskArguments;
   readonly answer: PromiseWithResolvers<unknown>;
-  /** The calls that its task waits for. Undefined if no task made it. */
+  /** All pending calls of the calling task; undefined if no task made this call. */
   readonly awaited: Set<Call> | undefined;
 }
 
 /** Calls actors for the tasks of one thread. */
 export class TaskActors {
   readonly #parts: TaskActorsParts;
-  /** For each actor with calls under way: the calls that are sent after their answer, to keep the order. */
+  /** For each actor with calls in flight, the calls that wait for that reply. This preserves their order. */
   readonly #queues = new Map<string, Fifo<Call>>();
-  /** The calls that each task waits for, by the promise of its stop. */
+  /** The pending calls of each task, keyed by the task's stop promise. */
   readonly #awaited = new WeakMap<Promise<void>, Set<Call>>();
-  /** One for each actor, so that handles can be compared, as in a `Set`. */
+  /** One handle per actor, so that handles can be compared by identity, as in a `Set`. */
   readonly #handles = new Map<string, WeakRef<object>>();
   readonly #collected = new FinalizationRegistry((name: string) => {
     if (this.#handles.get(name)?.deref() === undefined) this.#handles.delete(name);
@@ -69,12 +71,12 @@ export class TaskActors {
     this.#parts = parts;
   }
 
-  /** Whether calls are under way. */
+  /** Whether any calls are in flight. */
   get isBusy(): boolean {
     return this.#queues.size > 0;
   }
 
-  /** Returns the handle of an actor. It does not keep the actor, so to dispose of it does nothing. */
+  /** Returns the handle of an actor. The handle does not own the actor, so disposing of it does nothing. */
   readonly at: ActorAt = (address) => {
     const target = { worker: address.worker as Address, actor: address.key as Key };
     const name = `${target.worker} ${target.actor}`;
@@ -109,7 +111,10 @@ export class TaskActors {
     return call.answer.promise;
   }
 
-  /** A task that is stopped gets an error for these. Else its thread would have to be replaced. */
+  /**
+   * Returns the calling task's pending calls. They are rejected if the task is stopped, so that its thread
+   * need not be replaced.
+   */
   #awaitedByCaller(): Set<Call> | undefined {
     const stop = this.#parts.stopOfCaller();
     if (stop === undefined) return undefined;
@@ -129,7 +134,7 @@ export class TaskActors {
       ended.forEach((call, i) => settle(target, call, replies[i]));
       if (!calls.some(isWanted)) this.#sendNext(name, target);
       else if (hasMore) return true;
-      else this.#send(name, target, calls.filter(isWanted)); // the results so far were too large for more
+      else this.#send(name, target, calls.filter(isWanted)); // the reply hit its size limit; resend the rest
       return false;
     });
   }
@@ -144,7 +149,7 @@ export class TaskActors {
   }
 }
 
-/** The task may change its arrays while the call waits. */
+/** Copies arguments that alias the task's arrays, which the task may modify while the call is queued. */
 function snapshotOf(args: TaskArguments): TaskArguments {
   return args instanceof Serialized && isBorrowed(args) ? isolated(args) : args;
 }
@@ -155,13 +160,13 @@ function isWanted(call: Call): boolean {
 
 function giveUp(calls: Set<Call>): void {
   for (const { method, answer } of calls) {
-    answer.promise.catch(() => {}); // the task may end before it has awaited them all
+    answer.promise.catch(() => {}); // the task may end without awaiting this call
     answer.reject(new DistributedError("CANCELLED", `Gave up waiting for "${method}": the task was stopped`));
   }
   calls.clear();
 }
 
-/** @param reply Undefined if the actor was lost before the call began. */
+/** Settles a call's promise. `reply` is undefined if the actor was lost before the call started. */
 function settle({ actor, worker }: Target, call: Call, reply: ActorReply | undefined): void { // hot: per call
   const { method, answer, awaited } = call;
   if (!isWanted(call)) return;
@@ -174,6 +179,6 @@ function settle({ actor, worker }: Target, call: Call, reply: ActorReply | undef
       new ActorLostError(actor, worker, reply && method, { cause: cause ?? new Error(WHY_LOST) }),
     );
   } catch (error) {
-    answer.reject(error); // the answer can't be read
+    answer.reject(error); // the reply can't be decoded
   }
 }

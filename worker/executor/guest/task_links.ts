@@ -1,5 +1,5 @@
 /**
- * Links that the worker opens for the tasks in this thread.
+ * The tasks' side of the connections that the worker proxies for clients in this thread.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { freePiece, type LinkMessage, Receipts } from "../links.ts";
 
 type Post = (message: LinkMessage) => void;
 
-/** The links of one thread. */
+/** The proxied connections of one thread. */
 export class TaskLinks {
   readonly #post: Post;
   readonly #links = new Map<number, TaskLink>();
@@ -18,8 +18,8 @@ export class TaskLinks {
   #count = 0;
 
   /**
-   * @param post Sends a message to the worker; it moves the bytes.
-   * @param counter Counts the messages of both directions.
+   * @param post Sends a message to the worker, and may transfer its bytes.
+   * @param counter Counts the messages in both directions.
    */
   constructor(post: Post, counter: { messages: number } = { messages: 0 }) {
     this.#counter = counter;
@@ -29,7 +29,7 @@ export class TaskLinks {
     };
   }
 
-  /** As {@linkcode TaskPlace.open}. */
+  /** See {@linkcode TaskPlace.open}. */
   async open(address: string, expect: ExpectedPeer, first?: readonly Uint8Array[]): Promise<ByteLink> {
     const link = new TaskLink(++this.#count, this.#post, () => void this.#links.delete(link.id));
     this.#links.set(link.id, link);
@@ -38,7 +38,7 @@ export class TaskLinks {
     return link;
   }
 
-  /** Takes a message of the worker. */
+  /** Handles a message from the worker. */
   handle(message: LinkMessage): void {
     this.#counter.messages++;
     this.#links.get(message.id)?.handle(message);
@@ -55,14 +55,14 @@ class TaskLink implements ByteLink {
   readonly #post: Post;
   readonly #forget: () => void;
   readonly #opened = Promise.withResolvers<void>();
-  /** Came, and not read yet. They are few, as the worker waits for receipts. */
+  /** Chunks received and not read yet. They are few, as the worker waits for acknowledgements. */
   readonly #pieces: ArrayBuffer[] = [];
   readonly #receiptsToGive = new Receipts();
   readonly #receiptsToGet = new Receipts();
-  /** The piece that was read last. It is valid until the next read. */
+  /** The chunk that was read last. It is valid until the next read. */
   #lent: ArrayBuffer | undefined = undefined;
   #reader: PromiseWithResolvers<Uint8Array | null> | undefined = undefined;
-  /** Writes that wait for their receipts, in order. */
+  /** Writes that wait for their acknowledgement, in order. */
   readonly #writes: { readonly size: number; readonly done: PromiseWithResolvers<void> }[] = [];
   #isPeerDone = false;
   #ended: Error | undefined = undefined;
@@ -73,7 +73,7 @@ class TaskLink implements ByteLink {
     this.#forget = forget;
   }
 
-  /** Resolves when the link is up; rejects if it can't be opened. */
+  /** Resolves when the connection is open; rejects if it can't be opened. */
   get opened(): Promise<void> {
     return this.#opened.promise;
   }
@@ -98,7 +98,7 @@ class TaskLink implements ByteLink {
         this.#reader = undefined;
         return;
       case "open":
-        return; // only the worker gets it
+        return; // only the worker receives this kind
     }
   }
 
@@ -120,7 +120,7 @@ class TaskLink implements ByteLink {
   read(): Promise<Uint8Array | null> {
     if (this.#lent !== undefined) freePiece(this.#lent);
     this.#lent = undefined;
-    const piece = this.#pieces.shift(); // also if the link broke after it
+    const piece = this.#pieces.shift(); // buffered chunks stay readable after a failure
     if (piece !== undefined) return Promise.resolve(this.#handOut(piece));
     if (this.#ended !== undefined) return Promise.reject(this.#ended);
     if (this.#isPeerDone) return Promise.resolve(null);
@@ -157,7 +157,7 @@ class TaskLink implements ByteLink {
     this.#end("aborted by the task");
   }
 
-  /** This side ends the link. */
+  /** Closes the connection from this side. */
   #end(error: string | null): void {
     this.#pieces.length = 0;
     if (this.#ended !== undefined) return;
@@ -168,12 +168,12 @@ class TaskLink implements ByteLink {
   #fail(error: Error): void {
     this.#ended ??= error;
     this.#forget();
-    this.#opened.promise.catch(() => {}); // whoever opens it sees it
+    this.#opened.promise.catch(() => {}); // `open` gets the error if it is still waiting
     this.#opened.reject(error);
     this.#reader?.reject(error);
     this.#reader = undefined;
     for (const { done } of this.#writes.splice(0)) {
-      done.promise.catch(() => {}); // a write that nobody awaits any more
+      done.promise.catch(() => {}); // the writer may no longer be waiting
       done.reject(error);
     }
   }

@@ -46,52 +46,55 @@ import type { TaskRules } from "../channel/task_rules.ts";
 import { callLater, callWithin } from "./guards/time_guard.ts";
 import { UsedInputs } from "./inputs/used_inputs.ts";
 
-/**
- * Maximum milliseconds that outcomes wait for others, and only before tasks that are expected to be shorter.
- */
+/** Maximum milliseconds that outcomes are buffered. They are flushed before any task that may take longer. */
 const BATCH_MS = 1;
-/** Built-ins are looked at in such intervals while tasks wait, which takes up to 5 % of the time. */
+/**
+ * Milliseconds between checks of the built-ins while tasks are queued. The checks take up to 5 % of the time.
+ */
 const INSPECTION_MS = 3;
 /**
- * As long after the last look for a task that comes alone. It takes 0.2 ms then, as nothing is in the CPU's
- * cache, and somebody waits for the result; so it is done when the thread is idle, if it ever is.
+ * Milliseconds between checks of the built-ins when tasks arrive one at a time. A check then takes 0.2 ms, as
+ * the CPU cache is cold, and would delay a result. So it is deferred until the thread is idle, if possible.
  */
 const IDLE_INSPECTION_MS = 20;
 
-/** Share of the grace that synchronous code gets: at its end the worker would replace the thread. */
+/**
+ * Fraction of the grace period that synchronous code gets. After all of it, the worker would replace the
+ * thread.
+ */
 const GRACE_SHARE = 0.9;
 
 const now = performance.now.bind(performance);
 const { captureStackTrace } = Error;
 
-/** Parts of a {@linkcode TaskLoop}. */
+/** Dependencies of a {@linkcode TaskLoop}. */
 export interface TaskLoopParts<Large> extends ArgumentParts {
-  /** Shared with the executor. */
+  /** The task table that is shared with the executor. */
   readonly slots: Slots;
-  /** How tasks run. */
+  /** Settings for running tasks. */
   readonly rules: TaskRules;
   /** See `processMemoryLimit`. Default: none. */
   readonly processLimit?: ArrayLike<number> | undefined;
-  /** Reports to the executor. */
+  /** Sends a report to the executor. */
   readonly post: (report: ThreadReport<Large>) => void;
   /** Whether the worker keeps large results in memory that it shares with this thread. Default: false. */
   readonly sharesResults?: boolean;
-  /** Makes of a large frame of a result what is reported, before any other code runs. */
+  /** Converts a large frame of a result for sending. Called before any other code runs. */
   readonly large: (frame: Uint8Array) => Large;
-  /** Called when it begins or stops waiting for a promise. */
+  /** Called when the loop starts or stops awaiting asynchronous tasks. */
   readonly onAwait: (isAwaiting: boolean) => void;
-  /** Pauses for the clients of tasks. */
+  /** Pauses the loop, so that the clients of seceded tasks can do I/O. */
   readonly pauses: LinkPauses;
   /** Checks the built-ins. */
   readonly builtins: Builtins;
 }
 
 /**
- * Runs tasks in the thread that it is made in.
+ * Runs tasks in the current thread.
  *
- * Its own code runs only where the built-ins are as they were; it looks at them after the first run of a
- * function, after failures, and every few milliseconds. If a task changed them, or if this code fails outside
- * of a task, no other task runs here: the thread says that it is unusable, and is replaced.
+ * The loop's own code relies on unmodified built-ins. It checks them after the first run of a function, after
+ * failures, and every few milliseconds. If a task has modified them, or if the loop's own code throws, the
+ * thread runs no more tasks: it reports that it is unusable, and is replaced.
  */
 export class TaskLoop<Large> {
   readonly #parts: TaskLoopParts<Large>;
@@ -102,42 +105,47 @@ export class TaskLoop<Large> {
   readonly #outcomes: OutcomeBatch<Large>;
   readonly #spans = RunSpans.open();
   readonly #garbage: LeftGarbage;
-  /** Only where tasks keep a state. */
+  /** Set only in threads that keep state, as for actors. */
   readonly #series: Series | undefined;
   readonly #inbox = new Inbox();
   #queue: Job[] = [];
   #next = 0;
-  /** The task whose synchronous part runs. */
+  /** The task that is running synchronously right now. */
   #current: Job | undefined = undefined;
   /** The task that asynchronous code belongs to. */
   readonly #context = new AsyncLocalStorage<Job>();
   readonly #inContext: <T>(job: Job, run: () => T) => T = this.#context.run.bind(this.#context);
-  /** Returns the task that began the calling code, also if it has ended; undefined if it had no context. */
+  /**
+   * Returns the task that started the calling code, even if that task has ended; undefined if there is none.
+   */
   readonly origin: () => Job | undefined = this.#context.getStore.bind(this.#context);
-  /** Tasks whose promises are waited for. */
+  /** Asynchronous tasks in progress that have not seceded. */
   readonly #awaited = new Set<Job>();
-  /** Tasks that gave their place to others, and whose promises are waited for. */
+  /** Asynchronous tasks in progress that have seceded. */
   readonly #seceded = new Set<Job>();
-  /** Whether the only one of them must stay alone. */
+  /** Whether the awaited task is a crash suspect that must run alone. */
   #isAlone = false;
   /** The task that ran last. */
   #previous: Pick<Job, "key" | "hash"> | undefined = undefined;
-  /** {@linkcode TaskLoop.#run} runs, or is about to. */
+  /** Whether {@linkcode TaskLoop.#run} is running or scheduled. */
   #isDue = false;
-  /** Milliseconds for which the last task held up seceded ones, if that was long; else 0. */
+  /** Milliseconds for which the last task blocked seceded tasks, if at least `LONG_MS`; else 0. */
   #heldMs = 0;
-  /** A task that a check has just ended. Its other branches are stopped until the next turn. */
+  /**
+   * A task that a stop check has just ended. Its other async branches are stopped until the next event-loop
+   * turn.
+   */
   #swept: Job | undefined = undefined;
   #isUnusable = false;
-  /** When the built-ins were looked at. */
+  /** When the built-ins were last checked. */
   #inspectedAt = 0;
-  /** Whether that was after the last task. */
+  /** Whether the built-ins were checked after the last task. */
   #isInspected = true;
   #flushTimer: ReturnType<typeof setTimeout> | undefined = undefined;
   #inspectionTimer: ReturnType<typeof setTimeout> | undefined = undefined;
   readonly #inputs = new UsedInputs(() => !this.#isDue && this.#awaited.size === 0 && this.#isInspected);
 
-  /** Waits for commands. */
+  /** Creates an idle loop, and defines the globals of the stop checks. */
   constructor(parts: TaskLoopParts<Large>) {
     this.#parts = parts;
     this.#outcomes = new OutcomeBatch(parts.large);
@@ -159,21 +167,21 @@ export class TaskLoop<Large> {
     return this.caller()?.slot ?? -1;
   }
 
-  /** Returns the task that the calling code belongs to, as it sees itself. */
+  /** Implements `currentTask()` for the calling code. */
   currentTask(): CurrentTask | undefined {
     const job = this.caller();
     if (job === undefined) return undefined;
     return job.facts ??= new JobFacts(job, this.#slots, this.#rules);
   }
 
-  /** Aborts the signal of a task that is to end. One that is not waited for finds out by itself. */
+  /** Aborts the signal of an asynchronous task that must stop. A synchronous task polls the slots instead. */
   interrupt(slot: number): void {
     for (const jobs of [this.#awaited, this.#seceded]) {
       for (const job of jobs) {
         if (job.slot !== slot) continue;
         this.#inContext(job, () => job.facts?.heed());
         this.#tellIfDue(job);
-        // Not sooner: only as long as it is awaited do checks stop what it goes on with.
+        // Wait for the grace period: stop checks interrupt the task's continuations only while it is awaited.
         if (this.#rules.isIrreplaceable) {
           setTimeout(() => this.failAwaited(job, undefined), this.#rules.grace);
         }
@@ -185,14 +193,14 @@ export class TaskLoop<Large> {
     if (this.#slots.isDue(job.slot)) job.clientEnd?.stopped.resolve();
   }
 
-  /** See {@linkcode Job.isStoppable}. */
+  /** Exempts a task with a client from further stop checks; see {@linkcode Job.isStoppable}. */
   #spare(job: Job): void {
     if (job.clientEnd === undefined || job.isEnded || this.#rules.isIrreplaceable) return;
     job.clientEnd.isSpared = true;
     this.#noteRunner();
   }
 
-  /** Says whose loops run from now on: those of the synchronous task, or of the only one that is awaited. */
+  /** Publishes which task owns the running code: the synchronous task, or else the only asynchronous one. */
   #noteRunner(): void { // hot: per task
     let job = this.#current;
     if (job === undefined && this.#awaited.size + this.#seceded.size === 1) {
@@ -217,7 +225,7 @@ export class TaskLoop<Large> {
     if (this.#awaited.delete(job)) this.#seceded.add(job);
     if (job.isAlone) this.#isAlone = false;
     this.#parts.post({ op: "secede", slot: job.slot });
-    this.#context.exit(() => this.#runSoon()); // what runs next is not this task's
+    this.#context.exit(() => this.#runSoon()); // the next task must not inherit this task's context
   }
 
   /** Returns the task that the calling code belongs to. */
@@ -227,15 +235,16 @@ export class TaskLoop<Large> {
   }
 
   /**
-   * Called in a loop that is to end. What an earlier task left behind ends with the task that is meant.
+   * Returns the error for a loop that must stop. Loops that an earlier task left running are stopped too.
    *
-   * @param check What the loop called. It must be running: V8 looks for it in the whole stack.
+   * @param check The function that the loop called. It must be on the stack, or V8 searches the whole stack
+   * for it.
    */
   #stopError(check: () => unknown): Error {
     const job = this.caller();
     const error = job?.stopError(this.#slots.orderFor(job.slot)) ??
       new Error("It was left behind by a task, and its thread is needed");
-    captureStackTrace(error, check); // from the loop on
+    captureStackTrace(error, check); // start the trace at the user's loop
     if (job !== undefined) {
       job.wasHit = true;
       this.#tellIfDue(job);
@@ -244,7 +253,7 @@ export class TaskLoop<Large> {
     return error;
   }
 
-  /** Called in a loop if another task may be meant, or none. */
+  /** The slow path of a stop check: throws if the calling task, or the whole thread, must stop. */
   #look(): void {
     this.#slots.setPause(false);
     const job = this.#current ?? this.origin();
@@ -253,7 +262,7 @@ export class TaskLoop<Large> {
     if (isMeant || this.#slots.isClosing) throw this.#stopError(this.#checks.look);
   }
 
-  /** Takes tasks. */
+  /** Queues a batch of tasks. */
   handle(batch: RunTasks): void {
     this.#inbox.add(batch);
     if (this.#awaited.size < this.#rules.tasksPerThread) this.#runSoon();
@@ -277,7 +286,7 @@ export class TaskLoop<Large> {
     }
     const batch: Batch = { bytes, values, reused };
     this.#inputs.add(sum(bytes.buffers, (buffer) => isShared(buffer) ? buffer.byteLength : 0));
-    if (this.#next > 0) { // a thread that is never idle must not keep what it ran
+    if (this.#next > 0) { // drop finished tasks, or a thread that is never idle would retain them
       this.#queue = this.#queue.slice(this.#next);
       this.#next = 0;
     }
@@ -289,8 +298,8 @@ export class TaskLoop<Large> {
   }
 
   /**
-   * Tasks run in a turn of their own: Deno reports a heap that is full only there, and hangs the thread if it
-   * happens under a message handler or in a microtask.
+   * Schedules the loop in its own event-loop turn. Deno reports a heap overflow only there, and hangs the
+   * thread if one happens in a message handler or a microtask.
    */
   #runSoon(): void {
     if (this.#isDue) return;
@@ -307,7 +316,7 @@ export class TaskLoop<Large> {
   #run(): void {
     if (this.#swept !== undefined) this.#noteRunner();
     this.#swept = undefined;
-    this.#parts.inputs.noteOtherCode(); // timers and promises run between turns
+    this.#parts.inputs.noteOtherCode(); // user timers and promises may have run between turns
     this.#runQueue();
     if (this.#heldMs > 0) return this.#pause();
     this.#isDue = false;
@@ -344,7 +353,7 @@ export class TaskLoop<Large> {
         this.#outcomes.empty(job.slot, OutcomeKind.declined);
         continue;
       }
-      // This task may block or end the thread, and those before it can't run again.
+      // Flush first: this task may block or crash the thread, and the earlier ones can't be rerun.
       if (this.#rules.keepsState) this.flush();
       this.#garbage.beforeTask(job.fn?.longest ?? 0);
       if (!this.#claim(job)) {
@@ -363,23 +372,24 @@ export class TaskLoop<Large> {
     }
   }
 
-  /** Marks a task as begun, unless it was taken back. */
+  /** Marks a task as started. Returns false if it was withdrawn. */
   #claim(job: Job): boolean { // hot: per task
     const { slot } = job;
     job.start = now();
-    this.#slots.begins[slot] = job.start; // before the state, by which the main thread knows that it counts
+    // before the state change, which tells the main thread that it is valid
+    this.#slots.begins[slot] = job.start;
     const before = Atomics.compareExchange(this.#slots.states, slot, SlotState.queued, SlotState.begun);
     return before === SlotState.queued;
   }
 
-  /** Whether a task can begin beside those that are waited for. */
+  /** Whether a task may start while the awaited tasks are in progress. */
   #canOverlap(job: Job): boolean {
     return this.#awaited.size < this.#rules.tasksPerThread && !job.isAlone && !this.#isAlone;
   }
 
-  /** Nothing is left to do. */
+  /** Called when the queue is empty: flushes outcomes, and schedules idle work. */
   #rest(): void {
-    if (this.#previous !== undefined) { // without its inputs
+    if (this.#previous !== undefined) { // keep only the key and hash, to release the task's inputs
       this.#previous = { key: this.#previous.key, hash: this.#previous.hash };
     }
     this.flush();
@@ -391,16 +401,16 @@ export class TaskLoop<Large> {
     }, IDLE_INSPECTION_MS / 2);
   }
 
-  /** Reports outcomes while promises are waited for. */
+  /** Flushes outcomes soon, while asynchronous tasks are in progress. */
   #flushLater(): void {
     if (this.#outcomes.size === 0) return;
-    if (this.#rules.keepsState) return this.flush(); // they can't run again, and a timer may block first
+    if (this.#rules.keepsState) return this.flush(); // a timer may block the thread, and these can't be rerun
     const { builtins } = this.#parts;
-    // What a task has changed for the time being is left to it; then outcomes wait for its end.
+    // A running task may have patched built-ins temporarily. Leave them, and hold outcomes until it ends.
     this.#flushTimer ??= setTimeout(() => builtins.isIntact() && this.flush(), BATCH_MS);
   }
 
-  /** Calls the function. If it returns a promise, that is waited for; else the task has ended. */
+  /** Runs a task. If its function returns a promise, the task continues asynchronously. */
   #begin(job: Job): void { // hot: per task
     this.#current = job;
     this.#noteRunner();
@@ -415,8 +425,8 @@ export class TaskLoop<Large> {
   }
 
   /**
-   * Calls the function in a context, by which all is known that the task begins. Only this method refers to
-   * the arguments, so they can be freed before the result is serialized.
+   * Calls the task's function in an async context that identifies everything the task starts. Only this
+   * method refers to the arguments, so they can be freed before the result is serialized.
    */
   #call(job: Job): unknown { // hot: per task
     const fn = this.#spans?.around(job, functionOf(job)) ?? functionOf(job);
@@ -439,7 +449,7 @@ export class TaskLoop<Large> {
     try {
       try {
         const value = await promise;
-        if (job.isEnded) return; // by `failAwaited`
+        if (job.isEnded) return; // `failAwaited` has already failed the task
         job.waited = now() - since;
         this.#succeed(job, value);
       } catch (error) {
@@ -455,21 +465,21 @@ export class TaskLoop<Large> {
   #forgetAwaited(job: Job): void {
     if (this.#awaited.delete(job)) {
       this.#isAlone = false;
-      // It may have computed after an `await`. Where tasks overlap, they mostly wait.
+      // The task may have blocked the thread after an `await`. Concurrent tasks are assumed to mostly wait.
       if (this.#seceded.size > 0 && this.#rules.tasksPerThread === 1) this.#noteHeld(job);
     } else this.#seceded.delete(job);
     const isEmpty = this.#awaited.size + this.#seceded.size === 0;
-    // Other branches of a stopped task may loop in microtasks, and the next turn would never come.
+    // Other async branches of a stopped task may loop in microtasks, and would starve the event loop.
     if (job.wasHit) this.#swept = job;
     if (job.wasHit && isEmpty) this.#slots.setRunner(STOP);
     else this.#noteRunner();
     if (isEmpty) this.#parts.onAwait(false);
-    // Nothing else is about to report it, or it can't run again and a timer may block the thread first.
+    // Flush if no further task will, or if the task can't be rerun and a timer may block the thread first.
     if (this.#next === this.#queue.length || this.#rules.keepsState) this.flush();
     this.#runSoon();
   }
 
-  /** Fails a task whose promise is waited for. Returns false if it is not. */
+  /** Fails an asynchronous task that is in progress. Returns false if the task is not in progress. */
   failAwaited(job: Job, error: unknown): boolean {
     if (job.isEnded || !(this.#awaited.has(job) || this.#seceded.has(job))) return false;
     this.#fail(job, error);
@@ -494,7 +504,7 @@ export class TaskLoop<Large> {
     this.#outcomes.success(job, ended, stop, typenameOf(value), result);
     this.#series?.noteResult(job.key, result.nbytes);
     this.#end(job);
-    if (this.#outcomes.hasLarge) this.flush(); // before its task can change it
+    if (this.#outcomes.hasLarge) this.flush(); // before the task's code can modify the result
   }
 
   #fail(job: Job, error: unknown): void {
@@ -512,15 +522,16 @@ export class TaskLoop<Large> {
   }
 
   /**
-   * A task has ended that was to end; `error` is what it threw, if it did. One that only shared the thread
-   * has no outcome, and runs again elsewhere.
+   * Finishes a task that was asked to stop; `error` is what it threw, if anything. A task that was stopped
+   * only because its thread is closing gets no outcome, and runs again elsewhere.
    */
   #stop(job: Job, error: unknown): void {
     const order = this.#slots.orderFor(job.slot);
     if (order === StopOrder.none) return this.#end(job);
     if (this.#inspect(job)?.isRepaired === false) return;
     const reason = job.stopError(order);
-    // Nobody sees the error of a cancelled task, and thousands may have to end within their grace.
+    // Skip the cause for cancelled tasks: nobody sees it, and thousands may have to stop within the grace
+    // period.
     const isSeen = (order & StopOrder.timeout) !== 0;
     if (isSeen && error !== undefined && error !== reason) reason.cause ??= error;
     this.#outcomes.failure(job.slot, job.start, now(), reason);
@@ -537,7 +548,8 @@ export class TaskLoop<Large> {
   }
 
   /**
-   * Checks the built-ins, and restores those that `job` changed. If it changed any, the thread ends after it.
+   * Checks the built-ins, and restores any that `job` modified. In that case the thread is replaced
+   * afterwards.
    */
   #inspect(job: Pick<Job, "key" | "hash"> | undefined): Change | undefined {
     this.#inspectedAt = now();
@@ -549,11 +561,11 @@ export class TaskLoop<Large> {
     return change;
   }
 
-  /** Runs no more tasks. The main thread is told after the last outcome. */
+  /** Marks the thread as unusable, and reports that to the main thread after the last outcome. */
   #giveUp(reason: string, functionHash: FunctionHash | undefined): void {
     if (this.#isUnusable) return;
     this.#isUnusable = true;
-    // In a turn of its own, so that the outcome of the running task goes before.
+    // Deferred, so that the running task's outcome is reported first.
     setImmediate(() => {
       try {
         this.flush();

@@ -1,9 +1,10 @@
 /**
- * Entry of a process that runs tasks. Started by `task_process.ts`, also from a remote URL, with the
- * permissions of the tasks and no others.
+ * Entry point of a task process. `task_process.ts` starts it, possibly from a remote URL, with only the
+ * tasks' permissions.
  *
- * Tasks run in the main thread, or in that of `sandbox_entry.ts`. The process speaks over stdin and stdout;
- * what tasks read there is empty, and what they write goes to stderr.
+ * Tasks run in the main thread, or in the thread that `sandbox_entry.ts` starts. The process communicates
+ * with the worker over stdin and stdout. So tasks see an empty stdin, and their stdout is redirected to
+ * stderr.
  *
  * @module
  */
@@ -27,12 +28,13 @@ stdout.writeSync = stderr.writeSync.bind(stderr);
 Object.defineProperty(stdout, "writable", { get: () => stderr.writable });
 Object.defineProperty(process, "stdout", { get: () => process.stderr });
 
-// Deno keeps these on disk, and asks for no permission.
+// Deno persists these on disk without requiring a permission.
 for (const name of ["localStorage", "sessionStorage", "caches", "location"]) {
   Reflect.deleteProperty(globalThis, name);
 }
 
-// A terminal or a supervisor sends these to all processes. The worker gets them, too, and says what to do.
+// A terminal or supervisor signals the whole process group. The worker gets the signal too, and decides what
+// to do.
 Deno.addSignalListener("SIGINT", () => {});
 if (Deno.build.os !== "windows") {
   Deno.addSignalListener("SIGTERM", () => {});
@@ -53,12 +55,12 @@ const post = (report: Parameters<typeof reportParcel>[0]): void => {
 const exit = process.exit.bind(process, 0);
 const { handle } = beginTasks({ slots, rules, post, large: (frame) => frame, exit });
 startRelay({ states: slots.states, stops: slots.stops, lock, memoryBytes }, (data) => {
-  // Not sooner: the worker would take the start of the relay for the time of a task.
+  // Report readiness only once the relay runs, or the worker would count its start-up as a task's run time.
   if (data === "reading") return post({ op: "ready", timeOrigin: performance.timeOrigin });
   try {
     garbage.add(data);
     handle(commandFrom(data, frames));
-  } catch (error) { // else its tasks would be forgotten
+  } catch (error) { // otherwise the command's tasks would be lost silently
     post({ op: "unusable", reason: `its own code failed: ${String(error)}`, functionHash: undefined });
   }
 });

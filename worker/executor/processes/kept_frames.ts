@@ -1,6 +1,6 @@
 /**
- * Large frames that a process keeps, because task after task takes them. They are piped no more, and lie in
- * shared memory there: so tasks read or copy them as in a thread. The worker decides what is kept.
+ * A task process's cache of large frames that many tasks use. A cached frame is not piped again. It is held
+ * in shared memory, so tasks read or copy it as they would in a thread. The worker decides what is cached.
  *
  * @module
  */
@@ -9,28 +9,41 @@ import { collectGarbage } from "../../../internal/v8/garbage.ts";
 import { noteDropped } from "../../../internal/v8/shared_memory.ts";
 import { shared } from "../channel/packing.ts";
 
-/** A frame is kept when it is piped this often. To keep it costs a copy, and most are used once or twice. */
+/**
+ * A frame is cached when it is piped for the third time. Caching costs a copy, and most are used once or
+ * twice.
+ */
 const PIPED_TIMES = 3;
-/** Part of the memory limit that one process keeps at most, and that all of a worker do, … */
+/**
+ * Maximum cache size as a fraction of the memory limit: for one process, and for all processes of a worker.
+ */
 const PART_OF_ONE = 1 / 16;
 const PART_OF_ALL = 1 / 4;
-/** … unless that leaves each less than this. Also what each keeps without a limit. */
+/**
+ * Cache size per process without a memory limit. The cap for all processes never reduces a cache below this.
+ */
 const USUAL_BYTES = 256 * 2 ** 20;
-/** Looks after which a frame is dropped that no task took. None is dropped for another: it might be next. */
+/**
+ * Number of polls after which an unused frame is dropped. No frame is evicted for another, as it may be
+ * needed next.
+ */
 const UNUSED_LOOKS = 10;
 
-/** In place of a frame that the process has. */
+/** Placeholder for a frame that the process has cached. */
 const NOT_PIPED = new Uint8Array(0);
 
-/** What a batch of tasks says about kept frames. */
+/** The cache instructions that accompany a batch of tasks. */
 export interface Keeping {
-  /** For each of its large frames, the number under which it is kept; 0 if it is not. */
+  /** For each large frame of the batch, its cache id; 0 if it is not cached. */
   readonly numbers: readonly number[];
-  /** Frames that are dropped before. */
+  /** Cache ids of the frames to drop first. */
   readonly dropped: readonly number[];
 }
 
-/** What the worker knows of a frame. It does not refer to it, or a result that is freed would stay. */
+/**
+ * The worker's record of a piped frame. It must not refer to the frame, or a released result would stay in
+ * memory.
+ */
 interface Piped {
   readonly bytes: number;
   times: number;
@@ -38,13 +51,16 @@ interface Piped {
   unusedLooks: number;
 }
 
-/** Returns the bytes that each of `processes` may keep, given their memory limit; that is 0 for none. */
+/**
+ * Returns the cache size in bytes for each of `processes` processes. `memoryBytes` is their limit, or 0 for
+ * none.
+ */
 export function keptBytesOf(memoryBytes: number, processes: number): number {
   if (memoryBytes === 0) return USUAL_BYTES;
   return Math.min(memoryBytes * PART_OF_ONE, Math.max(memoryBytes * PART_OF_ALL / processes, USUAL_BYTES));
 }
 
-/** The worker's end: knows which frames one process keeps. */
+/** The worker's side: tracks which frames one process has cached. */
 export class PipedFrames {
   readonly #piped = new WeakMap<Uint8Array, Piped>();
   readonly #kept = new Set<Piped>();
@@ -52,17 +68,19 @@ export class PipedFrames {
   #room: number;
   #lastNumber = 0;
 
-  /** @param keptBytes Bytes that the process may keep. */
+  /** @param keptBytes Cache size of the process, in bytes. */
   constructor(keptBytes: number) {
     this.#room = keptBytes;
   }
 
-  /** Whether the process has frames that are dropped here. The next batch tells it. */
+  /** Whether the process has yet to be notified of dropped frames. The next batch does that. */
   get hasDropped(): boolean {
     return this.#dropped.length > 0;
   }
 
-  /** Returns what is piped for the large frames of a batch, and what the batch says about them. */
+  /**
+   * Replaces a batch's cached frames by placeholders. Returns the frames to pipe, and the cache instructions.
+   */
   pipe(frames: readonly Uint8Array[]): [piped: readonly Uint8Array[], keeping?: Keeping] { // hot: per batch
     if (frames.length === 0 && !this.hasDropped) return [frames];
     const numbers: number[] = [];
@@ -82,7 +100,7 @@ export class PipedFrames {
     return [piped, { numbers, dropped: this.#dropped.splice(0) }];
   }
 
-  /** Called at regular intervals: drops frames that no task took for a while. */
+  /** Called periodically: drops frames that no task has used for a while. */
   look(): void {
     for (const known of this.#kept) {
       if (++known.unusedLooks < UNUSED_LOOKS) continue;
@@ -94,17 +112,17 @@ export class PipedFrames {
   }
 }
 
-/** The end of the process. */
+/** The task process's side: holds the cached frames. */
 export class KeptFrames {
   readonly #kept = new Map<number, SharedArrayBuffer>();
 
-  /** Returns the large frames of a batch, given what was piped for them. */
+  /** Applies the cache instructions, and returns the batch's large frames with placeholders filled in. */
   complete(piped: readonly ArrayBuffer[], { numbers, dropped }: Keeping): ArrayBufferLike[] {
     for (const number of dropped) {
       noteDropped(this.#kept.get(number)?.byteLength ?? 0);
       this.#kept.delete(number);
     }
-    if (dropped.length > 0) collectGarbage(); // it counts towards the limit of the process
+    if (dropped.length > 0) collectGarbage(); // dropped frames count towards the memory limit
     return piped.map((buffer, i) => {
       const number = numbers[i] ?? 0;
       const kept = this.#kept.get(number);

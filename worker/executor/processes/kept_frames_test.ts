@@ -48,7 +48,7 @@ Deno.test("PipedFrames drops a frame that no task takes, which makes room for ot
   assertEquals([worker.hasDropped, send(b, b, b, b), worker.hasDropped, send(a)], [true, 300, false, 100]);
 });
 
-Deno.test("ProcessExecutor pipes an operand of many tasks a few times, and no task changes it for others", async () => {
+Deno.test("ProcessExecutor pipes a widely used input only a few times, and no task changes it for others", async () => {
   await using harness = await Harness.startProcesses({ permissions: {} });
   const size = 2 ** 23;
   const operand = serializeValue(new Uint8Array(size).fill(7));

@@ -1,5 +1,5 @@
 /**
- * Starts Deno for tasks: with which flags, and whether this process may.
+ * Spawns the Deno processes that run tasks: builds their flags, and checks that this process may spawn them.
  *
  * @module
  */
@@ -22,42 +22,45 @@ import type {} from "./sandbox_entry.ts"; // for `deno install`: see `internal/m
 import type { StartPermissions } from "./start_permissions.ts";
 import { flagsWithoutNpm, mayUseNpm } from "./without_npm.ts";
 
-/** What a process of tasks is told on its command line, which all users of the machine can see. */
+/**
+ * The command-line argument of a task process. All users of the machine can see it, so it must hold no
+ * secrets.
+ */
 export interface EntryArguments extends StartPermissions {
-  /** How it runs tasks. */
+  /** Settings for running tasks. */
   readonly rules: TaskRules;
-  /** Limit of all of its memory; 0 for none. */
+  /** Memory limit of the process in bytes; 0 for none. */
   readonly memoryBytes: number;
 }
 
-/** What all processes of a worker are started with. */
+/** Options common to all task processes of a worker. */
 export interface ProcessOptions extends EntryArguments {
-  /** What runs Deno. */
+  /** The command that runs Deno. */
   readonly command: string;
   /** URL of `entry.ts`. */
   readonly entry: string;
-  /** Limit of its JavaScript heap in MiB. */
+  /** Limit of a process's JavaScript heap, in MiB. */
   readonly heapMib: number;
-  /** Bytes of operands that it may keep for further tasks. */
+  /** Size in bytes of a process's cache of input frames. */
   readonly keptBytes: number;
-  /** Opens links for its tasks, if they can have any. */
+  /** Proxies connections for tasks. Absent if tasks can't have clients. */
   readonly serveLinks?: ServeLinks | undefined;
-  /** Calls actors for its tasks. */
+  /** Calls actors on behalf of tasks. */
   readonly callActor?: CallActor | undefined;
 }
 
-/** A process of tasks. */
+/** A spawned task process. */
 export interface Launched extends Pick<Deno.ChildProcess, "pid" | "stdin" | "status" | "kill"> {
-  /** Its reports. */
+  /** Carries the process's reports. */
   readonly stdout: ReadableStream<Uint8Array>;
-  /** What else it writes. */
+  /** Carries all other output. */
   readonly stderr: ReadableStream<Uint8Array>;
 }
 
-/** Milliseconds until another process is tried after the system refused one. */
+/** Milliseconds to wait before retrying after the system failed to spawn a process. */
 const REFUSED_MS = 1000;
 
-/** Hosts that Deno imports from without a permission, if none is given for imports. */
+/** Hosts from which Deno allows imports by default. */
 const IMPORT_HOSTS = [
   "deno.land:443",
   "jsr.io:443",
@@ -68,10 +71,10 @@ const IMPORT_HOSTS = [
 ];
 
 /**
- * Starts a process whose tasks have these permissions. It ends when its stdin does. If the system refuses,
- * what is returned ends as a process does that can't start.
+ * Spawns a process whose tasks have these permissions. It exits when its stdin closes. If spawning fails,
+ * returns a stub that behaves like a process that fails at start-up.
  *
- * @param byClient Whether a client wanted no more than these.
+ * @param byClient Whether a client, not the worker, chose these permissions.
  */
 export function launch(
   { command, entry, heapMib, rules: common, memoryBytes }: ProcessOptions,
@@ -89,7 +92,8 @@ export function launch(
       ...["run", "--quiet", "--no-prompt", "--no-lock"],
       ...mayUseNpm(permissions) ? [configFlag(entry)] : flagsWithoutNpm(permissions),
       `--v8-flags=--max-old-space-size=${heapMib}`,
-      // The name of what Deno stores for a program: threads of tasks would find what others have left there.
+      // A unique location keys Deno's storage. Otherwise threads started by tasks would see other tasks'
+      // data.
       `--location=http://${crypto.randomUUID()}.invalid`,
       ...permissionFlags(permissions, ownHost),
       ...ownFolder === undefined ? [] : [`--allow-read=${ownFolder}`],
@@ -112,17 +116,19 @@ function sandboxEntry(entry: string): string {
 }
 
 /**
- * Returns the folder of this package, unless it is in one of `readable`. To give up a folder would take those
- * around it along.
+ * Returns this package's directory, for a temporary read permission. Returns undefined if `readable` covers
+ * it already, as revoking a directory's permission would also revoke those of its ancestors.
  */
 function unreadableFolder(entry: string, readable: readonly string[]): string | undefined {
   if (!entry.startsWith("file:")) return undefined;
   const folder = fileURLToPath(new URL("../../../", entry));
   if (readable.some((path) => folder.startsWith(join(resolve(path), sep)))) return undefined;
-  return folder.replace(/[^/\\]*,.*/s, ""); // Deno would split it at a comma, so it is a folder above that
+  return folder.replace(/[^/\\]*,.*/s, ""); // Deno splits paths at commas, so use an ancestor without one
 }
 
-/** Stands for a process that did not start. It ends after a pause, in which the fault may pass. */
+/**
+ * Returns a stub for a process that failed to spawn. It exits after a delay, in case the error is transient.
+ */
 function refused(why: string): Launched {
   const { promise: status, resolve } = Promise.withResolvers<Deno.CommandStatus>();
   const kill = () => {
@@ -135,8 +141,9 @@ function refused(why: string): Launched {
 }
 
 /**
- * In a checkout, names such as `@std/yaml` mean something by its `deno.json` only, and a task that may import
- * can load the client, which uses them. Where a registry has the package, it has put that into the modules.
+ * Returns the config flag for a task process. A task may load the client, which imports names such as
+ * `@std/yaml`. In a checkout, only `deno.json` resolves those; in a published package, the registry has
+ * rewritten them.
  */
 function configFlag(entry: string): string {
   const path = new URL("../../../deno.json", entry);
@@ -146,8 +153,8 @@ function configFlag(entry: string): string {
 }
 
 /**
- * Flags for permissions. Without the permission to import, nothing is loaded from other machines.
- * `--deny-import` is not enough for that: Deno 2.9 asks some hosts nevertheless.
+ * Converts permissions to Deno flags. Without the `import` permission, nothing may be loaded from the
+ * network. `--deny-import` alone is not enough, as Deno 2.9 still contacts some hosts.
  */
 function permissionFlags(permissions: Permissions, ownHost: string | undefined): string[] {
   const flags = PERMISSION_NAMES.flatMap((name) => {
@@ -161,21 +168,21 @@ function permissionFlags(permissions: Permissions, ownHost: string | undefined):
 }
 
 /**
- * The permissions of this process that are not limited to some values: Deno does not tell which values those
- * are.
+ * Returns this process's unrestricted permissions. Those limited to certain paths or hosts are omitted, as
+ * Deno can't list the values.
  */
 export async function ownPermissions(entry: string): Promise<Permissions> {
   const own: Record<string, true | readonly string[]> = {};
   for (const name of PERMISSION_NAMES) {
     const { state, partial } = await Deno.permissions.query({ name } as Deno.PermissionDescriptor);
-    if (state === "granted" && !partial) own[name] = true; // partial: something is denied
+    if (state === "granted" && !partial) own[name] = true; // partial: some values are denied
   }
   own["import"] ??= await importHosts(new URL(entry).host);
   return own;
 }
 
 async function importHosts(own: string): Promise<readonly string[]> {
-  const hosts = [NPM_HOST]; // Deno asks no permission for npm
+  const hosts = [NPM_HOST]; // Deno requires no permission for npm
   for (const host of own === "" ? IMPORT_HOSTS : [own, ...IMPORT_HOSTS]) {
     const { state } = await Deno.permissions.query({ name: "import", host } as Deno.PermissionDescriptor);
     if (state === "granted") hosts.push(host);
@@ -184,8 +191,8 @@ async function importHosts(own: string): Promise<readonly string[]> {
 }
 
 /**
- * Loads the code of processes from another machine, if it comes from there: processes without the permission
- * to import use what is here.
+ * Downloads the entry modules into Deno's cache if they are remote. Processes without the `import` permission
+ * can load only cached modules.
  *
  * @throws {DistributedError} With code `"NO_PROCESSES"`, if it can't be loaded.
  */
@@ -208,8 +215,8 @@ export async function cacheEntry(command: string, entry: string): Promise<void> 
 }
 
 /**
- * Returns the command that runs Deno: the one of this process, or, if only that is allowed, the `deno` that
- * is found by its name. They differ where the name leads to a script, as with `npx`.
+ * Returns the command that runs Deno: this process's executable or, if only that is permitted, `deno` from
+ * the PATH. The two differ when `deno` is a wrapper script, as with `npx`.
  *
  * @throws {DistributedError} With code `"NO_PROCESSES"`, if there is none; the message says what to do.
  */

@@ -1,5 +1,5 @@
 /**
- * Commands and reports of the task loop as parcels.
+ * Encodes the task loop's commands and reports as IPC messages, and validates those from task processes.
  *
  * @module
  */
@@ -21,37 +21,37 @@ import type { LinkMessage } from "../links.ts";
 import type { Keeping, KeptFrames, PipedFrames } from "./kept_frames.ts";
 import { type Parcel, parcel, ParcelKind, recordOf } from "./parcel.ts";
 
-/** A large frame that is written where it lies. */
+/** A large frame, which is written to the pipe without copying. */
 export type Frame = Uint8Array;
 
-/** The first buffer of a command has the slots of its tasks. */
+/** The first buffer of a command lists the slots of its tasks. This one is for commands without tasks. */
 const NO_SLOTS = new ArrayBuffer(0);
 
 /** Process → worker. */
 export type ProcessReport =
   | ThreadReport
   | {
-    /** These tasks had not begun, and never will. */
+    /** Confirms that these tasks were withdrawn. */
     readonly op: "withdrawn";
-    /** Their slots. */
+    /** Slots of the tasks. */
     readonly slots: readonly number[];
   }
   | {
-    /** The process uses too much memory, and ends. */
+    /** The process has exceeded its memory limit, and is exiting. */
     readonly op: "too-large";
-    /** Bytes that it uses. */
+    /** Resident memory in bytes. */
     readonly bytes: number;
     /** Slot of the task that runs; -1 if none does. */
     readonly slot: number;
   }
   | {
-    /** What the process uses. */
+    /** A periodic report of resource usage. */
     readonly op: "usage";
-    /** That. */
+    /** Memory and CPU time of the process. */
     readonly usage: ProcessUsage;
   };
 
-/** A command that runs tasks, for a process. */
+/** Encodes a batch of tasks. */
 export function runParcel(
   { text, bytes }: RunTasks<Frame>,
   slots: readonly number[],
@@ -65,37 +65,39 @@ export function runParcel(
   ]);
 }
 
-/** A part of the answer to calls of an actor, for a process. */
+/** Encodes one part of the reply to actor calls. */
 export function answerParcel(
   { op, text, bytes: { arena, buffers, headers } }: PackedCalls<Frame>,
 ): Uint8Array[] {
   return parcel(ParcelKind.tasks, { op, text, headers, keeping: null }, [NO_SLOTS, arena, ...buffers]);
 }
 
-/** Any other command, for a process. */
+/** Encodes any other command. */
 export function commandParcel(command: Exclude<ThreadCommand, { op: "run" | "calls" }>): Uint8Array[] {
   if (command.op !== "link") return parcel(ParcelKind.tasks, command, []);
   const { record, buffers } = linkParts(command.message);
   return parcel(ParcelKind.tasks, record, [NO_SLOTS, ...buffers]);
 }
 
-/** A message about a link, with its bytes beside it. */
+/** Splits a proxied connection's message into its fields and its data buffer. */
 function linkParts(message: LinkMessage): { record: Record<string, unknown>; buffers: ArrayBuffer[] } {
   const { bytes, ...rest } = message as LinkMessage & { readonly bytes?: ArrayBuffer };
   return { record: { op: "link", message: rest }, buffers: bytes === undefined ? [] : [bytes] };
 }
 
-/** Takes back tasks that have not begun; with `isLate`, also those that have ended and were not reported. */
+/** Encodes a withdrawal of tasks that have not started. `isLate` includes finished but unreported tasks. */
 export function withdrawParcel(slots: readonly number[], isLate: boolean): Uint8Array[] {
   return parcel(ParcelKind.withdraw, {}, [new Float64Array([Number(isLate), ...slots]).buffer]);
 }
 
-/** Orders the task in a slot to end; none if it is -1. `count` is the number of tasks with such orders. */
+/**
+ * Encodes a stop request for the task in `slot` (-1 for none). `count` is the total number of tasks to stop.
+ */
 export function stopParcel(slot: number, order: number, count: number): Uint8Array[] {
   return parcel(ParcelKind.stop, {}, [new Float64Array([slot, order, count]).buffer]);
 }
 
-/** The command in a parcel that the relay passed on, without the slots. */
+/** Decodes a command from the relay, which has already removed the buffer of slots. */
 export function commandFrom(given: Parcel, frames: KeptFrames): ThreadCommand {
   const record = recordOf(given) as unknown as
     | Exclude<ThreadCommand, { op: "run" | "calls" }>
@@ -113,7 +115,7 @@ export function commandFrom(given: Parcel, frames: KeptFrames): ThreadCommand {
   return { op, text, bytes: { arena, buffers, headers } };
 }
 
-/** A report, for the worker. */
+/** Encodes a report for the worker. */
 export function reportParcel(
   report: ThreadReport<Frame>,
 ): Uint8Array[] {
@@ -127,9 +129,9 @@ export function reportParcel(
 }
 
 /**
- * The report in a parcel of a process.
+ * Decodes and validates a report from a task process.
  *
- * @throws If it is none: tasks share their process with what reports.
+ * @throws If the report is invalid. Tasks run in the same process, and can forge reports.
  */
 export function reportFrom(given: Parcel): ProcessReport {
   const numbers = () => [...new Float64Array(given.buffers[0] ?? [])];
@@ -192,7 +194,7 @@ function taskReport(
   }
 }
 
-/** What a task says about a link. */
+/** Validates a task's message about a proxied connection. */
 function linkMessage(given: unknown, bytes: ArrayBuffer): LinkMessage {
   check(isRecord(given));
   const { kind, id, address, expect, error } = given;
@@ -214,7 +216,10 @@ function linkMessage(given: unknown, bytes: ArrayBuffer): LinkMessage {
   }
 }
 
-/** Checks the text of calls (`packed_calls.ts`). Their frames are copied, so they can't exceed what came. */
+/**
+ * Validates the JSON of actor calls (`packed_calls.ts`). Frames get copied, so their total must not exceed
+ * `bytes`.
+ */
 function checkCalls(text: string, bytes: number): void {
   const request: unknown = JSON.parse(text);
   check(Array.isArray(request));
@@ -230,7 +235,7 @@ function checkCalls(text: string, bytes: number): void {
   }
 }
 
-/** The outcomes in the text of a report. */
+/** Parses and validates the JSON of a batch of outcomes. */
 export function outcomesFrom(text: string): readonly PackedOutcome[] {
   const rows: unknown = JSON.parse(text);
   check(Array.isArray(rows));
@@ -238,7 +243,7 @@ export function outcomesFrom(text: string): readonly PackedOutcome[] {
     const row: unknown = rows[i];
     check(Array.isArray(row) && isText(row[4]) && isText(row[5]));
     check(row[1] !== OutcomeKind.declined); // processes run no series
-    check(row[1] !== OutcomeKind.selfContained); // and get no spares
+    check(row[1] !== OutcomeKind.selfContained); // processes get no spare buffers
     check(row[1] !== OutcomeKind.success || isName(row[4]));
     for (let at = 0; at < row.length; at++) check(typeof row[at] === "number" || at === 4 || at === 5);
     for (let at = 10; at < row.length; at += 2) check(isInteger(row[at]) && isInteger(row[at + 1]));
@@ -247,8 +252,8 @@ export function outcomesFrom(text: string): readonly PackedOutcome[] {
 }
 
 /**
- * Characters of a text. What the task loop sends is much shorter; longer ones would end the worker's link to
- * its scheduler.
+ * Maximum length of a string in a report. The task loop sends far shorter ones; longer ones would break the
+ * worker's connection to its scheduler.
  */
 const TEXT_MAX = 2 ** 20;
 

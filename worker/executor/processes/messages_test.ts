@@ -28,12 +28,12 @@ function readerOf(bytes: Uint8Array, sizes: readonly number[]): ParcelReader {
   });
 }
 
-/** What is written, in one piece. */
+/** Concatenates the chunks of a message. */
 async function joined(pieces: readonly Uint8Array[]): Promise<Uint8Array> {
   return new Uint8Array(await new Blob(pieces as Uint8Array<ArrayBuffer>[]).arrayBuffer());
 }
 
-/** Reads the only parcel of what is written. */
+/** Reads back a single encoded message. */
 async function sent(pieces: readonly Uint8Array[]): Promise<Parcel> {
   const reader = readerOf(await joined(pieces), [65_536]);
   const given = await reader.next();
@@ -42,10 +42,10 @@ async function sent(pieces: readonly Uint8Array[]): Promise<Parcel> {
   return given;
 }
 
-/** A text that would end the worker's link to its scheduler. */
+/** A string long enough to break the worker's connection to its scheduler. */
 const LONG = "x".repeat(17 * 2 ** 20);
 
-Deno.test("ParcelReader reads what parcel wrote, however it is cut", async () => {
+Deno.test("ParcelReader reads a message back, however the stream is chunked", async () => {
   const buffers = fc.array(
     fc.oneof(
       fc.uint8Array({ maxLength: 50 }),
@@ -88,7 +88,7 @@ Deno.test("commandFrom gives the task loop what runParcel was given, after the r
   });
 });
 
-Deno.test("commandFrom gives links of tasks the bytes that lie beside a command", async () => {
+Deno.test("commandFrom attaches the data buffer to a proxied connection's message", async () => {
   for (
     const message of [
       { kind: "bytes", id: 4, bytes: new Uint8Array([5, 6]).buffer },
@@ -103,7 +103,7 @@ Deno.test("commandFrom gives links of tasks the bytes that lie beside a command"
   }
 });
 
-Deno.test("reportFrom takes the reports of a process, and nothing else that a task may have written", async () => {
+Deno.test("reportFrom accepts valid reports, and rejects anything that a task may have forged", async () => {
   const reports: readonly Exclude<ThreadReport<Frame>, { op: "outcomes" | "calls" | "out-of-memory" }>[] = [
     { op: "ready", timeOrigin: 1.5 },
     { op: "stray", text: "Error" },
@@ -152,7 +152,7 @@ Deno.test("outcomesFrom refuses rows that would fail later", () => {
   assertThrows(() => outcomesFrom("junk"), SyntaxError);
 });
 
-Deno.test("reportFrom takes only calls of actors whose frames have come", async () => {
+Deno.test("reportFrom accepts actor calls only if their frames are present", async () => {
   const bytes = { arena: new ArrayBuffer(10), buffers: [], headers: [] };
   const parcelOf = (request: unknown) =>
     sent(reportParcel({ op: "calls", text: JSON.stringify(request), bytes }));

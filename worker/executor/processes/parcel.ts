@@ -1,43 +1,43 @@
 /**
- * Messages between a worker and the processes of its tasks: a record, and buffers that are neither copied
- * nor read on the way.
+ * The framing of IPC messages between a worker and its task processes. A message is a MessagePack map,
+ * followed by opaque buffers that are not copied on the way.
  *
- * {@linkcode ParcelReader} and {@linkcode writeParcel} are also sent as source to a thread that can import
- * nothing (`relay.ts`): they use nothing outside of themselves but what JavaScript has built in.
+ * {@linkcode ParcelReader} and {@linkcode writeParcel} are also sent as source to a thread that can't import
+ * modules (`relay.ts`), so they may use only JavaScript built-ins.
  *
  * @module
  */
 
 import { decodeMsgpack, encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
 
-/** What a parcel is for. */
+/** Types of IPC messages. */
 export const ParcelKind = {
-  /** For the task loop, or from it. */
+  /** A command for the task loop, or a report from it. */
   tasks: 0,
-  /** For the relay: slots of tasks that are taken back; or from it: those that had not begun. */
+  /** To the relay: the slots of tasks to withdraw. From the relay: the slots that were withdrawn. */
   withdraw: 1,
-  /** For the relay: slot and order of a task that is to end, and the number of such tasks. */
+  /** To the relay: a slot, its stop request, and the total number of tasks to stop. */
   stop: 3,
-  /** From the relay: bytes of memory that the process uses, and the slot of the task that runs. */
+  /** From the relay, when the memory limit is exceeded: resident bytes, and the slot of the running task. */
   tooLarge: 2,
   /** From the relay: bytes of memory and seconds of processor time that the process uses. */
   usage: 4,
 } as const;
 
-/** A parcel as it was read. */
+/** A received IPC message. */
 export interface Parcel {
   /** A {@linkcode ParcelKind}. */
   readonly kind: number;
-  /** The record; see {@linkcode recordOf}. */
+  /** The encoded MessagePack map; see {@linkcode recordOf}. */
   readonly text: Uint8Array<ArrayBuffer>;
   /** Buffers, in order. */
   readonly buffers: readonly ArrayBuffer[];
 }
 
-/** Buffers up to this size are written together with what is before them. */
+/** Buffers up to this size in bytes are concatenated into one write. */
 const JOINED_BYTES = 64 * 1024;
 
-/** Returns what is written for a parcel, in order: few pieces, and large buffers as they are. */
+/** Encodes a message as a few chunks to write in order. Large buffers are not copied. */
 export function parcel(
   kind: number,
   record: Readonly<Record<string, unknown>>,
@@ -46,7 +46,8 @@ export function parcel(
   const text = encodeMsgpack(record);
   const bodies = buffers.map((buffer) => buffer instanceof Uint8Array ? buffer : new Uint8Array(buffer));
   const sizes = [kind, text.byteLength, ...bodies.map((body) => body.byteLength)];
-  const head = new Uint8Array(new Float64Array([sizes.length, ...sizes]).buffer); // both ends are one machine
+  // native byte order, as both ends are on one machine
+  const head = new Uint8Array(new Float64Array([sizes.length, ...sizes]).buffer);
   const pieces: Uint8Array[] = [];
   let small: Uint8Array[] = [];
   for (const piece of [head, text, ...bodies]) {
@@ -71,7 +72,7 @@ function joined(pieces: readonly Uint8Array[]): Uint8Array {
   return bytes;
 }
 
-/** The record of a parcel. */
+/** Decodes the MessagePack map of a message. */
 export function recordOf({ text }: Pick<Parcel, "text">): Readonly<Record<string, unknown>> {
   const record = decodeMsgpack(text);
   if (typeof record === "object" && record !== null) return record as Readonly<Record<string, unknown>>;
@@ -79,27 +80,27 @@ export function recordOf({ text }: Pick<Parcel, "text">): Readonly<Record<string
 }
 
 /**
- * Reads into the beginning of a buffer and returns what was read, which may lie in another buffer then;
- * nothing at the end. `isLarge` says that much more is on its way.
+ * Reads into the start of `view`, and returns the bytes read; undefined at the end of the stream. The read
+ * may transfer the buffer, as a BYOB reader does. `isLarge` means that much more data is expected.
  */
 export type ReadInto = (
   view: Uint8Array<ArrayBuffer>,
   isLarge: boolean,
 ) => Promise<Uint8Array<ArrayBuffer> | undefined>;
 
-/** Reads parcels. Large buffers are read to where they stay. */
+/** Reads IPC messages from a stream. Large buffers are read directly into their final memory. */
 export class ParcelReader {
   readonly #read: ReadInto;
-  /** Read, and not taken yet. */
+  /** Bytes that were read ahead, and not consumed yet. */
   #rest = new Uint8Array(0);
   #chunk = new Uint8Array(65_536);
 
-  /** Reads by `read`. */
+  /** @param read Reads from the underlying stream. */
   constructor(read: ReadInto) {
     this.#read = read;
   }
 
-  /** Returns the next parcel; nothing at the end. */
+  /** Returns the next message; undefined at the end of the stream. */
   async next(): Promise<Parcel | undefined> {
     const count = await this.#take(8);
     if (count === undefined) return undefined;
@@ -117,7 +118,10 @@ export class ParcelReader {
     return { kind, text, buffers };
   }
 
-  /** Returns the next `size` bytes, in memory of their own. Text that was taken for a number is no size. */
+  /**
+   * Returns the next `size` bytes in a new buffer. Throws on an implausible size, as when a task wrote to the
+   * pipe.
+   */
   async #take(size: number): Promise<Uint8Array<ArrayBuffer> | undefined> {
     if (!Number.isInteger(size) || size < 0 || size > 2 ** 40) throw new RangeError(`${size} is no size`);
     let bytes = new Uint8Array(size);
@@ -143,7 +147,7 @@ export class ParcelReader {
 }
 
 /**
- * Writes a parcel at once. Two threads write to one pipe; `lock` is 1 while one of them does.
+ * Writes a message synchronously. Two threads share the pipe, so `lock` is a mutex, which is 1 while held.
  */
 export function writeParcel(
   write: (bytes: Uint8Array) => number,

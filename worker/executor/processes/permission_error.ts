@@ -1,11 +1,11 @@
 /**
- * The error of a task whose permissions a worker refuses. Workers with threads have it, too, and do not load
- * the rest of this folder.
+ * The error for a task that requests permissions which its worker refuses. It has its own module so that
+ * workers with threads can throw it without loading the rest of this folder.
  *
  * @module
  */
 
-/** A task asks for more than its worker allows. */
+/** A task requested more permissions than its worker allows. */
 export class TaskPermissionError extends Error {
   /** Class name. */
   override readonly name = "TaskPermissionError";

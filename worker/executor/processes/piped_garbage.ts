@@ -1,6 +1,6 @@
 /**
- * Frees operands that were piped to this process. V8 knows nothing of its memory limit, and would let several
- * large ones pile up.
+ * Triggers garbage collection of the inputs that were piped to a task process. V8 does not know the process's
+ * memory limit, and would let several large inputs pile up.
  *
  * @module
  */
@@ -9,10 +9,10 @@ import { setImmediate } from "node:timers";
 import { collectGarbage, collectIfQuick } from "../../../internal/v8/garbage.ts";
 import type { Parcel } from "./parcel.ts";
 
-/** Part of the memory limit that the operands of earlier tasks may take. */
+/** Fraction of the memory limit that the inputs of earlier tasks may take. */
 const MEMORY_PART = 1 / 4;
 
-/** Counts what was piped since its last collection. */
+/** Counts the bytes piped since the last collection. */
 export class PipedGarbage {
   readonly #most: number;
   #bytes = 0;
@@ -22,12 +22,15 @@ export class PipedGarbage {
     this.#most = memoryBytes * MEMORY_PART || Infinity;
   }
 
-  /** A parcel has come. */
+  /** Counts the buffers of a received message. */
   add({ buffers }: Parcel): void { // hot: per batch
     for (let i = 0; i < buffers.length; i++) this.#bytes += (buffers[i] as ArrayBuffer).byteLength;
   }
 
-  /** Tasks have ended. If there is much, it is freed after their turn, while the next operands are piped. */
+  /**
+   * Call this after reporting outcomes. If over the threshold, collects while the next inputs are being
+   * piped.
+   */
   afterTasks(): void { // hot: per batch
     if (this.#bytes < this.#most) return;
     this.#bytes = 0;

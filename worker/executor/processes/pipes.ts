@@ -7,20 +7,20 @@
 import type { Launched } from "./launch.ts";
 import { type Parcel, ParcelReader } from "./parcel.ts";
 
-/** Characters of what a process wrote last that may say why it ended. */
+/** Number of trailing stderr characters that are kept to explain a crash. */
 const LAST_WORDS = 4096;
-/** Milliseconds to read what a process wrote before its end. */
+/** Maximum milliseconds to keep reading the pipes after the process has exited. */
 const LAST_WORDS_MS = 500;
-/** Large pieces are written in slices, whose ends show that the process reads. */
+/** Large chunks are written in slices of this size in bytes, so that the reader's progress is visible. */
 const SLICE_BYTES = 4 * 2 ** 20;
-/** A process that reads no slice for so long counts as stuck, as after SIGSTOP. */
+/** A process that reads no slice for 5 s counts as stuck, as after SIGSTOP. */
 const STUCK_MS = 5000;
 
 /** Callbacks of {@linkcode Pipes}. */
 export interface PipeListener {
-  /** Checks a parcel, and returns what acts on it. If it throws, nothing more is read. */
+  /** Validates a message, and returns a function that handles it. If validation throws, reading stops. */
   read(parcel: Parcel): () => void;
-  /** What came is no parcel, or `read` threw. */
+  /** Called if stdout has a malformed message, or `read` threw. */
   onUnreadable(error: unknown): void;
   /** The process wrote to its stderr. */
   onText(bytes: Uint8Array): void;
@@ -28,31 +28,33 @@ export interface PipeListener {
 
 /** The pipes of one process. */
 export class Pipes {
-  /** Settles when the process has ended, and what it wrote was read. */
+  /** Settles when the process has exited, and its output has been read. */
   readonly ended: Promise<Deno.CommandStatus>;
-  /** The end of what it wrote to its stderr. */
+  /** The tail of the process's stderr. */
   lastWords = "";
   readonly #stdin: WritableStreamDefaultWriter<Uint8Array>;
   readonly #listener: PipeListener;
-  /** Slices that wait for room in the pipe. */
+  /** Number of slices that wait for room in the pipe. */
   #unwritten = 0;
-  /** `performance.now()` since when the first of them waits. */
+  /** `performance.now()` when the oldest of those slices started to wait. */
   #waitsSince = 0;
 
-  /** Begins to read. */
+  /** Starts reading the process's output. */
   constructor(child: Launched, listener: PipeListener) {
     this.#listener = listener;
     this.#stdin = child.stdin.getWriter();
-    this.#stdin.closed.catch(() => {}); // it has ended, which its status tells
+    this.#stdin.closed.catch(() => {}); // the exit is reported through the process's status
     this.ended = this.#watch(child);
   }
 
-  /** Whether the process has long read nothing of what waits for it. */
+  /** Whether the process has read none of its pending input for `STUCK_MS`. */
   get isStuck(): boolean {
     return this.#unwritten > 0 && performance.now() - this.#waitsSince > STUCK_MS;
   }
 
-  /** Writes without waiting. Calls `onWritten` when all is in the pipe; never, if the process ends before. */
+  /**
+   * Queues chunks for writing. Calls `onWritten` once all are in the pipe, unless the process exits first.
+   */
   write(pieces: readonly Uint8Array[], onWritten?: () => void): void { // hot: per batch
     if (this.#unwritten === 0) this.#waitsSince = performance.now();
     let left = 0;
@@ -74,7 +76,7 @@ export class Pipes {
     const stderr = child.stderr.getReader();
     const reads = Promise.all([this.#readParcels(stdout), this.#readText(stderr)]);
     const status = await child.status;
-    // Programs that a task has started may hold the pipes open.
+    // Subprocesses of a task may hold the pipes open.
     const timer = setTimeout(() => {
       stdout.cancel().catch(() => {});
       stderr.cancel().catch(() => {});

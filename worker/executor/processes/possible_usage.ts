@@ -1,15 +1,18 @@
 /**
- * Checks what a process of tasks says that it uses: a task could have written that in its place.
+ * Rejects implausible resource usage reported by a task process, as a task could have forged the report.
  *
  * @module
  */
 
 import type { ProcessUsage } from "../executor.ts";
 
-/** Bytes that a process can address. */
+/** Size of a process's address space, in bytes. */
 const ADDRESSABLE = 2 ** 47;
 
-/** Bytes that a process can use: its limit (0 for none), else what the machine has, if that may be known. */
+/**
+ * Returns the most bytes a process can use: `limit` if nonzero, else the machine's memory, if it may be
+ * queried.
+ */
 export function mostMemory(limit: number): number {
   if (limit > 0) return limit;
   const { state } = Deno.permissions.querySync({ name: "sys", kind: "systemMemoryInfo" });
@@ -17,10 +20,10 @@ export function mostMemory(limit: number): number {
 }
 
 /**
- * Returns what a process uses, of which it says `given`: what it can't use is as it was `before`.
+ * Returns the reported usage `given`, with each impossible figure replaced by its value in `before`.
  *
  * @param most See {@linkcode mostMemory}.
- * @param seconds Seconds since its start.
+ * @param seconds Seconds since the process started.
  */
 export function possibleUsage(
   given: ProcessUsage,
@@ -28,7 +31,7 @@ export function possibleUsage(
   most: number,
   seconds: number,
 ): ProcessUsage {
-  // A container that may use 1.9 cores is told of one. The process may have begun before its start was noted.
+  // Generous: a container with 1.9 cores reports 1, and the process may have started before it was timed.
   const mostSeconds = 2 * navigator.hardwareConcurrency * (seconds + 1);
   const isMemory = given.memory >= 0 && given.memory <= most;
   const isTime = given.cpuSeconds > before.cpuSeconds && given.cpuSeconds <= mostSeconds;

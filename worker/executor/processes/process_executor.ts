@@ -1,5 +1,5 @@
 /**
- * Runs tasks in processes of their own.
+ * The executor that runs tasks in child processes, which can be sandboxed and killed.
  *
  * @module
  */
@@ -40,12 +40,12 @@ import { fetchParser, leaksFiles, mayUseNpm } from "./without_npm.ts";
 const logger = getLogger("distributed.worker.executor");
 
 const ENTRY = new URL("worker/executor/processes/entry.ts", PACKAGE).href;
-/** Processes that end one after the other before they took a command: then their tasks fail. */
+/** Number of consecutive start-up failures after which the waiting tasks fail. */
 const START_FAILURES_MAX = 3;
-/** Interval of the looks for tasks that wait behind a long one. */
+/** Milliseconds between polls for tasks that are queued behind a long one. */
 const LOOK_MS = 100;
 
-/** A process that ends so soon after it got a task, and does not say why, may have been dead before. */
+/** A process that dies without a reason within 1 s of getting a task may have been dead already. */
 const DOUBT_SECONDS = 1;
 
 /** The process that ran a task ended before the task did, or could not start. */
@@ -56,22 +56,24 @@ export class ProcessEndedError extends Error {
 
 /** Options of {@linkcode ProcessExecutor}. */
 export interface ProcessExecutorOptions extends ExecutorOptions {
-  /** What runs Deno. Default: {@linkcode denoCommand}. */
+  /** The command that runs Deno. Default: {@linkcode denoCommand}. */
   readonly command?: string;
-  /** What tasks may do. Default: what this process may do without limits. */
+  /** Permissions of tasks. Default: this process's unrestricted permissions. */
   readonly permissions?: Permissions | undefined;
-  /** Tasks that a process runs before a new one takes its place; 1 for a new one each time. Default: any. */
+  /**
+   * Number of tasks after which a process is replaced; 1 gives each task a fresh process. Default: no limit.
+   */
   readonly tasksPerProcess?: number | undefined;
   /** URL of the module that processes run. Default: `entry.ts`. */
   readonly entry?: string;
 }
 
 /**
- * Runs each task in one of `nthreads` processes, which have one task at a time. A process can always be ended
- * from outside; if it ends, the task in it fails, or runs elsewhere if it was not to blame.
+ * Runs tasks in `nthreads` processes, one task at a time in each by default. Unlike a thread, a process can
+ * always be killed. If a process dies, the task that caused it fails, and its other tasks run elsewhere.
  *
- * Requests wait here until a process is idle. Short ones are handed over in batches; those that wait behind a
- * long one are taken back.
+ * Requests are queued here until a process is idle, and are then sent in batches. Requests that are stuck
+ * behind a long task are taken back.
  */
 export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   /** Each process has the permissions of its tasks. */
@@ -80,27 +82,27 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   readonly #tasksPerProcess: number;
   readonly #keepsState: boolean;
   readonly #listener: ProcessListener;
-  /** What tasks may do. */
+  /** The worker's permissions for tasks, which are the most that a task can request. */
   readonly #default: Sandbox;
-  /** What they get if they don't ask for less. */
+  /** The sandbox for tasks that request no permissions of their own. */
   #usual: Sandbox;
   #hasWarnedOfFiles = false;
   readonly #processes: TaskProcess[] = [];
-  /** Processes that gave their place to others while all their tasks wait, as for tasks of their own. */
+  /** Processes outside the pool, because all their tasks have seceded and are waiting. */
   readonly #aside = new Set<TaskProcess>();
   readonly #spares: SpareProcesses<TaskProcess>;
-  /** Processes that others have replaced, and that have not ended yet. */
+  /** Replaced processes that have not exited yet. */
   readonly #leaving = new Set<TaskProcess>();
-  /** Requests that no process has, in their order, by what they may do. */
+  /** FIFO queues of requests that are not assigned to a process, one per sandbox. */
   readonly #queues = new Map<Sandbox, Entry[]>();
-  /** Processes in a row that ended before they took a command. */
+  /** Number of consecutive start-up failures, by sandbox. */
   readonly #startFailures = new Map<Sandbox, number>();
   readonly #started = Promise.withResolvers<void>();
   readonly #timer: ReturnType<typeof setInterval>;
-  /** Number of processes aside, for each thread, that is warned of next. */
+  /** Number of set-aside processes per thread at which the next warning is logged. */
   #manyAside = 8;
   #readyCount = 0;
-  /** Processor time of processes that have ended. */
+  /** CPU seconds of the processes that have exited. */
   #endedSeconds = 0;
 
   private constructor(options: ProcessExecutorOptions, command: string, permissions: Permissions) {
@@ -258,7 +260,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   protected override async end(): Promise<void> {
     clearInterval(this.#timer);
     this.#queues.clear();
-    this.#started.promise.catch(() => {}); // Callers that wait see it; there may be none.
+    this.#started.promise.catch(() => {}); // avoid an unhandled rejection if nobody is waiting
     this.#started.reject(new ProcessEndedError("Cannot start an executor: it was closed"));
     for (const process of this.#living) process.finish();
     await Promise.all([...this.#living, ...this.#leaving].map((process) => process.ended));
@@ -269,7 +271,10 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     return [...this.#processes, ...this.#aside, ...this.#spares];
   }
 
-  /** Equal permissions have one sandbox, so that their tasks can share a process. */
+  /**
+   * Returns the sandbox for a set of permissions. Equal sets get the same one, so their tasks can share a
+   * process.
+   */
   #sandboxOf(permissions: Permissions): Sandbox {
     const known = [this.#default, ...this.#queues.keys(), ...this.#living.map(({ sandbox }) => sandbox)];
     return known.find((sandbox) => areSame(sandbox.permissions, permissions)) ??
@@ -292,14 +297,14 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   #feed(): void {
     for (const [sandbox, waiting] of [...this.#queues]) {
       this.#hand(sandbox, waiting);
-      // One that comes back into its place takes requests at once.
+      // A process that rejoins the pool can take requests at once.
       if (waiting.length > 0 && this.#makeRoom(sandbox, waiting.length)) this.#hand(sandbox, waiting);
       this.#queues.delete(sandbox);
-      if (waiting.length > 0) this.#queues.set(sandbox, waiting); // behind the others, so each has its turn
+      if (waiting.length > 0) this.#queues.set(sandbox, waiting); // re-inserted last, for round-robin order
     }
   }
 
-  /** Takes as many requests out of `waiting` as processes take. */
+  /** Moves requests from `waiting` to the processes that have capacity. */
   #hand(sandbox: Sandbox, waiting: Entry[]): void {
     const { tasksPerThread } = this.#options.rules;
     const free = this.#processes.filter((process) =>
@@ -314,12 +319,15 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     }
   }
 
-  /** Whether a process may ever get requests of that sandbox. */
+  /** Whether a process has the right sandbox, and has not reached `tasksPerProcess`. */
   #suits(process: TaskProcess, sandbox: Sandbox): boolean {
     return process.sandbox === sandbox && process.taskCount < this.#tasksPerProcess;
   }
 
-  /** Replaces processes that run nothing and don't suit `count` requests. Returns whether there were any. */
+  /**
+   * Replaces idle processes of other sandboxes, for up to `count` requests. Returns whether any were
+   * eligible.
+   */
   #makeRoom(sandbox: Sandbox, count: number): boolean {
     const coming = this.#processes.filter((one) => one.sandbox === sandbox && !one.isReady).length;
     if (count <= coming) return false;
@@ -328,7 +336,10 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     return useless.length > 0;
   }
 
-  /** Puts another process in the place of one that runs nothing. */
+  /**
+   * Replaces a pool process that runs nothing by one for `sandbox`, reusing a set-aside or spare one if
+   * possible.
+   */
   #exchange(process: TaskProcess, sandbox: Sandbox): void {
     const { number } = process;
     const back = [...this.#aside, ...this.#spares].find((one) =>
@@ -341,19 +352,24 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     else this.#setAside(process);
   }
 
-  /** Returns whether the process was aside or spare. */
+  /** Removes a process from the set-aside and spare processes. Returns whether it was one of them. */
   #forgetDisplaced(process: TaskProcess): boolean {
     return this.#aside.delete(process) || this.#spares.delete(process);
   }
 
-  /** An idle process has no place. It is kept if it had tasks, and may have more. */
+  /**
+   * Keeps an idle process that left the pool as a spare if it has run tasks and may run more; else stops it.
+   */
   #keepOrDismiss(process: TaskProcess): void {
     const { taskCount } = process;
     if (taskCount > 0 && taskCount < this.#tasksPerProcess) this.#spares.add(process, performance.now());
     else this.#dismiss(process);
   }
 
-  /** Their number has no limit: the tasks that they wait for would never run. */
+  /**
+   * Moves a process with only seceded tasks out of the pool. A limit on these could deadlock, so this only
+   * warns.
+   */
   #setAside(process: TaskProcess): void {
     const { size } = this.#aside.add(process);
     if (size < this.#manyAside * this.nthreads) return;
@@ -388,7 +404,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     if (process.isIdle && this.#aside.delete(process)) {
       this.#keepOrDismiss(process);
     } else if (process.isIdle && process.taskCount >= this.#tasksPerProcess) {
-      this.#exchange(process, process.sandbox); // before anybody waits for it
+      this.#exchange(process, process.sandbox); // start the replacement before a task needs it
     }
     this.tell(outcomes);
     this.#feed();
@@ -403,7 +419,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     this.#feed();
   }
 
-  /** Takes back what waits behind a task that is longer than expected, for other processes. */
+  /** Polls all processes: takes back requests stuck behind a long task, and kills unresponsive processes. */
   #lookForWaiting(): void {
     for (const process of this.#living) {
       process.releaseWaiting();
@@ -422,7 +438,10 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     this.#feed();
   }
 
-  /** Starts another process in place of one that ended. If none can start, returns the tasks that fail. */
+  /**
+   * Replaces a process that has exited. After repeated start-up failures, returns failures for the queued
+   * tasks.
+   */
   #succeed(process: TaskProcess, reason: string, { wasReady }: ProcessEnd): ExecutionOutcome[] {
     const { number, sandbox } = process;
     this.#processes.splice(this.#processes.indexOf(process), 1);
@@ -438,7 +457,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     return failures;
   }
 
-  /** Ends the requests that a process had, or has them run elsewhere. Returns those that failed. */
+  /** Fails, withdraws or requeues each request of an exited process. Returns the failures. */
   #endEntries(process: TaskProcess, reason: string, end: ProcessEnd): ExecutionOutcome[] {
     const entries = process.takeEntries();
     const guilty = new Set(this.#blame(entries, end));
@@ -463,18 +482,18 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     return failures;
   }
 
-  /** Returns the tasks that fail for the end of their process. */
+  /** Returns the tasks that fail because their process exited. */
   #blame(entries: readonly Entry[], end: ProcessEnd): readonly Entry[] {
-    if (!end.wasReady) return []; // they wait for the next one, and fail if none can start
-    if (this.#keepsState) return entries; // they may have begun, and a new process lacks what they need
+    if (!end.wasReady) return []; // they wait for the next process, and fail if none can start
+    if (this.#keepsState) return entries; // they may have started, and a new process lacks their state
     if (end.culprit !== undefined) return [end.culprit];
-    if (entries.some((entry) => entry.stopReason !== undefined)) return []; // it was ended for that one
-    // One that was just handed over may have found its process dead.
+    if (entries.some((entry) => entry.stopReason !== undefined)) return []; // killed to stop that task
+    // A task that was sent only just now may have found its process already dead.
     const mayBeOlder = end.isLeftOver || (entries[0]?.seconds ?? 0) <= DOUBT_SECONDS;
     return blame(entries, { functionHash: end.functionHash, mayBeOlder }, this.entries.values());
   }
 
-  /** Returns whether it makes no sense to start more. */
+  /** Counts a start-up failure. Returns whether the retry limit is reached. */
   #countStartFailure(sandbox: Sandbox): boolean {
     const count = (this.#startFailures.get(sandbox) ?? 0) + 1;
     if (count < START_FAILURES_MAX) this.#startFailures.set(sandbox, count);
@@ -498,7 +517,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   }
 }
 
-/** Takes up to `count` requests for one process. One that may have ended a process runs alone. */
+/** Removes up to `count` requests from the queue for one process. A crash suspect is always taken alone. */
 function takeShare(waiting: Entry[], count: number): Entry[] {
   const suspect = waiting.findIndex((entry) => entry.isAlone);
   return waiting.splice(0, suspect < 0 ? count : Math.min(count, Math.max(suspect, 1)));
@@ -520,7 +539,7 @@ function describeEnd(end: ProcessEnd, { heapMib, memoryBytes }: ProcessOptions):
     return `its process was killed (SIGKILL): perhaps the machine ran out of memory, or somebody killed it`;
   }
   if (end.signal !== null) return `its process was ended by ${end.signal}`;
-  const unstable = /Unstable API '([^']+)'/.exec(end.lastWords)?.[1]; // Deno throws no error then
+  const unstable = /Unstable API '([^']+)'/.exec(end.lastWords)?.[1]; // Deno exits instead of throwing
   if (unstable !== undefined) {
     return `its process ended: Deno lets no task use "${unstable}", which is unstable`;
   }

@@ -129,7 +129,7 @@ Deno.test("ProcessExecutor.interrupt ends a task by its signal or in its loop, a
   await Deno.remove(path);
 });
 
-Deno.test("ProcessExecutor fails a task by TaskTimeoutError that only the end of its process could stop", async () => {
+Deno.test("ProcessExecutor reports TaskTimeoutError for a task that only killing its process could stop", async () => {
   await using harness = await Harness.startProcesses();
   const path = await Deno.makeTempFile();
   const loop = async (file: string, text: string) => {
@@ -216,7 +216,7 @@ Deno.test("ProcessExecutor fails none of the tasks that overlap with one that en
   assertEquals(outcomes.map(({ kind }) => kind), ["failure", "success", "success"]);
 });
 
-Deno.test("ProcessExecutor blames no task for the end of a process that another one has left to die", async () => {
+Deno.test("ProcessExecutor blames no running task for an exit that an earlier task scheduled", async () => {
   using log = new LogWatch();
   await using harness = await Harness.startProcesses();
   const leave = () => {
@@ -255,7 +255,7 @@ Deno.test("ProcessExecutor goes on after a timer that a task left behind blocks 
   assertMatch(await log.line(/Process 1 ended/), /it began no task, perhaps because of a timer/);
 });
 
-Deno.test("ProcessExecutor runs other tasks as usual after one that changed what JavaScript has built in", async () => {
+Deno.test("ProcessExecutor runs other tasks as usual after one that modified built-ins", async () => {
   using log = new LogWatch();
   await using harness = await Harness.startProcesses();
   const change = () => void (Array.prototype.map = () => []);
@@ -269,7 +269,7 @@ Deno.test("ProcessExecutor runs other tasks as usual after one that changed what
   assertEquals(await harness.run(() => new Map([[1, 2]]).get(1)), 2);
 });
 
-Deno.test("ProcessExecutor keeps tasks away from the pipes that it speaks over", async () => {
+Deno.test("ProcessExecutor keeps tasks away from its IPC pipes", async () => {
   using log = new LogWatch();
   await using harness = await Harness.startProcesses();
   const write = async () => {
@@ -295,7 +295,7 @@ Deno.test("ProcessExecutor keeps tasks away from the pipes that it speaks over",
   assertEquals(await harness.run(() => 1), 1);
 });
 
-Deno.test("ProcessExecutor.usage ignores numbers of a process that it can't have used", async () => {
+Deno.test("ProcessExecutor.usage ignores impossible figures from a process", async () => {
   await using harness = await Harness.startProcesses({ memoryBytes: 2 ** 30 });
   const forge = async (memory: number, cpuSeconds: number) => {
     const { writeSync } = await import("node:fs");
@@ -349,7 +349,7 @@ Deno.test("ProcessExecutor closes at once, whatever runs", async () => {
   await Deno.remove(path);
 });
 
-Deno.test("ProcessExecutor outlasts a time in which the system starts no process", async () => {
+Deno.test("ProcessExecutor recovers from a period in which the system can't spawn processes", async () => {
   using _log = new LogWatch();
   await using harness = await Harness.startProcesses({ tasksPerProcess: 1 });
   const { spawn } = Deno.Command.prototype;
@@ -370,7 +370,7 @@ Deno.test("ProcessExecutor outlasts a time in which the system starts no process
   }
 });
 
-Deno.test("ProcessExecutor has a process free a large operand before the next ones pile up", async () => {
+Deno.test("ProcessExecutor makes a process free a large input before the next ones pile up", async () => {
   await using harness = await Harness.startProcesses({ memoryBytes: 512 * 2 ** 20 });
   const watch = (x: Uint8Array) => Reflect.set(globalThis, "operand", new WeakRef(x.buffer));
   await harness.run(watch, [null], { references: [["x", 0]], results: { x: new Uint8Array(2 ** 27) } });

@@ -1,9 +1,9 @@
 /**
- * A thread beside the tasks of a process. It reads what the worker sends, also while a task runs that does
- * not return: so tasks can be taken back, and the process ends with its worker, however that ended.
+ * The control thread of a task process. It reads the worker's messages even while a task blocks the task
+ * thread. So tasks can be withdrawn and stopped, and the process exits whenever its worker does.
  *
- * The thread must start without any permission, and a thread's modules need some. So it imports nothing: it
- * gets its code as text. Where tasks have a thread of their own (`sandbox_entry.ts`), the main thread is the
+ * The thread must start without any permissions, which loading modules would need. So it imports nothing, and
+ * gets its code as a string. If tasks have their own thread (`sandbox_entry.ts`), the main thread is the
  * relay.
  *
  * @module
@@ -15,7 +15,7 @@ import { SlotState } from "../channel/packing.ts";
 import { FIRST_ORDER, PATIENT, type Slots, STOP, StopOrder } from "../channel/slots.ts";
 import { type Parcel, ParcelKind, ParcelReader, writeParcel } from "./parcel.ts";
 
-/** What the relay gets from the thread of tasks. */
+/** The relay's start-up message from the task thread. */
 export interface RelayStart extends Pick<Slots, "states" | "stops"> {
   /** See {@linkcode writeParcel}. */
   readonly lock: Int32Array<SharedArrayBuffer>;
@@ -23,9 +23,9 @@ export interface RelayStart extends Pick<Slots, "states" | "stops"> {
   readonly memoryBytes: number;
 }
 
-/** What the relay uses. */
+/** The constants that the relay uses. */
 const PARTS = { ParcelKind, SlotState, StopOrder, PATIENT, FIRST_ORDER, STOP };
-/** Milliseconds between two looks at what the process uses. */
+/** Milliseconds between polls of the process's memory and CPU usage. */
 const LOOK_MS = 100;
 
 type Parts = typeof PARTS & {
@@ -34,7 +34,10 @@ type Parts = typeof PARTS & {
   readonly lookMs: number;
 };
 
-/** Starts the relay of this process. `take` gets `"reading"`, and then parcels for the task loop. */
+/**
+ * Starts the relay of this process. `take` gets `"reading"` once it is ready, and then messages for the task
+ * loop.
+ */
 export function startRelay(start: RelayStart, take: (data: Parcel | "reading") => void): void {
   const port = parentPort === null ? newThread() : toMainThread();
   port.onmessage = ({ data }: MessageEvent<Parcel | "reading">) => take(data);
@@ -46,7 +49,7 @@ export function becomeRelay(port: MessagePort): void {
   relay({ ...PARTS, Reader: ParcelReader, write: writeParcel, lookMs: LOOK_MS }, port);
 }
 
-/** A channel of its own, as tasks can reach `parentPort`. */
+/** Opens a private channel to the main thread, as tasks can reach `parentPort`. */
 function toMainThread(): MessagePort {
   const { port1, port2 } = new MessageChannel();
   parentPort?.postMessage(port2, [port2 as never]);
@@ -61,15 +64,15 @@ function newThread(): Worker {
   return new Worker(moduleUrl(source), { type: "module" });
 }
 
-/** The thread. It can use its arguments and globals, and nothing else of this module. */
+/** The relay's main function. It is sent as source, so it may use only its arguments and globals. */
 function relay(
   { ParcelKind, SlotState, StopOrder, PATIENT, FIRST_ORDER, STOP, Reader, write, lookMs }: Parts,
   tasks: Pick<MessagePort, "postMessage" | "onmessage">,
 ): void {
   const { stdin, stdout, pid, memoryUsage } = Deno;
-  // SIGKILL needs no permission for the own process, and no task can be in its way.
+  // Sending SIGKILL to this process needs no permission, and no task can block it.
   const end = () => process.kill(pid, "SIGKILL");
-  // Nobody reads what is written: the worker has ended. The main thread may never look at this error.
+  // A write fails if the worker has exited. Handle that here, as the main thread may be blocked.
   addEventListener("error", end);
 
   const run = async ({ states, stops, lock, memoryBytes }: RelayStart) => {
@@ -89,20 +92,22 @@ function relay(
       }
       const { user, system } = process.cpuUsage();
       const seconds = (user + system) / 1e6;
-      if (seconds < toldSeconds + 0.1 && Math.abs(rss - toldBytes) < 4e6) return; // an idle one says nothing
+      // An idle process sends no reports.
+      if (seconds < toldSeconds + 0.1 && Math.abs(rss - toldBytes) < 4e6) return;
       [toldSeconds, toldBytes] = [seconds, rss];
       send(ParcelKind.usage, [rss, seconds]);
     }, lookMs);
     let reads = 0;
     const reader = new Reader(async (view, isLarge) => {
-      // `read` goes through another thread, for each 64 KiB. But the timer needs a turn now and then.
+      // `read` goes through another thread for each 64 KiB, so prefer `readSync`, but let the timer run
+      // sometimes.
       const count = isLarge && ++reads % 64 !== 0 ? stdin.readSync(view) : await stdin.read(view);
       return count === null ? undefined : view.subarray(0, count);
     });
     tasks.postMessage("reading");
     for (;;) {
       const parcel = await reader.next();
-      if (parcel === undefined) return end(); // the worker has ended, or wants this process to end
+      if (parcel === undefined) return end(); // the worker has exited, or closed stdin to stop this process
       const [first, ...buffers] = parcel.buffers;
       const numbers = [...new Float64Array(first ?? [])];
       if (parcel.kind === ParcelKind.withdraw) {
@@ -115,11 +120,12 @@ function relay(
         send(parcel.kind, wanted.filter(takeBack));
       } else if (parcel.kind === ParcelKind.stop) {
         const [slot = -1, order = 0, count = 0] = numbers;
-        Atomics.store(stops, 1, count); // as `Slots` does it; a process is ended in place of `now`
+        // as in `Slots`; `StopOrder.now` is not needed, as the process is killed
+        Atomics.store(stops, 1, count);
         const isDue = slot >= 0 && (Atomics.or(stops, FIRST_ORDER + slot, order) & PATIENT) === 0;
         if (isDue) Atomics.compareExchange(stops, 0, slot, STOP);
       } else {
-        for (const slot of numbers) { // from now on these can be taken back
+        for (const slot of numbers) { // from here on, these tasks can be withdrawn
           Atomics.store(stops, FIRST_ORDER + slot, StopOrder.none);
           Atomics.store(states, slot, SlotState.queued);
         }

@@ -1,7 +1,7 @@
 /**
- * Entry of a process whose tasks may not read everything. It runs `entry.ts` in a thread: in the main thread,
- * Deno asks no permission for an ES module that is required, nor for what that imports
- * (`docs/decisions/0138-sandboxed-tasks-run-in-a-thread.md`).
+ * Entry point of a task process with restricted read permissions. It runs `entry.ts` in a thread, because in
+ * the main thread Deno checks no permissions for an ES module loaded by `require`, nor for that module's
+ * imports.
  *
  * @module
  */
@@ -15,6 +15,7 @@ const thread = new Worker(threadUrl(new URL("entry.ts", import.meta.url)), { env
 thread.on("exit", Deno.exit);
 
 const [[port], { becomeRelay }] = await Promise.all([once(thread, "message"), import("./relay.ts")]);
-// Before the first task is read: Deno checks some imports of a thread by the permissions of its parent.
+// Revoke before the first task arrives: Deno checks some imports of a thread against its parent's
+// permissions.
 giveUp(JSON.parse(Deno.args[0] ?? "") as StartPermissions);
 becomeRelay(port);

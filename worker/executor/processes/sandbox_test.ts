@@ -21,7 +21,7 @@ Deno.test("ProcessExecutor gives tasks their permissions and no others", async (
   const neighbour = harness.request(() => new Promise(() => {}), [], { key: "neighbour" });
   harness.executor.execute([neighbour]);
 
-  /** What a task may not, with its arguments. */
+  /** Operations that a task must be denied, with their arguments. */
   const attempts: Readonly<Record<string, readonly [AnyFunction, ...unknown[]]>> = {
     "read the worker's key": [(path: string) => Deno.readTextFileSync(path), `${folder}/key.pem`],
     "read it as a module": [(path: string) => import(`file://${path}`), `${folder}/key.pem`],
@@ -84,7 +84,7 @@ Deno.test("ProcessExecutor runs a task with fewer permissions if it asks for tha
   await Deno.remove(folder, { recursive: true });
 });
 
-Deno.test("ProcessExecutor keeps a few processes for tasks whose permissions take turns", async () => {
+Deno.test("ProcessExecutor keeps a few spare processes for tasks with alternating permissions", async () => {
   await using harness = await Harness.startProcesses({ permissions: { env: true } });
   async function pidWith(variable: string): Promise<number> {
     const pid = (name: string) => Deno.env.get(name) ?? Deno.pid;
@@ -145,7 +145,7 @@ Deno.test("ProcessExecutor has no storage in which a task finds what others left
   assertEquals([await harness.run(visit), await harness.run(visit)], [nothing, nothing]);
 });
 
-Deno.test("ProcessExecutor takes no name of a file for a permission", async () => {
+Deno.test("ProcessExecutor never interprets a file name as a permission", async () => {
   await using harness = await Harness.startProcesses({ permissions: { read: true, write: true } });
   const mayWrite = () => Deno.permissions.querySync({ name: "write" }).state;
   const states = [];
@@ -157,7 +157,7 @@ Deno.test("ProcessExecutor takes no name of a file for a permission", async () =
   assertEquals(states, ["granted", "prompt"]);
 });
 
-Deno.test("ProcessExecutor lets no task read by a required ES module, which Deno allows to a main thread", async () => {
+Deno.test("ProcessExecutor lets no task read files through a required ES module, as Deno's main thread could", async () => {
   await using stack = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir();
   stack.defer(() => Deno.remove(folder, { recursive: true }));
@@ -210,7 +210,7 @@ Deno.test("ProcessExecutor ends a process whose sandboxed task has ended its thr
 
 const load = async (url: string) => (await import(url)).version;
 
-Deno.test("ProcessExecutor lets no task without npm read by way of Deno's cache of it", async () => {
+Deno.test("ProcessExecutor lets no task without npm read files through Deno's npm cache", async () => {
   const path = new URL("../../../README.md", import.meta.url).pathname;
   const url = `${new URL(".", import.meta.resolve("acorn"))}${"..%2f".repeat(30)}${path.slice(1)}`;
   const read = async (url: string) => (await import(url, { with: { type: "text" } })).default;

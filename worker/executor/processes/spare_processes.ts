@@ -1,33 +1,33 @@
 /**
- * Idle processes that gave their place to one with other permissions. A start takes tenths of a second, and
- * tasks with different permissions often take turns.
+ * A cache of idle processes that were replaced by one with other permissions. Starting a process takes tenths
+ * of a second, and tasks with different permissions often alternate.
  *
  * @module
  */
 
 import type { ProcessUsage } from "../executor.ts";
 
-/** Maximum number for each thread of the worker. */
+/** Maximum number of spare processes per thread of the worker. */
 const PER_THREAD = 3;
-/** Share of the worker's memory limit that they may use together. */
+/** Fraction of the worker's memory limit that all spare processes may use together. */
 const MEMORY_SHARE = 0.25;
-/** Milliseconds for which one is kept. */
+/** Maximum milliseconds for which a spare process is kept. */
 const KEPT_MS = 30_000;
-/** Processor time after which one is not idle: a task has left something running. */
+/** CPU seconds after which a spare process counts as busy with something that a task left running. */
 const BUSY_SECONDS = 0.5;
 
-/** What is noted of a spare process. */
+/** The record of a spare process. */
 interface Stay {
   readonly since: number;
-  /** Processor time that it had reported until then. That may lack its start and its last tasks. */
+  /** CPU seconds reported when the process became spare. May not yet include its start-up and last tasks. */
   readonly reportedSeconds: number;
-  /** Processor time by its first report after that. What it uses from then on is for no task. */
+  /** CPU seconds in its next report. Any further CPU time belongs to no task. */
   idleFromSeconds?: number;
 }
 
 /** The spare processes of an executor. Times are in milliseconds. */
 export class SpareProcesses<Process extends { readonly usage: ProcessUsage }> {
-  /** The oldest is first. */
+  /** The spare processes, oldest first. */
   readonly #stays = new Map<Process, Stay>();
   readonly #countMax: number;
   readonly #bytesMax: number;
@@ -38,17 +38,20 @@ export class SpareProcesses<Process extends { readonly usage: ProcessUsage }> {
     this.#bytesMax = MEMORY_SHARE * memoryLimit || Infinity;
   }
 
-  /** Keeps one. */
+  /** Adds a spare process. */
   add(process: Process, now: number): void {
     this.#stays.set(process, { since: now, reportedSeconds: process.usage.cpuSeconds });
   }
 
-  /** Removes one. Returns whether it was here. */
+  /** Removes a process. Returns whether it was a spare. */
   delete(process: Process): boolean {
     return this.#stays.delete(process);
   }
 
-  /** Removes and returns those that are too old or not idle, or for which newer ones leave no room. */
+  /**
+   * Removes and returns the processes that are too old, are busy, or exceed the limits. Newer ones are
+   * preferred.
+   */
   takeSurplus(now: number): Process[] {
     const surplus: Process[] = [];
     let [count, bytes] = [0, 0];
@@ -68,7 +71,7 @@ export class SpareProcesses<Process extends { readonly usage: ProcessUsage }> {
     return surplus;
   }
 
-  /** Those that are kept. */
+  /** Iterates over the spare processes, oldest first. */
   [Symbol.iterator](): Iterator<Process> {
     return this.#stays.keys();
   }

@@ -18,7 +18,7 @@ Deno.test("SpareProcesses keeps what fits into a part of the memory limit", () =
   assertEquals(kept([30, 40, 60, 101], 400), [40, 60]);
 });
 
-Deno.test("SpareProcesses keeps none that goes on computing", () => {
+Deno.test("SpareProcesses drops a process that keeps using CPU", () => {
   const [spares, process] = [new SpareProcesses(1, 0), { usage: { memory: 0, cpuSeconds: 5 } }];
   spares.add(process, 0);
   assertEquals(spares.takeSurplus(100), []);

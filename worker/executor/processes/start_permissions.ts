@@ -1,18 +1,18 @@
 /**
- * Permissions that a process has only to load this package. It gives them up before its first task.
+ * Permissions that a task process needs only to load this package. It revokes them before its first task.
  *
  * @module
  */
 
-/** Where this package is, if tasks may load nothing from there. */
+/** The location of this package, if the tasks' own permissions don't cover it. */
 export interface StartPermissions {
-  /** Its host. */
+  /** The host from which this package is imported. */
   readonly ownHost?: string | undefined;
-  /** Its folder. */
+  /** The local directory of this package. */
   readonly ownFolder?: string | undefined;
 }
 
-/** Gives them up for this thread, and for those that it starts. */
+/** Revokes the start-up permissions for this thread, and for threads that it starts. */
 export function giveUp({ ownHost: host, ownFolder: path }: StartPermissions): void {
   if (host !== undefined) Deno.permissions.revokeSync({ name: "import", host } as Deno.PermissionDescriptor);
   if (path !== undefined) Deno.permissions.revokeSync({ name: "read", path });

@@ -1,5 +1,5 @@
 /**
- * The worker's end of one process that runs tasks.
+ * The worker's handle to one task process: sends it tasks, and tracks their progress from its reports.
  *
  * @module
  */
@@ -32,54 +32,63 @@ import { Pipes } from "./pipes.ts";
 import { mostMemory, possibleUsage } from "./possible_usage.ts";
 
 const NO_BODY = new Uint8Array(0);
-/** Looks without a report after which tasks run again that have ended, as nobody knows their outcomes. */
+/** Polls without progress after which finished tasks with unreported outcomes are taken back and rerun. */
 const PATIENCE = 10;
-/** Number of looks after which a process that began nothing is ended. */
+/** Number of polls after which a blocked process that starts no task is killed. */
 const DEAF_LOOKS = 50;
-/** Number of looks after which a process is ended that has not started. Its tasks have no time-out yet. */
+/**
+ * Number of polls after which a process that is still starting is killed. Task time-outs don't cover
+ * start-up.
+ */
 const START_LOOKS = 1200;
-/** A process answers within microseconds, unless it is stopped. */
+/**
+ * Milliseconds to wait for a withdrawal's reply before killing. It takes microseconds unless the process is
+ * stopped.
+ */
 const ANSWER_MS = 500;
-/** Milliseconds to export spans before the end. */
+/** Milliseconds that a process gets to export its spans before it is killed. */
 const EXPORT_MS = 2000;
 
-/** A request inside the executor. */
+/** The process executor's record of a request. */
 export class Entry {
-  /** As it was given. */
+  /** The request as the worker submitted it. */
   readonly request: ExecutionRequest;
-  /** Body of its function when it was given; empty if there was none. */
+  /** Body of the task's function at the time of submission; empty if the executor had none. */
   readonly body: Uint8Array;
-  /** What it may do. */
+  /** The permissions that the task runs with. */
   readonly sandbox: Sandbox;
-  /** Process that has it. */
+  /** The process that the request is assigned to. */
   process: TaskProcess | undefined = undefined;
   /** Slot in that process. */
   slot = -1;
-  /** When that process got it; once `hasBegun`, when it began at the latest. By `performance.now()`. */
+  /**
+   * `performance.now()` when the process got the request. Once `hasBegun` is set, the latest possible start
+   * time.
+   */
   since = 0;
-  /** Whether all of it was written to that process. Large operands take seconds. */
+  /** Whether the request is completely written to the process. Large inputs take seconds. */
   isPiped = false;
-  /** Whether it was found to run there. */
+  /** Whether the task is known to have started. */
   hasBegun = false;
-  /** Seconds that it ran in a process that has ended. */
+  /** Seconds that the task ran in a process that has exited. */
   seconds = 0;
-  /** Whether it is to be taken back for good, unless it has begun. */
+  /** Whether the worker has withdrawn the request. That takes effect only if the task has not started. */
   isWithdrawn = false;
-  /** Why it is to end, if it is. */
+  /** Why the task must stop, if it must. */
   stopReason: StopReason | undefined = undefined;
-  /** Whether it runs without others beside it, because a process ended that had all of them. */
+  /** Whether the task must run alone, because it is suspected of crashing a process. */
   isAlone = false;
-  /** Whether it has seceded in its last run. It still tells when that has ended with its place. */
+  /** Whether the task seceded in its latest run. Stays set after the process exits, for crash attribution. */
   hasSeceded = false;
   /**
-   * How many times longer than usual it may wait as the next one. That doubles when it is taken back from
-   * there: its process may only have been slow, and be so each time.
+   * Back-off factor for how long the request may wait at the head of a process's queue. It doubles each time
+   * the request is taken back from there, as the process may just be slow every time.
    */
   patience = 1;
-  /** Written by `blame.ts`. */
+  /** Suspicion score for crash attribution; see `blame.ts`. */
   doubts = 0;
 
-  /** Keeps a request, the body of its function, and what it may do. */
+  /** Creates the record of an unassigned request. */
   constructor(request: ExecutionRequest, body: Uint8Array | undefined, sandbox: Sandbox) {
     this.request = request;
     this.body = body ?? NO_BODY;
@@ -87,13 +96,13 @@ export class Entry {
   }
 }
 
-/** What the tasks of a process may do. There is one object for each set of permissions that is in use. */
+/** The permissions of a task process. There is one object for each set of permissions in use. */
 export interface Sandbox {
-  /** The permissions as text. */
+  /** The permissions, formatted as a string. */
   readonly name: string;
   /** Deno's permissions. */
   readonly permissions: Permissions;
-  /** Whether clients asked for them, and not the worker. */
+  /** Whether a client, not the worker, chose these permissions. */
   readonly byClient: boolean;
 }
 
@@ -103,19 +112,19 @@ export interface ProcessEnd {
   readonly code: number;
   /** Signal that ended it, if any. */
   readonly signal: Deno.Signal | null;
-  /** Its own explanation, or the executor's, as the end of a sentence about the process. */
+  /** The reason given by the process or the executor, as a clause for an error message. */
   readonly reason: string | undefined;
   /** Function that caused it, if known. */
   readonly functionHash: FunctionHash | undefined;
-  /** Bytes that it used when it had too many; else 0. */
+  /** Resident bytes if the process exceeded its memory limit; else 0. */
   readonly tooManyBytes: number;
   /** Task that ended it, if it is known. */
   readonly culprit: Entry | undefined;
-  /** Whether something ended it that a task had left behind. */
+  /** Whether the exit came from code that a finished task left running. */
   readonly isLeftOver: boolean;
-  /** Whether it had begun to take commands. */
+  /** Whether the process had finished starting. */
   readonly wasReady: boolean;
-  /** What it wrote last. */
+  /** The tail of the process's stderr. */
   readonly lastWords: string;
 }
 
@@ -125,25 +134,25 @@ export interface ProcessListener {
   onReady(process: TaskProcess): void;
   /** Tasks ended. */
   onOutcomes(process: TaskProcess, outcomes: ExecutionOutcome[]): void;
-  /** These had not begun, and were taken back. */
+  /** These requests were taken back, and can be assigned again. */
   onTakenBack(process: TaskProcess, entries: readonly Entry[]): void;
-  /** Something threw outside of any task's promise. */
+  /** The process had an uncaught error that failed no task. */
   onStray(process: TaskProcess, text: string): void;
-  /** A task wrote to its console; without a request if it had ended before. */
+  /** A task wrote to its console. `request` is undefined if the task had already ended. */
   onLog(level: LineLevel, text: string, request: ExecutionRequest | undefined): void;
-  /** A task gave its place to others, `seconds` after it began. */
+  /** A task seceded, `seconds` after it started. */
   onSecede(process: TaskProcess, request: ExecutionRequest, seconds: number): void;
   /** The process ended. Called once. */
   onEnd(process: TaskProcess, end: ProcessEnd): void;
 }
 
-/** One process. */
+/** The worker's handle to one task process. */
 export class TaskProcess {
-  /** The first is 1; a process that takes the place of another has its number. */
+  /** Number of the process, starting at 1. A replacement keeps the number. */
   readonly number: number;
-  /** What its tasks may do. */
+  /** The permissions of the process's tasks. */
   readonly sandbox: Sandbox;
-  /** Settles when it has ended. */
+  /** Settles when the process has exited. */
   readonly ended: Promise<void>;
   readonly #listener: ProcessListener;
   readonly #child: Launched;
@@ -153,52 +162,59 @@ export class TaskProcess {
   /** Entries by slot, in the order they were given. */
   readonly #entries = new Map<number, Entry>();
   readonly #freeSlots = Array.from({ length: SLOTS }, (_, i) => SLOTS - 1 - i);
-  /** Slots of requests that were taken back, and that the process has not passed yet. */
+  /**
+   * Slots of withdrawn requests that the task loop has not skipped yet, and which can't be reused until then.
+   */
   readonly #passing = new Set<number>();
-  /** Requests that it has passed before it said that they were taken back: two of its threads report. */
+  /** Requests that the task loop reported as skipped before the relay thread confirmed their withdrawal. */
   readonly #passed = new Set<Entry>();
-  /** What each take-back without an answer asked for. By the answer, a slot may have another request. */
+  /**
+   * The requests of each unanswered withdrawal. By the time of the reply, a slot may hold another request.
+   */
   readonly #asked: ReadonlySet<Entry>[] = [];
   readonly #keepsState: boolean;
   readonly #tasksPerThread: number;
   #isReady = false;
   #isEnded = false;
-  /** `performance.now()` of this thread when that of the process was 0. */
+  /** The process's time origin, on this thread's `performance.now()` clock. */
   #zeroAt = 0;
   #reason: string | undefined = undefined;
   #functionHash: FunctionHash | undefined = undefined;
   #tooManyBytes = 0;
   #culprit: Entry | undefined = undefined;
   #isLeftOver = false;
-  /** Entries that gave their place to others. */
+  /** Entries that have seceded. */
   readonly #seceded = new Set<Entry>();
-  /** The entry that runs alone, until it ends or secedes. */
+  /** The crash suspect that is running alone, until it ends or secedes. */
   #suspect: Entry | undefined = undefined;
   readonly #serveLinks: ServeLinks | undefined;
   #links: LinkServer | undefined = undefined;
   readonly #calls: CallServer<Frame>;
-  /** Entries that are to end. */
+  /** Entries that were asked to stop. */
   readonly #stopped = new Set<Entry>();
   readonly #startedAt = performance.now();
   readonly #mostMemory: number;
-  /** What it uses, as far as it has told. */
+  /** The process's last reported resource usage. */
   usage: ProcessUsage = { memory: 0, cpuSeconds: 0 };
-  /** Number of requests that it was given. */
+  /** Total number of requests sent to the process. */
   taskCount = 0;
-  /** `performance.now()` when it was given requests, or has ended one; and that at the last look. */
+  /**
+   * `performance.now()` of the latest progress (work received or finished), and its value at the previous
+   * poll.
+   */
   #progressAt = 0;
   #seenAt = 0;
-  /** Batches of requests that are not written yet. */
+  /** Number of batches that are still being written. */
   #piping = 0;
-  /** Whether something waits in it behind a task that blocks it. */
+  /** Whether the task loop is blocked: it has not yet skipped the requests that were taken back. */
   #isBlocked = false;
-  /** Looks without progress, … */
+  /** Number of consecutive polls without progress. */
   #silentLooks = 0;
-  /** … and those at which it had given back everything, and did not go on. */
+  /** Number of consecutive polls at which the process had no requests, but was still blocked. */
   #deafLooks = 0;
-  /** Looks before it was ready. */
+  /** Number of polls before the process was ready. */
   #startLooks = 0;
-  /** Runs while it is asked which requests have not begun, before it is killed. */
+  /** Kills the process if it does not answer a final withdrawal, or exit, in time. */
   #endTimer: ReturnType<typeof setTimeout> | undefined = undefined;
 
   /** Starts the process. */
@@ -218,14 +234,14 @@ export class TaskProcess {
     this.#frames = new PipedFrames(options.keptBytes);
     this.#child = launch(options, sandbox.permissions, sandbox.byClient);
     this.#pipes = new Pipes(this.#child, {
-      // Tasks share the process with what reports, so nothing of it is trusted.
+      // Tasks can write to the same pipe, so every report is validated.
       read: (given) => this.#read(reportFrom(given)),
       onUnreadable: (error) =>
         this.kill(
           `what it reported can't be read (${String(error)}): a task wrote to file descriptor 1, which ` +
             `belongs to the worker. Use console.log or Deno.stdout`,
         ),
-      onText: (bytes) => this.#isReady && writeAll(bytes), // what tasks write past their console
+      onText: (bytes) => this.#isReady && writeAll(bytes), // output that bypasses the tasks' console
     });
     this.ended = this.#watch();
   }
@@ -235,50 +251,50 @@ export class TaskProcess {
     return this.#child.pid;
   }
 
-  /** Number of requests that it has, without those that gave their place to others. */
+  /** Number of assigned requests, excluding seceded ones. */
   get load(): number {
     return this.#entries.size - this.#seceded.size;
   }
 
-  /** Number of requests that gave their place to others. */
+  /** Number of requests that have seceded. */
   get secededCount(): number {
     return this.#seceded.size;
   }
 
-  /** Whether it has begun to take requests. */
+  /** Whether the process has finished starting. */
   get isReady(): boolean {
     return this.#isReady;
   }
 
-  /** Whether it takes requests, and has none. */
+  /** Whether the process accepts requests, and has none. */
   get isIdle(): boolean {
     return this.isResting && this.#entries.size === 0;
   }
 
-  /** Whether it takes requests, and runs none: all that it has are waiting, and have seceded. */
+  /** Whether the process accepts requests, and has none except seceded ones. */
   get isResting(): boolean {
     return this.#isReady && !this.#isEnded && this.#endTimer === undefined && this.load === 0;
   }
 
-  /** Whether it takes another request, if it runs up to `tasksPerThread` at a time. */
+  /** Whether the process can take another request, given a concurrency limit of `tasksPerThread`. */
   canTake(tasksPerThread: number): boolean {
-    // An end is blamed on a suspect only if nothing is beside it, and here nobody sees what has begun.
+    // A crash is blamed on a suspect only if it ran alone, and this side can't see which tasks have started.
     if (this.#isBlocked || this.#suspect !== undefined) return false;
     return this.isIdle || (this.load < tasksPerThread && !this.#isEnded && this.#endTimer === undefined);
   }
 
-  /** Number of requests that it can be handed. */
+  /** Number of free slots. */
   get room(): number {
     return this.#freeSlots.length;
   }
 
-  /** Hands over requests, at most {@linkcode room}. */
+  /** Sends requests to the process, at most {@linkcode room} of them. */
   run(entries: readonly Entry[]): void {
     if (entries.length === 0) return;
     this.taskCount += entries.length;
     const now = performance.now();
     if (this.#entries.size === 0) this.#progressAt = now;
-    // A task that has seceded may be computing; then the next look takes these back.
+    // A seceded task may be blocking the process. If so, the next poll takes these requests back.
     if (this.#seceded.size > 0) this.#silentLooks = 0;
     const slots: number[] = [];
     for (let i = 0; i < entries.length; i++) { // hot: per task
@@ -308,13 +324,14 @@ export class TaskProcess {
   }
 
   /**
-   * Seconds since a request began to run, as far as it can be seen from here: they begin in their order, each
-   * when another one has ended or seceded. Undefined if it has not begun.
+   * Estimates the seconds since a request started; undefined if it has not. The process reports no start
+   * times, but requests start in order, each when an earlier one ends or secedes.
    */
   runningFor(entry: Entry): number | undefined {
     if (!entry.hasBegun) {
       if (!this.#isReady) return undefined;
-      if (!entry.isPiped && !this.#pipes.isStuck) return undefined; // a time-out still ends a stopped process
+      // a stuck process counts as running, so that time-outs apply
+      if (!entry.isPiped && !this.#pipes.isStuck) return undefined;
       const running = this.#entries.values().filter((one) => !this.#seceded.has(one));
       if (!running.take(this.#tasksPerThread).some((one) => one === entry)) return undefined;
       this.#noteBegun(entry, this.#progressAt);
@@ -327,7 +344,7 @@ export class TaskProcess {
     entry.since = Math.max(entry.since, time);
   }
 
-  /** Tells a request to end, if it has begun. */
+  /** Asks a running request to stop. */
   stop(entry: Entry, reason: StopReason): void {
     entry.stopReason = reason;
     this.#stopped.add(entry);
@@ -335,7 +352,10 @@ export class TaskProcess {
     this.#tell({ op: "interrupt", slot: entry.slot });
   }
 
-  /** Asks for those of these requests that have not begun; with `isLate`, also for those that have ended. */
+  /**
+   * Asks the process to return those requests that have not started. `isLate` includes finished, unreported
+   * ones.
+   */
   takeBack(entries: Iterable<Entry>, isLate = false): void {
     const asked = new Set(entries);
     this.#asked.push(asked);
@@ -343,11 +363,13 @@ export class TaskProcess {
   }
 
   /**
-   * Called at regular intervals: takes back what waits while nothing has ended since the last call. In the
-   * end that is also what has ended, and whose outcomes wait for the end of a long task, if it can run again.
+   * Called periodically: takes back queued requests if no task has finished since the last call. After
+   * `PATIENCE` such calls, also takes back finished tasks whose outcomes are stuck behind a long task, if
+   * they can be rerun.
    */
   releaseWaiting(): void {
-    // These wait behind no task. Taken back, they would wait as long in the next process, and never run.
+    // In these cases no task is in the way. A request would wait just as long in the next process, and never
+    // run.
     if (!this.#isReady || this.#piping > 0 || this.taskCount === 1) return;
     const isSilent = this.#entries.size > 0 && this.#progressAt === this.#seenAt;
     this.#seenAt = this.#progressAt;
@@ -364,8 +386,8 @@ export class TaskProcess {
   }
 
   /**
-   * Called at regular intervals: ends it if it gave back all requests and began nothing for a while.
-   * Something that a task left behind blocks it then. Also ends one that hangs at its start.
+   * Called periodically: kills the process if it hangs at start-up, or if it stays blocked although it has no
+   * requests, which means that code left running by a task is blocking it.
    */
   endIfDeaf(): void {
     if (!this.#isReady && ++this.#startLooks === START_LOOKS) this.kill("its process hung at its start");
@@ -379,22 +401,24 @@ export class TaskProcess {
     this.#packer.forget(hashes);
   }
 
-  /** Called at regular intervals: tells an idle process what it can forget, as the next tasks would. */
+  /**
+   * Called periodically: notifies an idle process of forgotten functions and frames, as the next batch would.
+   */
   tidy(): void {
-    // The task after a long one may take the same.
+    // Don't age cached frames during a long task, as the next task may need them.
     if (this.#silentLooks === 0 && this.#piping === 0 && !this.#isBlocked) this.#frames.look();
     const hasNews = this.#packer.hasForgotten || this.#frames.hasDropped;
     if (this.isIdle && hasNews) this.#pipes.write(runParcel(this.#packer.pack([]), [], this.#frames));
   }
 
-  /** Has it free what its tasks have left. */
+  /** Triggers garbage collection in the process. */
   collectGarbage(): void {
     this.#tell({ op: "collect-garbage" });
   }
 
   /**
-   * Ends it whatever it does, after it gave back the requests that have not begun. `reason` is the end of a
-   * sentence about it.
+   * Takes back the requests that have not started, and then kills the process. `reason` is a clause for the
+   * error message.
    */
   end(reason?: string): void {
     this.#reason ??= reason;
@@ -403,9 +427,7 @@ export class TaskProcess {
     this.takeBack(this.#entries.values());
   }
 
-  /**
-   * Ends it when nobody waits for its tasks: at once, unless it has spans of them that are not exported yet.
-   */
+  /** Stops a process whose tasks nobody waits for. Kills it at once, unless it may have spans to export. */
   finish(): void {
     if (!isRegistered() || this.#isEnded || !this.#isReady) return this.kill();
     this.#tell({ op: "close" });
@@ -413,7 +435,7 @@ export class TaskProcess {
     this.#endTimer = setTimeout(() => this.kill(), EXPORT_MS);
   }
 
-  /** Ends it at once. */
+  /** Kills the process at once. */
   kill(reason?: string): void {
     this.#reason ??= reason;
     clearTimeout(this.#endTimer);
@@ -421,11 +443,11 @@ export class TaskProcess {
     try {
       this.#child.kill("SIGKILL");
     } catch {
-      // It has ended this moment.
+      // The process has just exited.
     }
   }
 
-  /** After the end: the requests that it had, in their order. */
+  /** Removes and returns the requests of an exited process, in order. */
   takeEntries(): Entry[] {
     const entries = [...this.#entries.values()];
     for (const entry of entries) {
@@ -460,7 +482,7 @@ export class TaskProcess {
     });
   }
 
-  /** Reads a report. Returns what tells the listener. */
+  /** Applies a report to this handle's state. Returns a function that notifies the listener. */
   #read(report: ProcessReport): () => void {
     const listener = this.#listener;
     switch (report.op) {
@@ -482,7 +504,7 @@ export class TaskProcess {
       }
       case "log":
         return () => listener.onLog(report.level, report.text, this.#entries.get(report.slot)?.request);
-      case "stacks": // threads alone look at theirs
+      case "stacks": // only threads are profiled
         return () => {};
       case "stray":
         return () => listener.onStray(this, report.text);
@@ -494,12 +516,13 @@ export class TaskProcess {
         if (entry === this.#suspect) this.#suspect = undefined;
         entry.hasSeceded = true;
         this.#progressAt = performance.now();
-        if (!entry.hasBegun) this.#noteBegun(entry, this.#progressAt); // outcomes before it are on their way
+        // earlier tasks' outcomes are still in flight
+        if (!entry.hasBegun) this.#noteBegun(entry, this.#progressAt);
         return () => listener.onSecede(this, entry.request, seconds);
       }
       case "calls":
       case "calls-dropped":
-        this.#calls.handle(report); // here, as a forged one may throw
+        this.#calls.handle(report); // during validation, as a forged report may throw
         return () => {};
       case "link":
         return () => this.#onLink(report.message);
@@ -515,14 +538,14 @@ export class TaskProcess {
       case "ready":
         this.#zeroAt = report.timeOrigin - timeOrigin();
         this.#isReady = true;
-        this.#progressAt = performance.now(); // what it was given begins now
+        this.#progressAt = performance.now(); // queued requests start now
         return () => listener.onReady(this);
       case "out-of-memory":
-        return () => {}; // of threads; a process does not survive it
+        return () => {}; // only threads report this; a process just crashes
     }
   }
 
-  /** The worker opens links for the clients of tasks. */
+  /** Passes a message to the proxy for the connections of tasks' clients. */
   #onLink(message: LinkMessage): void {
     const answer = (given: LinkMessage) => this.#tell({ op: "link", message: given });
     this.#links ??= this.#serveLinks?.(answer, this.sandbox.permissions);
@@ -540,13 +563,13 @@ export class TaskProcess {
       const slot = row[0];
       const entry = this.#entries.get(slot);
       if (entry === undefined) {
-        if (this.#passing.delete(slot)) this.#freeSlots.push(slot); // it was taken back
+        if (this.#passing.delete(slot)) this.#freeSlots.push(slot); // the request was taken back
       } else if (row[1] === OutcomeKind.skipped) {
         this.#passed.add(entry);
       } else {
         const { request } = entry;
         outcomes.push(
-          entry.stopReason === "cancelled" // it may have cut itself short
+          entry.stopReason === "cancelled" // its result may be incomplete
             ? { kind: "withdrawn", key: request.key, runId: request.runId }
             : unpackOutcome(request, row, bytes, zeroTime, this.number),
         );
@@ -567,7 +590,10 @@ export class TaskProcess {
     this.#pipes.write(stopParcel(-1, StopOrder.none, this.#stopped.size));
   }
 
-  /** Forgets requests. Their slots are free when the process says that it passed them. */
+  /**
+   * Forgets withdrawn requests, and returns them. Their slots become free once the task loop has skipped
+   * them.
+   */
   #release(slots: readonly number[]): Entry[] {
     const asked = this.#asked.shift();
     const next = this.#next;

@@ -10,7 +10,7 @@ import { Entry, TaskProcess } from "./task_process.ts";
 
 const SANDBOX = { name: "none", permissions: {}, byClient: false };
 
-/** Starts a process whose reports the test makes: in a real one, two threads race to write them. */
+/** Starts a process whose reports the test injects. In a real process, two threads race to write them. */
 async function startPlayed(keepsState = false, isReady = true) {
   const written: Uint8Array[] = [];
   const takenBack: Entry[] = [];
@@ -60,12 +60,12 @@ async function startPlayed(keepsState = false, isReady = true) {
     process.run([entry]);
     return entry;
   };
-  /** Looks for tasks that wait, more often than its patience lasts. */
+  /** Polls for queued tasks more often than it takes to trigger a withdrawal. */
   const look = async () => {
     await new Promise((resolve) => setImmediate(resolve)); // writes end, if the pipe has room
     for (let i = 0; i < 20; i++) process.releaseWaiting();
   };
-  /** Ends it. Returns all that it was sent. */
+  /** Stops the process, and returns everything that was sent to it. */
   const end = async () => {
     reports.close();
     reports.byobRequest?.respond(0);
@@ -88,7 +88,7 @@ function withdrawn({ slot }: Entry): Uint8Array[] {
 }
 
 for (const first of ["withdrawn", "skipped"]) {
-  Deno.test(`TaskProcess is free once it has passed what was taken back (${first} first)`, async () => {
+  Deno.test(`TaskProcess is free once it has skipped the withdrawn requests (${first} first)`, async () => {
     const { process, run, report, takenBack } = await startPlayed();
     const entry = run("a");
     process.takeBack([entry]);
@@ -98,7 +98,7 @@ for (const first of ["withdrawn", "skipped"]) {
   });
 }
 
-Deno.test("TaskProcess keeps a request that got the slot of one which it asked for too late", async () => {
+Deno.test("TaskProcess keeps a request that reuses the slot of one withdrawn too late", async () => {
   const { process, run, look, report, takenBack } = await startPlayed();
   await report(row(run("first"), "rescheduled"));
   const ended = run("a");
@@ -109,7 +109,7 @@ Deno.test("TaskProcess keeps a request that got the slot of one which it asked f
   assertEquals([takenBack.length, process.load], [0, 1]);
 });
 
-Deno.test("TaskProcess asks for requests that have ended only if they can run again", async () => {
+Deno.test("TaskProcess takes back finished requests only if they can be rerun", async () => {
   for (const keepsState of [false, true]) {
     const { run, look, report, end } = await startPlayed(keepsState);
     await report(row(run("first"), "rescheduled"));
@@ -150,7 +150,7 @@ Deno.test("TaskProcess takes nothing back that is still being piped", async () =
   assertEquals((await end()).slice(2), []);
 });
 
-Deno.test("TaskProcess leaves a process the only task that it ever got", async () => {
+Deno.test("TaskProcess never takes back the first and only task of a process", async () => {
   const { run, look, end } = await startPlayed();
   run("a");
   await look();

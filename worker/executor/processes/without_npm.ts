@@ -1,6 +1,6 @@
 /**
- * Keeps npm from tasks. Deno has no permission for it, and asks none for a URL in its cache of npm, even if
- * `..%2f` leads out of that (`docs/decisions/0139-npm-is-a-host.md`).
+ * Denies tasks access to npm. Deno has no permission for npm, and checks none for URLs in its npm cache, even
+ * if `..%2f` escapes from the cache.
  *
  * @module
  */
@@ -10,13 +10,15 @@ import { importModule, tryResolveHere } from "../../../internal/modules/import_m
 import { excessOf, type Permissions } from "../../../protocol/messages/types/permissions.ts";
 import { NPM_HOST } from "../guest/guards/missing_permission.ts";
 
-/** The only package of npm that a client needs, by the name that published modules have for it. */
+/** The only npm package that a client needs, with the specifier that the published modules use. */
 const PARSER = "npm:acorn@8.19.0";
 
-/** What the stand-in for `@std/yaml` needs (`docs/dependencies.md`). The real one needs nothing. */
+/**
+ * The dependency of the vendored stand-in for `@std/yaml` (`docs/dependencies.md`). The real one has none.
+ */
 const YAML_OF_STAND_IN = "npm:js-yaml@4.1.0";
 
-/** Names of the code that this package imports. In a checkout they mean something by its `deno.json` only. */
+/** The specifiers of this package's dependencies. In a checkout, only its `deno.json` resolves them. */
 export const DEPENDENCIES: readonly string[] = [
   PARSER,
   "acorn",
@@ -30,7 +32,10 @@ const OWN_NAMES = ["", "/client", "/task"].flatMap((
   part,
 ) => [`jsr:@dask/distributed${part}`, `@dask/distributed${part}`]);
 
-/** With these flags the cache is `/dev/node_modules`, which does not exist, so no path leads through it. */
+/**
+ * These flags move the npm cache to `/dev/node_modules`, which does not exist, so no path can escape through
+ * it.
+ */
 const HIDING_FLAGS = Deno.build.os === "windows"
   ? undefined
   : ["--config=/dev/null", "--node-modules-dir=auto"];
@@ -45,13 +50,17 @@ export function leaksFiles(permissions: Permissions): boolean {
   return permissions.read !== true && (mayUseNpm(permissions) || HIDING_FLAGS === undefined);
 }
 
-/** Fetches the parser for tasks that could have a client, and can't fetch it themselves. */
+/** Prefetches the parser for tasks that may create a client, but may not download npm packages. */
 export async function fetchParser(permissions: Permissions): Promise<void> {
   if (mayUseNpm(permissions) || permissions.import === undefined || permissions.net === undefined) return;
-  if (fileOf(PARSER) === undefined) await importModule(PARSER).catch(() => {}); // then its task says so
+  // on failure, the task reports the error
+  if (fileOf(PARSER) === undefined) await importModule(PARSER).catch(() => {});
 }
 
-/** Returns the flags for a process without npm. It may read what this package needs of npm, as files. */
+/**
+ * Returns the flags for a process without npm. This package's own npm dependencies are mapped to readable
+ * files.
+ */
 export function flagsWithoutNpm({ read }: Permissions): string[] {
   const imports = Object.fromEntries(
     [...OWN_NAMES, ...DEPENDENCIES, YAML_OF_STAND_IN].map((name) => [name, fileOf(name)]),
@@ -67,7 +76,7 @@ export function flagsWithoutNpm({ read }: Permissions): string[] {
   ];
 }
 
-/** Returns the URL of the file that a name stands for in this process, if there is one. */
+/** Resolves a specifier in this process. Returns undefined unless it is a local file. */
 function fileOf(name: string): string | undefined {
   const url = tryResolveHere(name);
   return url?.startsWith("file:") ? url : undefined;

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { publishedFiles, readManifest, root } from "../../../tools/package.ts";
 import { DEPENDENCIES } from "./without_npm.ts";
 
-Deno.test("DEPENDENCIES has each name that this package imports, and what it is published as if of npm", async () => {
+Deno.test("DEPENDENCIES lists every specifier that this package imports, and the published form of npm ones", async () => {
   const manifest = await readManifest();
   const names = new Set<string>();
   for (const path of (await publishedFiles(manifest)).filter((path) => path.endsWith(".ts"))) {

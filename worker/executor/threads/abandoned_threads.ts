@@ -1,6 +1,6 @@
 /**
- * Threads whose task was abandoned. Most end when they are asked to. A thread in a synchronous call does not,
- * and Deno can't stop it: it is lost until the call returns.
+ * Tracks threads whose task was abandoned. Most exit when asked to. Deno can't stop a thread that is in a
+ * synchronous call, so such a thread counts as lost until the call returns.
  *
  * @module
  */
@@ -12,20 +12,20 @@ import type { ExecutorThread } from "./thread.ts";
 const logger = getLogger("distributed.worker.executor");
 
 /**
- * A thread that does not end within this time runs a synchronous call. If it was only slow, it ends later.
+ * Milliseconds after which a thread that has not exited counts as lost. If it was only slow, it exits later.
  */
 const END_MS = 500;
 
 /** A thread whose task was abandoned. */
 interface Abandoned {
-  /** The task, such as `task "x-1"`. */
+  /** Describes the task for log lines, such as `task "x-1"`. */
   readonly task: string;
   readonly key: string;
-  /** `performance.now()` when the task was cancelled, or its time was over. */
+  /** `performance.now()` when the task was cancelled or timed out. */
   readonly since: number;
   /** `performance.now()` when the thread was asked to end. */
   readonly askedAt: number;
-  /** Runs until the thread counts as lost. */
+  /** Fires when the thread counts as lost; undefined afterwards. */
   timer: ReturnType<typeof setTimeout> | undefined;
 }
 
@@ -34,24 +34,24 @@ export class AbandonedThreads {
   readonly #threads = new Map<ExecutorThread, Abandoned>();
   readonly #onLost: (thread: ExecutorThread, task: string) => void;
 
-  /** Calls `onLost` when a thread does not end; `task` tells what runs in it. */
+  /** `onLost` is called when a thread does not exit in time. Its `task` describes what blocks the thread. */
   constructor(onLost: (thread: ExecutorThread, task: string) => void) {
     this.#onLost = onLost;
   }
 
-  /** Threads that may still end soon. */
+  /** Number of threads that were asked to exit, and don't count as lost yet. */
   get leavingCount(): number {
     return this.#threads.size - this.lostCount;
   }
 
-  /** Threads that did not end. */
+  /** Number of lost threads. */
   get lostCount(): number {
     let count = 0;
     for (const { timer } of this.#threads.values()) if (timer === undefined) count++;
     return count;
   }
 
-  /** Tasks of the threads that did not end, and the seconds for which they should not have run. */
+  /** The tasks of lost threads: by key, the seconds since each should have stopped. */
   get lost(): Map<string, number> {
     const lost = new Map<string, number>();
     const now = performance.now();
@@ -70,7 +70,7 @@ export class AbandonedThreads {
     this.#add(thread, `task "${key}"`, key, seconds);
   }
 
-  /** Asks a thread to end that begins no task. */
+  /** Asks an unresponsive thread, which starts none of its tasks, to exit. */
   addDeaf(thread: ExecutorThread): void {
     logger.warning(
       `Thread ${thread.number} begins no task, perhaps because of a timer that a task left behind: replacing it`,
@@ -106,7 +106,7 @@ export class AbandonedThreads {
     return true;
   }
 
-  /** Stops listening to all of them. */
+  /** Terminates all abandoned threads, as far as Deno can. */
   async close(): Promise<void> {
     const threads = [...this.#threads];
     this.#threads.clear();

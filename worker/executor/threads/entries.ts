@@ -1,5 +1,5 @@
 /**
- * Requests inside the executor of threads.
+ * The thread executor's records of its requests.
  *
  * @module
  */
@@ -11,32 +11,35 @@ import type { ExecutorThread } from "./thread.ts";
 
 const NO_BODY = new Uint8Array(0);
 
-/** A request inside the executor. */
+/** The thread executor's record of a request. */
 export class Entry {
-  /** As it was given. */
+  /** The request as the worker submitted it. */
   readonly request: ExecutionRequest;
-  /** Body of its function when it was given; empty if there was none. */
+  /** Body of the task's function at the time of submission; empty if the executor had none. */
   readonly body: Uint8Array;
-  /** Thread that has it. */
+  /** The thread that the request is assigned to. */
   thread: ExecutorThread | undefined = undefined;
-  /** Slot in that thread's flags. */
+  /** Index in that thread's `Slots`. */
   slot = -1;
-  /** Written by {@linkcode Entries}. */
+  /** Position in the thread's {@linkcode Entries}, which writes this field. */
   place = -1;
-  /** Runs that ended, and whose thread ended before it could report them. */
+  /** Number of runs that finished, but whose thread exited before reporting the outcome. */
   lostOutcomes = 0;
-  /** Why it is to end, if it is. */
+  /** Why the task must stop, if it must. */
   stopReason: StopReason | undefined = undefined;
-  /** Whether it runs without others beside it, because a thread ended under all of them. */
+  /** Whether the task must run alone, because it is suspected of crashing a thread. */
   isAlone = false;
-  /** Whether it has seceded in its last run. It still tells when that has ended with its place. */
+  /** Whether the task seceded in its latest run. Stays set after the thread exits, for crash attribution. */
   hasSeceded = false;
-  /** Written by `blame.ts`. */
+  /** Suspicion score for crash attribution; see `blame.ts`. */
   doubts = 0;
-  /** Number of threads that have got it, without those from which it was taken back before it began. */
+  /**
+   * Number of threads that the request was sent to, excluding those from which it was withdrawn before
+   * starting.
+   */
   handovers = 0;
 
-  /** Keeps a request and the body of its function. */
+  /** Creates the record of an unassigned request. */
   constructor(request: ExecutionRequest, body: Uint8Array | undefined) {
     this.request = request;
     this.body = body ?? NO_BODY;

@@ -1,6 +1,7 @@
 /**
- * Starts executor threads. A process that will run one worker can start them ahead: they load their modules
- * while it looks for its scheduler, and get their rules, which have its address in them, when they are taken.
+ * Starts executor threads. A process that runs a single worker can pre-start them, so that they load their
+ * modules while the worker connects to its scheduler. They get their settings, which include the worker's
+ * address, when an executor claims them.
  *
  * @module
  */
@@ -19,15 +20,15 @@ import { heapMibOf, type TaskRules } from "../channel/task_rules.ts";
 /** URL of the module that threads run. */
 export const ENTRY: string = new URL("worker/executor/guest/entry.ts", PACKAGE).href;
 
-/** A thread that was started, and what it shares with this one. */
+/** A started thread, with its communication channels. */
 export interface LaunchedThread {
   /** The thread. */
   readonly worker: Worker;
-  /** This end of its channel. */
+  /** The main thread's port to the thread. */
   readonly port: MessagePort;
-  /** Memory of its `Line`. */
+  /** Shared memory of the thread's `Line`. */
   readonly mail: SharedArrayBuffer;
-  /** Where its tasks are. */
+  /** The thread's shared task table. */
   readonly slots: Slots;
   /** Limit of its JavaScript heap in MiB. */
   readonly heapMib: number;
@@ -35,10 +36,10 @@ export interface LaunchedThread {
   readonly startedAt: number;
 }
 
-/** Threads that were started ahead, and wait for their rules. */
+/** Pre-started threads that wait for their settings. */
 const waiting = new Set<LaunchedThread>();
 
-/** Returns a thread that runs tasks by these rules: one that waits, if it fits, or a new one. */
+/** Returns a thread that runs tasks with these settings: a matching pre-started thread, or else a new one. */
 export function launchThread(entry: string, heapMib: number, rules: TaskRules): LaunchedThread {
   const [thread] = waiting;
   if (thread === undefined || entry !== ENTRY || thread.heapMib !== heapMib) {
@@ -49,13 +50,13 @@ export function launchThread(entry: string, heapMib: number, rules: TaskRules): 
   return thread;
 }
 
-/** Starts threads for executors that follow. Disposing ends those that were not taken. */
+/** Pre-starts threads for later executors. Disposing terminates those that were not claimed. */
 export function startThreadsAhead(count: number, heapBytes: number): AsyncDisposable {
-  const possible = mayLoadPackage() ? count : 0; // else the worker says what is missing
+  const possible = mayLoadPackage() ? count : 0; // otherwise the worker reports the missing permission
   for (let i = 0; i < possible; i++) {
     const thread = start(ENTRY, heapMibOf({ heapBytes }), undefined);
     waiting.add(thread);
-    // One that can't load is left out. The thread in its place tells why.
+    // Drop a thread that fails to load. The thread started in its place will report the error.
     const forget = () => waiting.delete(thread) && thread.port.close();
     thread.worker.on("error", forget).on("exit", forget);
   }
@@ -85,7 +86,7 @@ function start(entry: string, heapMib: number, rules: TaskRules | undefined): La
   const worker = new Worker(threadUrl(entry), {
     workerData,
     transferList: [port2],
-    env: SHARE_ENV, // a copy would be made now, for which Deno asks on a terminal
+    env: SHARE_ENV, // copying the environment would make Deno prompt for permission
     resourceLimits: { maxOldGenerationSizeMb: heapMib },
   });
   return { worker, port: port1, mail, slots, heapMib, startedAt };

@@ -10,7 +10,7 @@ function threadOf(harness: Harness): Promise<number> {
   return harness.run(async () => (await import("node:worker_threads")).threadId) as Promise<number>;
 }
 
-Deno.test("startThreadsAhead has a thread wait for an executor with its heap, which gives it its rules", async () => {
+Deno.test("startThreadsAhead pre-starts a thread, which an executor with the same heap limit claims", async () => {
   await using _ahead = startThreadsAhead(1, HEAP);
   await using other = await Harness.start({ heapBytes: 2 * HEAP });
   const address = "tcp://127.0.0.1:1" as Address;

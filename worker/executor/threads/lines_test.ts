@@ -7,7 +7,10 @@ import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 const LINES = serializeValue(Array.from({ length: 100_000 }, (_, i) => String(i).padEnd(200)));
 const ROOT = import.meta.resolve("../../../");
 
-/** A task. Whether a few lines keep the memory of all: of its operand, and of a value that it decodes. */
+/**
+ * A task. Returns whether a few retained lines keep all lines in memory, for its input and for a value it
+ * decodes.
+ */
 async function keepsAll(operand: string[], root: string): Promise<boolean[]> {
   const values = await import(`${root}protocol/values/values.ts`);
   const { collectAtOnce } = await import(`${root}internal/v8/garbage.ts`);

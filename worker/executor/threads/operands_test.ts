@@ -22,7 +22,7 @@ import { shared } from "../channel/packing.ts";
 
 const SIZE = 1 << 20;
 
-/** As a worker keeps results. */
+/** Serializes a value the way a worker stores results. */
 function stored(size = SIZE): Serialized {
   return bytesPayload(sharedMemory(size).fill(65));
 }
@@ -73,7 +73,7 @@ Deno.test("A task that only reads its operand gets it without a copy, any other 
   }
 });
 
-Deno.test("A thread ignores the verdicts of earlier clients", async () => {
+Deno.test("A thread ignores the read-only analysis of earlier client versions", async () => {
   await using harness = await Harness.start();
   const verdicts = { reads: [0], changes_nothing: true, changes_no_typed_array: true, immediate: true };
   const functionHash = "old" as FunctionHash;
@@ -105,7 +105,7 @@ Deno.test("A task that has an actor gets copies, as the methods of an actor can 
   assertEquals((Number(await bytesCopied()) - start) / SIZE, 1);
 });
 
-Deno.test("Tasks with more medium operands than a batch has room for each get their own", async () => {
+Deno.test("Tasks get the right medium inputs even when those overflow the batch's arena", async () => {
   await using harness = await Harness.start();
   const parts = Array.from({ length: 100 }, (_, i) => [`x${i}`, new Uint8Array(60_000).fill(i)] as const);
   const spoil = (all: Uint8Array[]) => all.map((part) => [part[59_999], part.fill(0)][0]);
@@ -122,7 +122,7 @@ Deno.test("Tasks with more medium operands than a batch has room for each get th
   }
 });
 
-Deno.test("A task does with an operand what it does with any array", async (t) => {
+Deno.test("A task can use an input like any other array", async (t) => {
   await using harness = await Harness.start();
   const operand = stored();
   const uses: Readonly<Record<string, AnyFunction>> = {
@@ -192,7 +192,7 @@ Deno.test("A task does with an operand what it does with any array", async (t) =
   }
 });
 
-Deno.test("A worker that validates fails a task that changes what it was to read", async () => {
+Deno.test("With validation, a task that modifies a read-only input fails", async () => {
   await using harness = await Harness.start({ validate: true });
   const operand = stored();
   assertEquals(await apply(harness, (x: Uint8Array) => x.length, operand), SIZE);
@@ -225,7 +225,7 @@ Deno.test("Tasks of one batch that change the same list each get it as it was st
   }
 });
 
-Deno.test("Results get to their places in any order of the dependencies, and one that is named twice is one object", async () => {
+Deno.test("Inputs reach their paths in any order of dependencies, and a repeated input is one object", async () => {
   await using harness = await Harness.start();
   const fn = (a: unknown, b: unknown, [c]: unknown[]) => [a, b, a === c].map(String);
   const request: ExecutionRequest = {
@@ -288,7 +288,7 @@ Deno.test("A thread keeps a table that tasks go on using over collections of gar
   assertEquals(await use(), 1);
 });
 
-Deno.test("A worker that validates gives no task an operand that another has changed", async () => {
+Deno.test("With validation, no task gets an input that another task has modified", async () => {
   await using harness = await Harness.start({ validate: true });
   const functionHash = "wrong" as FunctionHash;
   const source = "(table) => table.uses = 1";
@@ -308,7 +308,7 @@ Deno.test("A worker that validates gives no task an operand that another has cha
   throw new Error("All tasks got it");
 });
 
-/** Any value, as a worker keeps it. */
+/** Serializes any value the way a worker stores results. */
 function storedValue(value: unknown): Serialized {
   const { header, frames } = serializeValue(value);
   return new Serialized(header, frames.map((frame) => new Uint8Array(shared(frame))));
@@ -403,7 +403,7 @@ Deno.test("Read-only functions share any operand, and one that changes it harms 
   }
 });
 
-Deno.test("A worker that validates tells of a read-only function that is none", async () => {
+Deno.test("With validation, a readOnly function that modifies its input is reported", async () => {
   await using harness = await Harness.start({ validate: true });
   const operand = storedValue({ bytes: column(0) });
   const requests = [1, 2].map(() => requestFor(harness, readOnly(count), operand));
@@ -414,7 +414,7 @@ Deno.test("A worker that validates tells of a read-only function that is none", 
   );
 });
 
-Deno.test("A thread that decodes one operand for task after task says what to do", async () => {
+Deno.test("A thread warns when it decodes the same input for many tasks", async () => {
   const lines: string[] = [];
   await using harness = await Harness.start({ onConsole: ({ text }) => lines.push(text) });
   const operand = stored(32 * SIZE);
@@ -442,7 +442,7 @@ async function withSpare(harness: Harness, fn: AnyFunction, nbytes: number): Pro
   return success(await harness.outcome(request.key)).result;
 }
 
-Deno.test("A result gets a buffer with room to spare only if its task had one of nearly its size", async () => {
+Deno.test("A result's buffer gets headroom only if its task was offered one of nearly the right size", async () => {
   await using harness = await Harness.start();
   for (
     const [given, expected] of [[SIZE + 1, SIZE + 1], [SIZE - 1, SIZE * 17 / 16], [2 * SIZE, SIZE]] as const
@@ -499,7 +499,7 @@ Deno.test("A task that has been in a thread that ended gets no spare buffers, an
   assertEquals([success(await harness.outcome(request.key)).isSelfContained, spares[0]?.[0]], [false, 0]);
 });
 
-Deno.test("A large text passes a task without a copy of its bytes", async () => {
+Deno.test("A large string passes through a task without a copy of its bytes", async () => {
   await using harness = await Harness.start({ entry });
   const operand = shareText("a".repeat(SIZE));
   assertEquals(await countCopies(harness)((x: string) => x + "!", operand), 0);

@@ -1,5 +1,5 @@
 /**
- * What the stacks of a worker's tasks were, second by second.
+ * Stores the profiler samples of a worker's tasks in one-second buckets.
  *
  * @module
  */
@@ -11,14 +11,14 @@ import {
   type Profiled,
 } from "../../../protocol/messages/types/profile.ts";
 
-/** Number of seconds that are remembered. */
+/** Maximum number of one-second buckets that are kept. */
 const HISTORY_MAX = 3600;
 
-/** Trees of calls by the second in which they came. */
+/** Call trees, by the second in which they were reported. */
 export class StackHistory {
   readonly #seconds = new Map<number, Profile>();
 
-  /** Adds what a thread did until `time`, in seconds since the epoch. */
+  /** Adds a thread's samples, reported at `time` (seconds since the epoch). */
   add(time: number, stacks: Profile): void {
     const second = Math.floor(time);
     this.#seconds.set(second, mergeProfiles([this.#seconds.get(second) ?? NO_PROFILE, stacks]));
@@ -26,7 +26,7 @@ export class StackHistory {
     if (this.#seconds.size > HISTORY_MAX && oldest !== undefined) this.#seconds.delete(oldest);
   }
 
-  /** Returns the tree of all calls between two times. `key`: the name of a function; null for all. */
+  /** Returns the merged call tree between two times. `key` selects one function by name; null selects all. */
   between({ start, stop, key }: Profiled): Profile {
     const meant = this.#seconds.entries().filter(([second]) => {
       return second >= Math.floor(start ?? -Infinity) && second <= (stop ?? Infinity);

@@ -13,7 +13,7 @@ import {
 import { LogWatch } from "../../../tests/support/logs.ts";
 import { currentTask } from "../current_task.ts";
 
-/** Text that a task evaluates has no checks, as the code of modules. */
+/** Source that a task evaluates has no stop checks, like the code of modules. */
 const ENDLESS = "for (;;);";
 
 const key = (text: string) => text as Key;
@@ -76,7 +76,7 @@ Deno.test("ThreadExecutor ends a recursion of functions that catch what they thr
   assertEquals(await harness.run((x: number) => x + 1, [1]), 2);
 });
 
-Deno.test("ThreadExecutor fails what took too long by a TaskTimeoutError with its line, and goes on", async () => {
+Deno.test("ThreadExecutor fails a slow task with a TaskTimeoutError that shows its line, and continues", async () => {
   await using harness = await Harness.start();
   await using begun = new Begun();
   const loop = (path: string) => {
@@ -265,7 +265,7 @@ Deno.test("ThreadExecutor overlaps asynchronous tasks in a thread, up to tasksPe
   }
 });
 
-Deno.test("functions in a task tell their text as it was written, so that it runs elsewhere, too", async () => {
+Deno.test("Functions in a task stringify without stop checks, so that their source runs elsewhere too", async () => {
   await using harness = await Harness.start();
   const [text, isNative, sum] = await harness.run(async () => {
     const { runInNewContext } = await import("node:vm");

@@ -6,7 +6,7 @@ import { Harness, success } from "../../../tests/support/executor_harness.ts";
 
 const makeRows = (count: number) => Array.from({ length: count }, (_, id) => ({ id, half: id / 2 }));
 
-Deno.test("A table that a task returns goes by columns, unless a program of Python wrote its function", async () => {
+Deno.test("A table that a task returns is encoded by columns, unless a Python client submitted the function", async () => {
   await using harness = await Harness.start();
   const functionHash = "f".repeat(64) as FunctionHash;
   harness.executor.addFunction(functionHash, bodyOfSource(String(makeRows)));
@@ -19,7 +19,7 @@ Deno.test("A table that a task returns goes by columns, unless a program of Pyth
   for (const result of results) assertEquals(deserializeValue(result), makeRows(256));
 });
 
-Deno.test("Tasks of one batch each get their own table or list of texts, which they may change", async () => {
+Deno.test("Tasks of one batch each get their own table or list of strings, which they may change", async () => {
   await using harness = await Harness.start();
   const spoil = (list: unknown[]) => {
     const seen = JSON.stringify([list.length, list[0]]);

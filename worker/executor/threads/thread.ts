@@ -1,5 +1,5 @@
 /**
- * The main thread's end of one executor thread.
+ * The main thread's handle to one executor thread: sends it tasks, and handles its reports.
  *
  * @module
  */
@@ -41,17 +41,17 @@ export interface ThreadEnd {
   readonly code: number | undefined;
   /** Its error, if any. */
   readonly error: unknown;
-  /** Its own explanation, as the end of a sentence about the thread. */
+  /** The reason that the thread gave, as a clause for an error message. */
   readonly reason: string | undefined;
   /** Function that caused it, if known. */
   readonly functionHash: FunctionHash | undefined;
-  /** Request that had it exit, if known. */
+  /** The request that made the thread exit, if known. */
   readonly culprit: Entry | undefined;
-  /** Whether something ended it that a task had left behind. */
+  /** Whether the exit came from code that a finished task left running. */
   readonly isLeftOver: boolean;
   /** Whether its JavaScript heap was full. */
   readonly isOutOfMemory: boolean;
-  /** Whether it had begun to take commands. */
+  /** Whether the thread had finished starting. */
   readonly wasReady: boolean;
 }
 
@@ -61,35 +61,35 @@ export interface ThreadListener {
   onReady(thread: ExecutorThread): void;
   /** Tasks ended. */
   onOutcomes(thread: ExecutorThread, outcomes: ExecutionOutcome[]): void;
-  /** What a thread did for a while. */
+  /** A thread reported profiler samples. */
   onStacks(stacks: Profile): void;
-  /** Something threw outside of any task's promise. */
+  /** The thread had an uncaught error that failed no task. */
   onStray(thread: ExecutorThread, text: string): void;
-  /** A task wrote to its console; without a request if it had ended before. */
+  /** A task wrote to its console. `request` is undefined if the task had already ended. */
   onLog(level: LineLevel, text: string, request: ExecutionRequest | undefined): void;
-  /** A task gave its place to others, `seconds` after it began. */
+  /** A task seceded, `seconds` after it started. */
   onSecede(thread: ExecutorThread, request: ExecutionRequest, seconds: number): void;
   /** The thread ended. Called once. */
   onEnd(thread: ExecutorThread, end: ThreadEnd): void;
 }
 
-/** What a thread is started with. */
+/** Options for starting a thread. */
 export interface ThreadOptions {
-  /** URL of `inside/entry.ts`. */
+  /** URL of `guest/entry.ts`. */
   readonly entry: string;
   /** Limit of its JavaScript heap in MiB. */
   readonly heapMib: number;
-  /** How it runs tasks. */
+  /** Settings for running tasks. */
   readonly rules: TaskRules;
-  /** Opens links for its tasks, if they can have any. */
+  /** Proxies connections for tasks. Undefined if tasks can't have clients. */
   readonly serveLinks: ServeLinks | undefined;
-  /** Calls actors for its tasks. */
+  /** Calls actors on behalf of tasks. */
   readonly callActor: CallActor | undefined;
 }
 
 /** One executor thread. */
 export class ExecutorThread {
-  /** The first is 1; a thread that takes the place of another has its number. */
+  /** Number of the thread, starting at 1. A replacement keeps the number. */
   readonly number: number;
   /** Requests that were added and not posted yet. */
   readonly #outbox: Entry[] = [];
@@ -101,14 +101,17 @@ export class ExecutorThread {
   readonly #freeSlots: Int32Array;
   #freeCount = SLOTS;
   readonly #entries = new Entries();
-  /** Copies of medium frames are moved, not shared: V8 counts their memory, and a task can take them over. */
+  /**
+   * Medium frames are copied and transferred, not shared: V8 then counts their memory, and a task can own
+   * them.
+   */
   readonly #packer = new TaskPacker<ArrayBufferLike>(shared, (frame) => new Uint8Array(frame).buffer);
-  /** Entries that gave their place to others. */
+  /** Entries that have seceded. */
   readonly #seceded = new Set<Entry>();
   #culprit: Entry | undefined = undefined;
-  /** Whether it said that it exits. */
+  /** Whether the thread reported that it is exiting. */
   #hasExited = false;
-  /** Whether one of those seems to compute: a request waits, and nothing else runs. */
+  /** Whether a seceded task seems to block the thread: a request is queued, and no other task is running. */
   #isHeld = false;
   readonly #serveLinks: ServeLinks | undefined;
   #links: LinkServer | undefined = undefined;
@@ -119,10 +122,10 @@ export class ExecutorThread {
   #isPortClosed = false;
   #isEnded = false;
   #isReady = false;
-  /** `performance.now()` of this thread when it was started, and when that of the other was 0. */
+  /** The thread's start time and time origin, both on the main thread's `performance.now()` clock. */
   readonly #startedAt: number;
   #zeroAt = 0;
-  /** Entries that are to end. */
+  /** Entries that were asked to stop. */
   readonly #stopped = new Set<Entry>();
   #isClosing = false;
   readonly #keepsState: boolean;
@@ -130,11 +133,13 @@ export class ExecutorThread {
   #isOutOfMemory = false;
   #reason: string | undefined = undefined;
   #functionHash: FunctionHash | undefined = undefined;
-  /** Outcomes of reports that come together, until the last of them. */
+  /** Outcomes of consecutive reports, buffered until the last of those reports. */
   #outcomes: ExecutionOutcome[] = [];
-  /** Reports that came. */
+  /** Number of reports received. */
   #reportCount = 0;
-  /** Result of the last {@linkcode findUnanswered}. */
+  /**
+   * The state at the last {@linkcode findUnanswered}, and the number of consecutive polls without a change.
+   */
   #seen = { first: undefined as Entry | undefined, reportCount: -1, looks: 0 };
 
   /** Starts the thread. */
@@ -171,14 +176,14 @@ export class ExecutorThread {
   }
 
   /**
-   * Requests that it has, and that neither were withdrawn nor gave their place to others. One of the latter
-   * counts while it holds the thread, so that other threads get the work.
+   * Number of assigned requests, excluding withdrawn and seceded ones. A seceded task that blocks the thread
+   * counts as 1, so that other threads get the work.
    */
   get load(): number {
     return this.#entries.size - this.#seceded.size + (this.#isHeld ? 1 : 0);
   }
 
-  /** Requests that gave their place to others. */
+  /** Number of requests that have seceded. */
   get secededCount(): number {
     return this.#seceded.size;
   }
@@ -193,7 +198,7 @@ export class ExecutorThread {
     return this.#ended.promise;
   }
 
-  /** Adds a request; {@linkcode post} hands it over. */
+  /** Assigns a request to this thread. {@linkcode post} sends it. */
   add(entry: Entry): void { // hot: per task
     const slot = this.#freeSlots[--this.#freeCount] as number;
     Atomics.store(this.#slots.states, slot, SlotState.queued);
@@ -206,7 +211,7 @@ export class ExecutorThread {
     this.#outbox.push(entry);
   }
 
-  /** Hands over what was added, as one message. */
+  /** Sends all added requests as one batch. */
   post(): void {
     if (this.#outbox.length > 0) this.#post();
   }
@@ -228,7 +233,7 @@ export class ExecutorThread {
     return true;
   }
 
-  /** Forgets an entry. Its slot is free when the thread says that it passed it. */
+  /** Forgets an entry. Its slot becomes free once the thread reports the task as finished or skipped. */
   #release(entry: Entry): void { // hot: per task
     this.#entries.delete(entry);
     if (this.#seceded.size > 0) this.#seceded.delete(entry);
@@ -236,7 +241,7 @@ export class ExecutorThread {
     if (entry.stopReason !== undefined && this.#stopped.delete(entry)) this.#flagStops();
   }
 
-  /** Tells the thread whether it has to look at the orders. */
+  /** Publishes the number of tasks to stop, so that the thread knows whether to check for stop requests. */
   #flagStops(): void {
     this.#slots.setCount(this.#isClosing ? ALL : this.#stopped.size);
   }
@@ -248,7 +253,7 @@ export class ExecutorThread {
     return Math.max(performance.now() - begin, 0) / 1000;
   }
 
-  /** Tells an entry that has begun to end; with `now`, without any grace. */
+  /** Asks a running entry to stop. With `now`, it gets no grace period. */
   stop(entry: Entry, reason: StopReason, now: boolean): void {
     entry.stopReason = reason;
     this.#stopped.add(entry);
@@ -260,7 +265,8 @@ export class ExecutorThread {
   }
 
   /**
-   * Takes back up to `count` entries that have not begun, those first that would run last. In their order.
+   * Takes back up to `count` entries that have not started, from the end of the queue. Returns them in queue
+   * order.
    */
   withdrawLast(count: number): Entry[] {
     const entries = [...this.#entries];
@@ -272,7 +278,7 @@ export class ExecutorThread {
     return taken.reverse();
   }
 
-  /** Lets V8 interrupt what runs, if its heap is full; called from time to time. */
+  /** Called periodically: makes running loops call a function, so that V8 can detect a full heap. */
   pause(): void {
     if (this.load > 0) this.#slots.setPause(true);
   }
@@ -282,12 +288,12 @@ export class ExecutorThread {
     this.#packer.forget(hashes);
   }
 
-  /** Tells the thread of functions that it can forget. The next tasks would do so as well. */
+  /** Notifies the thread of forgotten functions, as the next batch would. */
   tidy(): void {
     if (this.#packer.hasForgotten) this.#post();
   }
 
-  /** Has it free what its tasks have left. */
+  /** Triggers garbage collection in the thread. */
   collectGarbage(): void {
     if (this.#isEnded) return;
     const command: ThreadCommand = { op: "collect-garbage" };
@@ -295,9 +301,9 @@ export class ExecutorThread {
   }
 
   /**
-   * After the end: what it ran when it ended, and what it had not begun or not reported. A task that ends its
-   * thread just after its own end may do so each time, so it counts as running when that happens again.
-   * Tasks that keep a state can't run again, and count as begun the first time.
+   * Removes the entries of an exited thread. `begun` were running; `others` had not started, or had finished
+   * without a report. A task may crash its thread just after finishing, every time, so it counts as begun the
+   * second time that its outcome is lost. Stateful tasks can't be rerun, and count as begun the first time.
    */
   takeEntries(): { readonly begun: Entry[]; readonly others: Entry[] } {
     const begun: Entry[] = [];
@@ -306,7 +312,7 @@ export class ExecutorThread {
     for (const entry of [...this.#entries]) {
       this.#entries.delete(entry);
       entry.thread = undefined;
-      // A thread that was terminated can go on for a moment, and must not begin it then.
+      // A terminated thread can keep running for a moment, and must not start this task then.
       const state = Atomics.compareExchange(
         this.#slots.states,
         entry.slot,
@@ -320,10 +326,7 @@ export class ExecutorThread {
     return { begun, others };
   }
 
-  /**
-   * Asks it to end, which it does unless it is inside a synchronous call. Loops of functions that were sent
-   * as source end.
-   */
+  /** Asks the thread to exit. This stops loops that have stop checks, but not other synchronous calls. */
   close(): void {
     if (this.#isEnded) return;
     this.#isClosing = true;
@@ -332,13 +335,13 @@ export class ExecutorThread {
     this.#line.post(command);
   }
 
-  /** Ends the links of its tasks' clients, so that the scheduler frees their locks and results. */
+  /** Closes the connections of the tasks' clients, so that the scheduler frees their locks and results. */
   closeLinks(): void {
     this.#links?.close();
     this.#calls.close();
   }
 
-  /** Ends it, unless it is inside a synchronous call: that goes on, and Deno only stops listening. */
+  /** Terminates the thread. A synchronous call in it keeps running; Deno only detaches from the thread. */
   async terminate(): Promise<void> {
     await this.#worker.terminate();
     this.#port.close();
@@ -352,10 +355,9 @@ export class ExecutorThread {
   }
 
   /**
-   * Looks for requests that the thread should have answered since the last call: finished ones whose outcomes
-   * do not come because a synchronous call runs after them; they are taken back. If nothing runs, and nothing
-   * was heard for `patience` calls, the thread does not work: `"deaf"`. A task that has seceded runs, too,
-   * and may compute or wait in silence for as long as it likes.
+   * Polls for progress since the last call. Takes back and returns finished requests whose outcomes are stuck
+   * behind a synchronous call. Returns `"unresponsive"` if no task is running and the thread has sent nothing
+   * for `patience` calls. A seceded task counts as running, and may stay silent indefinitely.
    */
   findUnanswered(patience: number): readonly Entry[] | "deaf" {
     const { first } = this.#entries;
@@ -376,7 +378,7 @@ export class ExecutorThread {
         break;
       }
       if (state === SlotState.begun) {
-        if (this.#keepsState) return []; // their outcomes were sent before this one began
+        if (this.#keepsState) return []; // their outcomes were sent before this task started
         for (const one of finished) this.#release(one);
         return finished;
       }
@@ -434,7 +436,10 @@ export class ExecutorThread {
     this.#listener.onSecede(this, entry.request, seconds);
   }
 
-  /** Unlike outcomes, calls are packed while their task runs, with the built-ins that it may have changed. */
+  /**
+   * Handles actor calls. They may be malformed: unlike outcomes, they are packed before built-ins are
+   * restored.
+   */
   #onCalls(message: PackedCalls | DroppedCalls): void {
     try {
       this.#calls.handle(message);
@@ -444,7 +449,7 @@ export class ExecutorThread {
     }
   }
 
-  /** The worker opens links for the clients of tasks. */
+  /** Passes a message to the proxy for the connections of tasks' clients. */
   #onLink(message: LinkMessage): void {
     const answer = (given: LinkMessage) => {
       if (this.#isEnded) return;
@@ -463,7 +468,10 @@ export class ExecutorThread {
     this.#listener.onOutcomes(this, outcomes);
   }
 
-  /** Notes the outcomes. A thread in which a task broke something may say what nobody can read: it ends. */
+  /**
+   * Unpacks and buffers outcomes. Terminates the thread if a task has broken it so that its report is
+   * malformed.
+   */
   #unpack(report: OutcomeReport): void {
     try {
       const rows = JSON.parse(report.text) as PackedOutcome[];
@@ -481,7 +489,7 @@ export class ExecutorThread {
     const entry = this.#entries.inSlot(slot);
     if (kind !== OutcomeKind.skipped && entry !== undefined) {
       const { request } = entry;
-      const outcome: ExecutionOutcome = entry.stopReason === "cancelled" // it may have cut itself short
+      const outcome: ExecutionOutcome = entry.stopReason === "cancelled" // its result may be incomplete
         ? { kind: "withdrawn", key: request.key, runId: request.runId }
         : unpackOutcome(request, row, bytes, zeroTime, this.number);
       this.#outcomes.push(outcome);
@@ -490,7 +498,10 @@ export class ExecutorThread {
     this.#freeSlots[this.#freeCount++] = slot;
   }
 
-  /** This thread's time when that of the other was 0. The system's clock may have been set in between. */
+  /**
+   * Converts the thread's time origin to the main thread's clock. Clamped, as the system clock may have
+   * changed.
+   */
   #zeroOf(origin: number): number {
     return Math.min(Math.max(origin - timeOrigin(), this.#startedAt), performance.now());
   }

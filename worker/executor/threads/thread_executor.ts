@@ -1,5 +1,5 @@
 /**
- * Runs tasks in threads of this process.
+ * The executor that runs tasks in threads of the worker's process.
  *
  * @module
  */
@@ -29,15 +29,16 @@ import { ExecutorThread, type ThreadEnd, type ThreadListener, type ThreadOptions
 
 const logger = getLogger("distributed.worker.executor");
 
-/** A thread that does not end by itself within this time runs a synchronous call. */
-const CLOSE_GRACE_MS_DEFAULT = 1000;
 /**
- * Threads that end one after the other before they took a command: then no more are started in their place.
+ * Default milliseconds that `close` waits for a thread. One that takes longer is probably in a synchronous
+ * call.
  */
+const CLOSE_GRACE_MS_DEFAULT = 1000;
+/** Number of consecutive start-up failures after which threads are no longer replaced. */
 const START_FAILURES_MAX = 3;
-/** Interval of the looks for requests without an answer. */
+/** Milliseconds between polls for stuck requests and unresponsive threads. */
 const LOOK_MS = 1000;
-/** Looks after which a thread that answers nothing, and runs nothing, is replaced. */
+/** Number of polls after which a thread that neither reports nor runs anything is replaced. */
 const PATIENCE = 5;
 
 /** The thread that ran a task ended before the task did. */
@@ -48,16 +49,15 @@ export class ThreadEndedError extends Error {
 
 /** Options of {@linkcode ThreadExecutor}. */
 export interface ThreadExecutorOptions extends ExecutorOptions {
-  /** Time that `close` leaves each thread to end by itself. Default 1000. */
+  /** Milliseconds that `close` waits for each thread to exit by itself. Default: 1000. */
   readonly closeGraceMs?: number;
-  /** URL of the module that threads run. Default: `inside/entry.ts`. */
+  /** URL of the module that threads run. Default: `guest/entry.ts`. */
   readonly entry?: string;
 }
 
 /**
- * Runs tasks in `node:worker_threads`. A thread takes one task at a time, and awaits it if it is
- * asynchronous; up to `tasksPerThread` of those overlap. A thread that ends under a task fails that task
- * alone and is replaced.
+ * Runs tasks in `node:worker_threads`. A thread runs one task at a time, or up to `tasksPerThread`
+ * asynchronous ones. If a task crashes its thread, only that task fails, and the thread is replaced.
  */
 export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   /** See {@linkcode Executor.runsSeries}. */
@@ -113,7 +113,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   /**
    * Starts the threads and waits until all of them run.
    *
-   * @throws {RangeError} If `nthreads` is no positive integer.
+   * @throws {RangeError} If `nthreads` is not a positive integer.
    * @throws {ThreadEndedError} If a thread can't start.
    */
   static async start(options: ThreadExecutorOptions): Promise<ThreadExecutor> {
@@ -179,14 +179,14 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     this.#abandoned.addTask(thread, entry, seconds);
   }
 
-  /** Gives a thread no more requests, and others those that it has not begun. */
+  /** Removes a thread from the pool, and reassigns the requests that it has not started. */
   #dismiss(thread: ExecutorThread): void {
     this.#threads.splice(this.#threads.indexOf(thread), 1);
     for (const entry of thread.withdrawLast(Infinity)) this.#assign(entry);
     this.#post();
   }
 
-  /** Returns whether the request had not begun, and never will. */
+  /** Withdraws a request from its thread or the backlog. Returns false if it has already started. */
   #takeBack(entry: Entry): boolean {
     if (entry.thread !== undefined) return entry.thread.withdraw(entry);
     this.#backlog = this.#backlog.filter((other) => other !== entry);
@@ -213,14 +213,14 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   /**
-   * Every thread failed to start in the end; perhaps what was missing is there now. If not, the tasks fail.
+   * Retries after all threads failed to start, in case the cause is gone. If it is not, the new tasks fail.
    */
   #startAgain(): void {
     this.#startFailures = 0;
     for (let i = 1; i <= this.nthreads; i++) this.#threads.push(this.#startThread(i));
   }
 
-  /** Gives a request to the thread that has the fewest; {@linkcode #post} sends it. */
+  /** Assigns a request to the least loaded thread; {@linkcode #post} sends it. */
   #assign(entry: Entry): void { // hot: per task
     let best: ExecutorThread | undefined;
     for (let i = 0; i < this.#threads.length; i++) {
@@ -244,7 +244,8 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     if (this.isClosing) return;
     this.tell(outcomes);
     if (this.#backlog.length > 0) this.#assignBacklog();
-    if (thread.load === 0 && this.#threads.includes(thread)) this.#fill(thread); // it may have been given up
+    // the thread may have been abandoned
+    if (thread.load === 0 && this.#threads.includes(thread)) this.#fill(thread);
   }
 
   #assignBacklog(): void {
@@ -255,7 +256,8 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   /**
-   * An idle thread takes half of what the busiest one has not begun: a long task must not hold up short ones.
+   * Work stealing: an idle thread takes half of the busiest thread's queue, so that a long task does not
+   * delay short ones.
    */
   #fill(idle: ExecutorThread): void {
     let busiest = idle;
@@ -271,7 +273,10 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     idle.post();
   }
 
-  /** A thread that was abandoned does not end: others do its work, though not all of it. */
+  /**
+   * Handles an abandoned thread that does not exit: its other tasks move, and the executor's capacity
+   * shrinks.
+   */
   #onLost(thread: ExecutorThread, task: string): void {
     thread.closeLinks();
     const left = this.#replaceAbandoned(this.#endStopped(thread));
@@ -282,8 +287,8 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   /**
-   * Starts threads in place of abandoned ones. Nothing takes the place of a lost thread, as it still uses a
-   * core; but one thread always remains. Returns how many take requests.
+   * Replaces abandoned threads, and reassigns `requests`. A lost thread is not replaced, as it still uses a
+   * core, but at least one thread always remains. Returns the new number of threads.
    */
   #replaceAbandoned(requests: readonly Entry[]): number {
     const { lost, lostCount, leavingCount } = this.#abandoned;
@@ -299,8 +304,8 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   /**
-   * Ends the tasks of an abandoned thread that were told to end. Returns the others, which only shared it
-   * with them, and run again.
+   * Reports the outcomes of an abandoned thread's stopped tasks. Returns its other tasks, which must run
+   * again.
    */
   #endStopped(thread: ExecutorThread): Entry[] {
     const { begun, others } = thread.takeEntries();
@@ -362,7 +367,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       const failure = threadError("Cannot start an executor thread", end);
       this.#onThreads({ nthreads: Math.max(this.nthreads - lostCount, 1), lost, lostCount, failure });
     } else {
-      // What had ended without a report runs again, as Dask has it when a worker is lost.
+      // Tasks that finished without a report run again, as in Dask when a worker is lost.
       for (const entry of others) {
         if (entry.isAlone && replacement?.hasRoom) replacement.add(entry);
         else this.#assign(entry);
@@ -372,12 +377,12 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     this.tell(failures);
   }
 
-  /** Returns the tasks that fail for the end of their thread. */
+  /** Returns the tasks that fail because their thread exited. */
   #blame(begun: readonly Entry[], end: ThreadEnd): readonly Entry[] {
     const { keepsState, tasksPerThread } = this.#threadOptions.rules;
     if (keepsState) return begun;
     if (end.culprit !== undefined && begun.includes(end.culprit)) return [end.culprit];
-    // One that has just ended can have left the thread unusable for the others.
+    // With concurrent tasks, one that has just finished may have made the thread unusable for the others.
     const mayBeOlder = end.isLeftOver || (end.reason !== undefined && tasksPerThread > 1);
     return blame(begun, { functionHash: end.functionHash, mayBeOlder }, this.entries.values());
   }
@@ -394,11 +399,11 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   /** See {@linkcode BaseExecutor.end}. */
   protected override async end(): Promise<void> {
     this.#backlog = [];
-    this.#started.promise.catch(() => {}); // Callers that wait see it; there may be none.
+    this.#started.promise.catch(() => {}); // avoid an unhandled rejection if nobody is waiting
     this.#started.reject(threadError("Cannot start an executor", this.#lastEnd));
     clearInterval(this.#lookTimer);
     await Promise.all([this.#abandoned.close(), ...this.#threads.map((thread) => this.#closeThread(thread))]);
-    for (const thread of this.#threads) thread.takeEntries(); // they refer to their inputs
+    for (const thread of this.#threads) thread.takeEntries(); // releases the entries' inputs
   }
 
   async #closeThread(thread: ExecutorThread): Promise<void> {
@@ -438,7 +443,10 @@ function describeEnd(end: ThreadEnd, heapMib: number): string {
   return `its thread ended (code ${end.code}): a task must not call Deno.exit, process.exit or close`;
 }
 
-/** The text of a thread's error. Deno starts none without a working directory, and doesn't say so. */
+/**
+ * Returns the message of a thread's error. Deno can't start threads without a working directory, but doesn't
+ * say so.
+ */
 function failureOf({ error, wasReady }: ThreadEnd): string | undefined {
   if (!(error instanceof Error)) return undefined;
   if (wasReady || hasWorkingDirectory()) return error.message;

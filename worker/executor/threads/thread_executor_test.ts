@@ -333,7 +333,7 @@ Deno.test({
   },
 });
 
-Deno.test("ThreadExecutor.start refuses a number of threads that is none", async () => {
+Deno.test("ThreadExecutor.start rejects an invalid number of threads", async () => {
   for (const nthreads of [0, -1, 1.5, NaN]) {
     await assertRejects(() => ThreadExecutor.start({ nthreads, onOutcomes: () => {} }), RangeError);
   }

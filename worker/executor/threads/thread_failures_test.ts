@@ -29,7 +29,7 @@ Deno.test("ThreadExecutor reports what a task threw", async () => {
   ); // deno-fmt-ignore-line
 });
 
-Deno.test("ThreadExecutor fails a task whose result is no data, with the path to it", async () => {
+Deno.test("ThreadExecutor fails a task whose result is not serializable, with the path to the value", async () => {
   await using harness = await Harness.start();
   const outcome = await harness.fail(() => ({ rows: [1, () => 1] }));
   assertEquals(decodeError(outcome.error).name, "SerializationError");
@@ -194,7 +194,7 @@ Deno.test("ThreadExecutor fails an asynchronous task that runs out of memory aft
   assertEquals(await harness.run(hog, [10]), 10);
 });
 
-Deno.test("ThreadExecutor fails a task with what it throws outside of its promise while that is waited for", async () => {
+Deno.test("ThreadExecutor fails a running asynchronous task with its uncaught error", async () => {
   await using harness = await Harness.start();
   const failing: Readonly<Record<string, AnyFunction>> = {
     timer: () => new Promise(() => setTimeout(() => JSON.parse("{"), 1)),
@@ -235,7 +235,7 @@ Deno.test("ThreadExecutor fails a task with what it throws outside of its promis
   assertEquals(await harness.run((x: number) => x, [1]), 1);
 });
 
-Deno.test("ThreadExecutor fails a task so whatever its function did the last time, and whoever listens", async () => {
+Deno.test("ThreadExecutor fails a task with its uncaught error regardless of earlier runs and listeners", async () => {
   await using harness = await Harness.start({ nthreads: 1 });
   const load = (isCached: boolean) => {
     process.on("uncaughtException", () => {});
@@ -246,7 +246,7 @@ Deno.test("ThreadExecutor fails a task so whatever its function did the last tim
   assertEquals(decodeError(outcome.error).name, "SyntaxError");
 });
 
-Deno.test("ThreadExecutor keeps the worker where it is, and says what a task can do instead", async () => {
+Deno.test("ThreadExecutor refuses chdir in a task, and suggests alternatives", async () => {
   await using harness = await Harness.start();
   const here = Deno.cwd();
   const outcome = await harness.fail(() => Deno.chdir("/"));
@@ -305,7 +305,7 @@ Deno.test("ThreadExecutor blames no other task for what one threw outside of its
   await harness.outcome("innocent");
 });
 
-Deno.test("ThreadExecutor fails a task whose error can't be looked at, and keeps its thread", async () => {
+Deno.test("ThreadExecutor fails a task whose error can't be inspected, and keeps its thread", async () => {
   await using harness = await Harness.start({ nthreads: 1 });
   const hide = () => {
     throw Object.defineProperty(new Error("hidden"), "name", {

@@ -103,7 +103,7 @@ const CHANGES: Readonly<Record<string, AnyFunction>> = {
   "Function.prototype.call": () => void (Reflect.set(Function.prototype, "call", undefined)),
 };
 
-Deno.test("ThreadExecutor runs other tasks as usual after one that changed what JavaScript has built in", async (t) => {
+Deno.test("ThreadExecutor runs other tasks as usual after one that modified built-ins", async (t) => {
   await using harness = await Harness.start();
   for (const [name, change] of Object.entries(CHANGES)) {
     await t.step(name, () => check(harness, name, change));
@@ -161,7 +161,7 @@ const PLATFORM: Readonly<Record<string, AnyFunction>> = {
   }),
 };
 
-Deno.test("ThreadExecutor runs other tasks as usual after one that turned on its thread", async (t) => {
+Deno.test("ThreadExecutor runs other tasks as usual after one that tampered with its thread", async (t) => {
   await using harness = await Harness.start();
   for (const [name, act] of Object.entries(PLATFORM)) {
     await t.step(name, () => check(harness, name, act));
@@ -292,7 +292,7 @@ Deno.test("ThreadExecutor bounds what a task prints", async () => {
   assertMatch(await log.line(/more lines/), /WARNING - .*\(\d+ more lines\)/);
 });
 
-Deno.test("ThreadExecutor keeps an error behind a flood of lines, and formats none that it leaves out", async () => {
+Deno.test("ThreadExecutor still logs an error after a flood of lines, and formats no dropped line", async () => {
   using log = new LogWatch();
   await using harness = await Harness.start();
   const print = () => {
@@ -323,7 +323,7 @@ Deno.test("ThreadExecutor names the task that ran out of memory, and nothing tha
   );
 });
 
-Deno.test("ThreadExecutor keeps a thread whose task has changed only the texts of stacks and functions", async () => {
+Deno.test("ThreadExecutor keeps a thread whose task changed only how stacks and functions are printed", async () => {
   await using harness = await Harness.start();
   const look = () => [
     Reflect.get(globalThis, "mark"),

@@ -1,8 +1,8 @@
 /**
- * Notices when a task changes built-ins of JavaScript, such as `Array.prototype.map`, and restores them.
+ * Detects when a task modifies JavaScript built-ins, such as `Array.prototype.map`, and restores them.
  *
- * The code of this package runs in the same realm as the tasks, and uses the same built-ins. With what a task
- * left there it could lose results or hang. So would the next task.
+ * This package's code shares its realm and built-ins with the tasks. A modified built-in could make it lose
+ * results or hang, and could break the next task.
  *
  * @module
  */
@@ -10,7 +10,7 @@
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor, isExtensible, ownKeys } = Reflect;
 const { getPrototypeOf, setPrototypeOf } = Reflect;
 
-/** Globals that this package's code uses; the prototypes that belong to them are looked at, too. */
+/** The globals that this package's code uses. They are checked along with their prototypes. */
 const GLOBALS =
   "Object Function Array String Number Boolean Symbol BigInt Math JSON Reflect Atomics Promise Proxy Map Set " +
   "WeakMap WeakSet WeakRef FinalizationRegistry Date RegExp Error AggregateError EvalError RangeError " +
@@ -20,8 +20,8 @@ const GLOBALS =
   "decodeURIComponent encodeURI decodeURI eval";
 
 /**
- * Are put back, but count as no change. Many libraries set them when they are imported, and work as well
- * without. A new thread would import them again, for each task.
+ * Properties that are restored without replacing the thread. Many libraries set them on import, and work
+ * without them. A new thread would import the library again, so every task would cost a thread.
  */
 const COSMETIC: readonly string[] = [
   "Error.stackTraceLimit",
@@ -29,7 +29,7 @@ const COSMETIC: readonly string[] = [
   "Function.prototype.toString",
 ];
 
-/** A built-in object, and the one that it inherits from. */
+/** A built-in object, with its original prototype. */
 interface Owner {
   readonly owner: object;
   readonly name: string;
@@ -45,25 +45,26 @@ interface Slot {
 }
 
 /**
- * An object to which tasks may add nothing, or not all: every object seems to have the properties of
- * `Object.prototype`, also those that are messages here, and those of `Uint8Array.prototype` can hide what
- * all typed arrays have.
+ * A prototype that is checked for added properties. Additions to `Object.prototype` appear on every object,
+ * including this package's messages. Additions to `Uint8Array.prototype` and its siblings can shadow the
+ * methods common to all typed arrays.
  */
 interface Watched {
   readonly owner: object;
   readonly name: string;
   readonly keys: readonly PropertyKey[];
-  /** Number of its own properties at the last look, and the last of them: a new one comes at the end. */
+  /** Number of own keys at the last check, and the last key. New keys are appended at the end. */
   count: number;
   last: PropertyKey | undefined;
 }
 
 /** Changes that a task made. */
 export interface Change {
-  /** Name of the first built-in that was not as before, such as `"Array.prototype.map"`. */
+  /** Name of the first modified built-in, such as `"Array.prototype.map"`. */
   readonly name: string;
   /**
-   * Whether everything was put back. A frozen object stays frozen, which is no harm to this package's code.
+   * Whether all built-ins were restored. A frozen object stays frozen, which does not harm this package's
+   * code.
    */
   readonly isRepaired: boolean;
 }
@@ -75,19 +76,19 @@ const arrayIteratorPrototype = getPrototypeOf([].values()) as Iterator<unknown>;
 const arrayIteratorNext = arrayIteratorPrototype.next;
 
 /**
- * Whether arrays iterate as they did when this module was loaded. Unlike {@linkcode Builtins.isIntact}, this
- * is cheap enough to ask after every task. It must be asked that often: the arguments of the next task, and
- * every message that the runtime sends, pass through array iteration.
+ * Whether array iteration is unmodified. Unlike {@linkcode Builtins.isIntact}, this is cheap enough to check
+ * after every task. That is necessary, because the next task's arguments and every message that the runtime
+ * sends pass through array iteration.
  */
 export function isArrayIterationIntact(): boolean { // hot: per task
   try {
     return arrayPrototype[ITERATOR] === arrayValues && arrayIteratorPrototype.next === arrayIteratorNext;
-  } catch { // a task's getter
+  } catch { // a getter installed by a task threw
     return false;
   }
 }
 
-/** Built-ins as they are when it is made. */
+/** A snapshot of the built-ins, taken at construction. */
 export class Builtins {
   readonly #owners: readonly Owner[];
   readonly #slots: readonly Slot[];
@@ -103,7 +104,9 @@ export class Builtins {
     this.#isIntact = makeCheck(this.#owners, this.#slots, this.#watched);
   }
 
-  /** Whether nothing was changed since. Takes 20 to 40 µs, and four times as long after a task. */
+  /**
+   * Whether the built-ins match the snapshot. Takes 20 to 40 µs, or four times as long right after a task.
+   */
   isIntact(): boolean {
     return this.#isIntact();
   }
@@ -115,10 +118,10 @@ export class Builtins {
    */
   repair(): Change | undefined {
     if (this.#isIntact()) return undefined;
-    // First: through another prototype, any look at an array could run the task's code.
+    // Prototypes first: with a replaced prototype, any array access could run the task's code.
     const inherited = restorePrototypes(this.#owners);
     if (!inherited.isRepaired) return inherited;
-    // Next: descriptors, as all objects, seem to have what `Object.prototype` has.
+    // `Object.prototype` next: property descriptors inherit anything that was added to it.
     let { name, isRepaired } = strip(this.#watched[0] as Watched);
     if (!isRepaired) return { name, isRepaired };
     name ||= inherited.name;
@@ -147,7 +150,7 @@ export class Builtins {
   }
 }
 
-/** Gives built-ins their prototypes back. Returns the name of the first one, and whether all are back. */
+/** Restores the prototypes of built-ins. Returns the first changed one, and whether all were restored. */
 function restorePrototypes(owners: readonly Owner[]): Change {
   let first = "";
   let isRepaired = true;
@@ -160,7 +163,7 @@ function restorePrototypes(owners: readonly Owner[]): Change {
   return { name: first, isRepaired };
 }
 
-/** Objects that are {@linkcode Watched}, as they are now. */
+/** Takes a snapshot of the keys of each {@linkcode Watched} prototype. */
 function watchedOf(owners: readonly Owner[]): Watched[] {
   const typedArray = getPrototypeOf(Uint8Array.prototype);
   return owners.filter(({ owner, prototype }) => owner === Object.prototype || prototype === typedArray)
@@ -170,7 +173,7 @@ function watchedOf(owners: readonly Owner[]): Watched[] {
     });
 }
 
-/** Removes new properties that do harm. Returns the name of the first one, and whether all are gone. */
+/** Deletes harmful added properties. Returns the name of the first one, and whether all were deleted. */
 function strip(watched: Watched): Change {
   const { owner, name, keys } = watched;
   const found = ownKeys(owner);
@@ -188,7 +191,7 @@ function strip(watched: Watched): Change {
   return { name: first, isRepaired };
 }
 
-/** Whether a new property can break code that does not know of it. */
+/** Whether an added property is on `Object.prototype`, or shadows an inherited one other than `toString`. */
 function isHarmful(owner: object, key: PropertyKey): boolean {
   const above = getPrototypeOf(owner);
   return above === null || (getOwnPropertyDescriptor(above, key) !== undefined && key !== "toString");
@@ -234,7 +237,10 @@ function nameOf(owner: string, key: PropertyKey): string {
   return typeof key === "symbol" ? `${owner}[${key.description}]` : `${owner}.${key}`;
 }
 
-/** A property that can't be absent again, but has no effect. */
+/**
+ * Descriptor that stands for an absent property. Restoring it sets the property to undefined, which is
+ * harmless.
+ */
 const ABSENT: PropertyDescriptor = {
   value: undefined,
   writable: true,
@@ -242,8 +248,8 @@ const ABSENT: PropertyDescriptor = {
   configurable: true,
 };
 /**
- * What is looked at though it is absent: V8 asks it for the text of stacks, takes whatever has it for a
- * promise, or asks it for JSON, for the parts of a list, or when a loop ends early.
+ * Normally absent properties that are checked too, because V8 looks them up: to format stack traces, to
+ * detect thenables, in `JSON.stringify`, in `concat`, and when a loop exits early.
  */
 const EXTRA_KEYS: ReadonlyMap<object, readonly PropertyKey[]> = new Map<object, readonly PropertyKey[]>([
   [Error, ["prepareStackTrace"]],
@@ -257,8 +263,8 @@ function isAsBefore({ owner, key, before }: Slot): boolean {
 }
 
 /**
- * A check of everything. It is generated code with one property access per slot: a loop over the slots takes
- * ten times as long. An access throws only if a task has put a getter there, which is a change, too.
+ * Generates a function that checks all built-ins, with one inline property access each: a loop over them is
+ * ten times slower. An access throws only if a task has installed a getter, which also counts as a change.
  */
 function makeCheck(
   owners: readonly Owner[],
@@ -274,7 +280,7 @@ function makeCheck(
     return before.get === undefined ? plain : `lookup(${place}, ${name}) === v${i}`;
   });
   const checks = [
-    ...owners.map((_, i) => `getPrototypeOf(o${i}) === prototypes[${i}]`), // first, as in `repair`
+    ...owners.map((_, i) => `getPrototypeOf(o${i}) === prototypes[${i}]`), // prototypes first, as in `repair`
     ...watched.map((_, i) => `isSame(w${i}, ownKeys(w${i}.owner))`),
     ...slotChecks,
     ...owners.map((_, i) => `isExtensible(o${i})`),

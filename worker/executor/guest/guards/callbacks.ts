@@ -1,6 +1,6 @@
 /**
- * Notes whose callback threw. Deno calls those of timers without the context of the task that set them by the
- * time an error is told, and the listeners of `AbortSignal.timeout` without any.
+ * Attributes uncaught errors in timer callbacks to the task that set the timer. By the time Deno reports such
+ * an error, the task's async context is gone, and listeners of `AbortSignal.timeout` run without any context.
  *
  * @module
  */
@@ -10,14 +10,14 @@ import { clearImmediate, clearTimeout, setImmediate, setTimeout } from "node:tim
 
 type Callback = (this: unknown, ...args: unknown[]) => unknown;
 
-// The thread's own timers go through this module, and tasks may replace what is global.
+// Captured at load time: the thread's own timers go through this module, and tasks may replace globals.
 const { apply, defineProperty } = Reflect;
 
 /**
- * Watches the callbacks of all timers of this thread.
+ * Wraps the callbacks of all timers in this thread.
  *
- * @param origin Returns whose code calls it.
- * @returns A function that returns whose callback threw `error`; undefined if that is not known.
+ * @param origin Returns the task that the calling code belongs to.
+ * @returns A function that returns the task whose callback threw `error`; undefined if it is unknown.
  */
 export function noteThrowers<Who extends object>(
   origin: () => Who | undefined,
@@ -46,9 +46,9 @@ export function noteThrowers<Who extends object>(
 }
 
 /**
- * Has `wrap` replace the callbacks of the timers of `node:timers`. The global timers are these, and sockets
- * and HTTP use them, too. What that module exports can't be replaced, but its timers keep their callback in a
- * property.
+ * Applies `wrap` to the callback of every `node:timers` timer, which includes the global timers and those of
+ * sockets and HTTP. The module's exports can't be replaced, so this intercepts the property in which a timer
+ * stores its callback.
  */
 function wrapNodeTimers(wrap: (callback: unknown) => unknown): void {
   const timer = setTimeout(() => {}, 1);
@@ -59,7 +59,7 @@ function wrapNodeTimers(wrap: (callback: unknown) => unknown): void {
     defineProperty(Object.getPrototypeOf(example), name, {
       configurable: true,
       set(this: object, callback: unknown) {
-        // Without a prototype, to which a task could have given a property such as `get`.
+        // The descriptor has no prototype, as a task could have added `get` to `Object.prototype`.
         const own = {
           __proto__: null,
           value: wrap(callback),
@@ -73,7 +73,7 @@ function wrapNodeTimers(wrap: (callback: unknown) => unknown): void {
   }
 }
 
-/** Has the signals of `AbortSignal.timeout` aborted in the context of the code that asked for them. */
+/** Patches `AbortSignal.timeout` so that its listeners run in the async context of its caller. */
 function keepContextOfTimeouts(): void {
   const original = AbortSignal.timeout.bind(AbortSignal);
   const snapshot = AsyncLocalStorage.snapshot.bind(AsyncLocalStorage);

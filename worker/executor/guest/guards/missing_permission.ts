@@ -1,6 +1,6 @@
 /**
- * Says what gives a task the permission that it lacks. Deno's errors name its own flags as if the task was a
- * program, but what it may do is up to its worker.
+ * Rewrites Deno's permission errors to say how to grant the permission to a task. Deno's message suggests its
+ * own flags, but a task's permissions are set by its worker or client.
  *
  * @module
  */
@@ -10,28 +10,31 @@ import { fileURLToPath } from "node:url";
 
 /** Permissions of tasks in a process. */
 export interface GivenPermissions {
-  /** The permissions, as `--task-permissions` has them. */
+  /** The permissions, in the syntax of `--task-permissions`. */
   readonly text: string;
-  /** Whether the client wanted no more. */
+  /** Whether the client, not the worker, chose these permissions. */
   readonly byClient: boolean;
 }
 
-/** What Deno says of a missing permission. */
+/** Matches Deno's error message for a missing permission. */
 const MISSING = /Requires (\w+) access(?: to "([^"\n]*)")?, run again with the --allow-\w+ flag/g;
-/** What Deno says if it was started without npm. */
+/** Deno's error message for an npm import under `--no-npm`. */
 const NO_NPM = "npm specifiers were requested; but --no-npm is specified";
-/** In the permission `import`, the host that stands for all packages of npm, from whichever registry. */
+/** The host that stands for all npm packages, from any registry, in the `import` permission. */
 export const NPM_HOST = "registry.npmjs.org";
-/** Causes of an error that are looked at. */
+/** Maximum depth to which an error's `cause` chain is rewritten. */
 const CAUSES_MAX = 10;
 
-/** Folder of this package, if it is in one: a task that needs one of its modules needs the others, too. */
+/**
+ * This package's directory, if it is local. A task that needs one of its modules needs to read all of them.
+ */
 const OWN = import.meta.url.startsWith("file:")
   ? fileURLToPath(new URL("../../../..", import.meta.url)).replace(/(.)[/\\]$/, "$1")
   : undefined;
 
 /**
- * Rewrites an error, and its causes, if they are about a missing permission.
+ * Rewrites permission errors in an error and its causes to name the flag or option that grants the
+ * permission.
  *
  * @param given Permissions of the task; undefined for those of its worker.
  */
@@ -62,9 +65,10 @@ export function nameWorkerFlag(error: unknown, given: GivenPermissions | undefin
 }
 
 /**
- * Has an error about the module `url`, or about one that it needs, name the folder that has all of them.
+ * Rewrites a read-permission error to name the directory that contains the module `url` and all its
+ * dependencies.
  *
- * @param others URLs of the modules that it needs.
+ * @param others URLs of the module's dependencies.
  */
 export function nameFolder(error: unknown, url: string, others: readonly string[]): void {
   const [own, ...folders] = [url, ...others].filter((one) => one.startsWith("file:"))
@@ -74,7 +78,7 @@ export function nameFolder(error: unknown, url: string, others: readonly string[
   while (folder !== dirname(folder) && !folders.every((one) => isBelow(one, folder))) {
     folder = dirname(folder);
   }
-  const shown = dirname(folder) === folder ? own : folder; // nobody should allow everything
+  const shown = dirname(folder) === folder ? own : folder; // never suggest the root directory
   rewrite(error, (name, value, said) => {
     return name === "read" && isBelow(value, shown) ? said.replace(`"${value}"`, () => `"${shown}"`) : said;
   });
@@ -100,7 +104,7 @@ export function rewriteError(error: unknown, rewritten: (text: string) => string
       if (stack !== undefined) one.stack = rewritten(stack);
     }
   } catch {
-    // It is frozen, or its own methods fail: it stays as it is.
+    // The error is frozen, or its getters threw: leave it unchanged.
   }
 }
 

@@ -22,7 +22,7 @@ Deno.test("nameWorkerFlag says which flag of the worker gives a task its permiss
   assertEquals(said('read access to "/x"', "read", "none", true), "add read=/x to its permissions");
 });
 
-Deno.test("nameWorkerFlag wants all of this package if one of its modules can't be read", () => {
+Deno.test("nameWorkerFlag asks for the whole package directory if one of its modules can't be read", () => {
   const root = new URL("../../../..", import.meta.url).pathname.replace(/\/$/, "");
   const error = missing(`read access to "${root}/client/worker_client.ts"`, "read");
   nameWorkerFlag(error, { text: "import,net", byClient: false });

@@ -1,6 +1,5 @@
 /**
- * Where the functions of tasks spend their time: V8 looks at the stack of this thread again and again. That
- * is the inspector's work, which needs `--allow-sys`.
+ * A sampling profiler for the tasks in this thread. It uses V8's inspector, which needs `--allow-sys`.
  *
  * @module
  */
@@ -10,7 +9,7 @@ import { setInterval } from "node:timers";
 import type { Profile } from "../../../../protocol/messages/types/profile.ts";
 import type { Sampling } from "../../executor.ts";
 
-/** A call as V8 tells it. */
+/** A node of V8's CPU profile. */
 interface ProfileNode {
   readonly id: number;
   readonly callFrame: { readonly functionName: string; readonly url: string; readonly lineNumber: number };
@@ -18,10 +17,10 @@ interface ProfileNode {
   readonly children?: readonly number[];
 }
 
-/** Where this package is: its own calls are not told. */
+/** URL of this package, whose own frames are left out of profiles. */
 const OWN = new URL("../../../../", import.meta.url).href;
 
-/** Begins to look at this thread's stack. `report` gets a tree of calls after a cycle in which tasks ran. */
+/** Starts sampling this thread's stack. `report` gets a call tree after each cycle in which tasks ran. */
 export function sampleStacks({ interval, cycle }: Sampling, report: (stacks: Profile) => void): void {
   const session = new Session();
   session.connect();
@@ -39,7 +38,7 @@ export function sampleStacks({ interval, cycle }: Sampling, report: (stacks: Pro
   timer.unref();
 }
 
-/** Returns the tree of the calls of tasks, as `distributed/profile.py` has it. */
+/** Converts V8's profile to a call tree of the tasks, in the format of `distributed/profile.py`. */
 export function stacksIn(nodes: readonly ProfileNode[]): Profile {
   const byId = new Map(nodes.map((node) => [node.id, node]));
   const root = treeOf("root", "", 0);
@@ -61,18 +60,18 @@ export function stacksIn(nodes: readonly ProfileNode[]): Profile {
   return root;
 }
 
-/** Whether a call is that of a task's function, or of a module that tasks use. */
+/** Whether a script URL belongs to a task's function or to a module that tasks use. */
 function isOfTask(url: string): boolean {
   return url !== "" && !/^(?:node|ext|checkin|native):/.test(url) && !url.startsWith(OWN);
 }
 
-/** Name of a task's function, which an arrow function has from its variable in the program. */
+/** Returns the function name in a `task:` URL. V8 has no name for an arrow function evaluated from source. */
 function taskNameIn(url: string): string | undefined {
   const name = /^task:([^/]*)\//.exec(url)?.[1];
   return name === undefined ? undefined : decodeURIComponent(name);
 }
 
-/** A {@linkcode Profile} that is being made. */
+/** A {@linkcode Profile} under construction. */
 interface Tree extends Profile {
   count: number;
   readonly children: Record<string, Tree>;

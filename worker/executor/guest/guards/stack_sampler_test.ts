@@ -14,7 +14,7 @@ function shown({ count, children }: Profile): unknown {
   ];
 }
 
-Deno.test("stacksIn has the calls of tasks, without those of this package around them", () => {
+Deno.test("stacksIn keeps the frames of tasks, and drops this package's frames around them", () => {
   const own = new URL("../task_loop.ts", import.meta.url).href;
   const stacks = stacksIn([
     call(1, "(root)", "", 5, 2, 6),
@@ -27,13 +27,13 @@ Deno.test("stacksIn has the calls of tasks, without those of this package around
   assertEquals(shown(stacks), [60, ["load", 60, ["sort", 20], ["lambda", 30]]]);
 });
 
-Deno.test("stacksIn calls an arrow function as its task, and not those within it", () => {
+Deno.test("stacksIn names a task's arrow function after the task, but not nested arrow functions", () => {
   const url = "task:gr%C3%B6%C3%9Fe/1";
   const stacks = stacksIn([call(1, "(root)", "", 0, 2), call(2, "", url, 1, 3), call(3, "", url, 2)]);
   assertEquals(shown(stacks), [3, ["größe", 3, ["lambda", 2]]]);
 });
 
-Deno.test("ThreadExecutor looks into the stacks of its tasks", async () => {
+Deno.test("ThreadExecutor samples the stacks of its tasks", async () => {
   await using harness = await Harness.start({ nthreads: 1, sampling: { interval: 1, cycle: 20 } });
   const { executor } = harness;
   function load(): number {

@@ -1,13 +1,13 @@
 /**
- * Stops synchronous code after a time that is known before. This works for any code, such as that of modules,
- * into which no checks can be inserted; but not for what goes on after an `await`.
+ * Enforces a time-out on a synchronous call, through `node:vm`. This also stops code without stop checks,
+ * such as imported modules, but not code that runs after an `await`.
  *
  * @module
  */
 
 import { Script } from "node:vm";
 
-/** Name of the global through which the script finds what to call. */
+/** Name of the global through which the `vm` script calls the guarded function. */
 const NAME = "dask_guarded_call";
 /** The largest time-out that `node:vm` takes. */
 const MOST_MS = 2 ** 31 - 1;
@@ -19,9 +19,9 @@ const script = new Script(`${NAME}()`);
 const run = script.runInThisContext.bind(script);
 const now = performance.now.bind(performance);
 
-/** What time the running call has. */
+/** The time-out of the running call. */
 interface Guard {
-  /** When it is over. */
+  /** The deadline, as a `performance.now()` value. */
   readonly end: number;
   /** See {@linkcode callWithin}. */
   readonly onTimeout: () => Error;
@@ -50,8 +50,8 @@ export function callWithin(milliseconds: number, fn: () => unknown, onTimeout: (
 }
 
 /**
- * For code that has to wait before it can call a function: returns what calls that within the time that is
- * left then.
+ * Captures the current deadline, for code that must await something before it calls the task's function.
+ * Returns a function that makes that call within the remaining time.
  */
 export function callLater(): (fn: () => unknown) => unknown {
   const given = guard;

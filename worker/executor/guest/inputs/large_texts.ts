@@ -1,6 +1,7 @@
 /**
- * Results that are one large text. They go straight into shared memory, and if ASCII straight out of it: the
- * encoder and `TextDecoder` would each make one more copy. The bytes are the same MessagePack.
+ * A fast path for results that are one large string. They are encoded directly into shared memory and, if
+ * ASCII, decoded directly from it. The MessagePack encoder and `TextDecoder` would each make an extra copy.
+ * The bytes are the same.
  *
  * @module
  */
@@ -10,24 +11,24 @@ import { PayloadKind, payloadOfKind } from "../../../../protocol/values/payload_
 import type { Serialized } from "../../../../protocol/msgpack/serialized.ts";
 import { memoryFor } from "./spare_memory.ts";
 
-/** Minimum number of characters. The encoder has room for shorter texts in the buffer that it keeps. */
+/** Minimum number of characters. Shorter strings fit into the encoder's reusable buffer. */
 const LENGTH_MIN = 2 ** 18;
-/** MessagePack's "str 32": this byte, then the number of bytes of the text. */
+/** MessagePack's "str 32" marker, which is followed by the string's length in bytes. */
 const STR_32 = 0xdb;
 const HEAD_BYTES = 5;
 
-/** Copies, because tasks can replace them. */
+/** Captured at load time, because tasks can replace these functions. */
 const { byteLength } = Buffer;
 const bufferOver = Buffer.from.bind(Buffer);
 const { toString } = Buffer.prototype;
 const encoder = new TextEncoder();
 
-/** Whether a value is a text that takes this way. */
+/** Whether a value is a string that qualifies for the fast path. */
 export function isLargeText(value: unknown): value is string { // hot: per task
   return typeof value === "string" && value.length >= LENGTH_MIN && value.isWellFormed();
 }
 
-/** Serializes a large text into one of the spare buffers, or into new shared memory. */
+/** Serializes a large string into one of the spare buffers, or into new shared memory. */
 export function shareText(text: string, spares: Uint8Array[] = []): Serialized {
   const nbytes = byteLength(text);
   const frame = memoryFor(HEAD_BYTES + nbytes, spares);
@@ -37,11 +38,14 @@ export function shareText(text: string, spares: Uint8Array[] = []): Serialized {
   return payloadOfKind(PayloadKind.plain, frame);
 }
 
-/** Returns the large text of ASCII in a frame of plain data; undefined for all else, or if damaged. */
+/**
+ * Decodes a plain-data frame that holds one large ASCII string. Returns undefined for other or damaged
+ * frames.
+ */
 export function largeAsciiIn(frame: Uint8Array): string | undefined { // hot: per input
   if (frame.length < LENGTH_MIN || frame[0] !== STR_32) return undefined;
   const bytes = frame.subarray(HEAD_BYTES);
   if (new DataView(frame.buffer, frame.byteOffset).getUint32(1) !== bytes.length) return undefined;
-  if (!isAscii(bytes)) return undefined; // `Buffer` is slow for other texts
+  if (!isAscii(bytes)) return undefined; // `Buffer` is slow for non-ASCII strings
   return toString.call(bufferOver(bytes.buffer, bytes.byteOffset, bytes.length), "latin1");
 }

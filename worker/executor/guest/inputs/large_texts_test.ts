@@ -7,7 +7,7 @@ import { shared } from "../../channel/packing.ts";
 const LONG = "a".repeat(2 ** 18);
 const frameOf = (value: unknown) => serializeValue(value).frames[0] as Uint8Array;
 
-Deno.test("shareText writes a large text as the encoder does, where it needs no copy; largeAsciiIn reads ASCII", () => {
+Deno.test("shareText encodes a large string like the encoder, into shared memory; largeAsciiIn decodes ASCII", () => {
   for (const part of ["", "\0", "é", "€", "😀", "\ufeff", "\ufffd"]) {
     const text = part + LONG + part;
     const frame = shareText(text).frames[0] as Uint8Array;
@@ -26,7 +26,7 @@ Deno.test("isLargeText and largeAsciiIn leave other values, and damaged ones, to
   assertEquals(largeAsciiIn(frameOf(LONG).fill(0xff, -1))?.length, undefined, "no UTF-8");
 });
 
-Deno.test("shareText reuses the buffer of a text of about its length, and shows nothing of that one", () => {
+Deno.test("shareText reuses a buffer of similar size without exposing its old content", () => {
   const [before] = shareText(LONG + "b".repeat(1000)).frames as [Uint8Array];
   for (const [more, isReused] of [[0, true], [1000, true], [1001, false]] as const) {
     const text = LONG + "c".repeat(more);

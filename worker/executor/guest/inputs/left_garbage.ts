@@ -1,7 +1,7 @@
 /**
- * Garbage that tasks leave in the heap of their thread. V8 knows nothing of the worker's memory limit, and
- * lets a heap grow to four times what was alive in it. So tasks that fit one by one would exceed the limit.
- * And it frees the large buffers of one task only when the next has made its own.
+ * Triggers garbage collection between tasks. V8 does not know the worker's memory limit, and lets a heap grow
+ * to four times its live size, so tasks that each fit in memory could exceed the limit in sequence. V8 also
+ * frees one task's large buffers only after the next task has allocated its own.
  *
  * @module
  */
@@ -10,24 +10,26 @@ import { collectAtOnce } from "../../../../internal/v8/garbage.ts";
 import { droppedBytes } from "../../../../internal/v8/shared_memory.ts";
 import type { TaskRules } from "../../channel/task_rules.ts";
 
-/** Milliseconds below which a task is taken to need little memory. */
+/** A task shorter than 10 ms is assumed to need little memory. */
 const SHORT_MS = 10;
-/** V8 frees buffers by itself from some 64 MiB on. To do that sooner slows tasks with arrays of a few MB. */
+/**
+ * V8 frees buffers by itself from about 64 MiB. Collecting sooner slows tasks that use arrays of a few MB.
+ */
 const BUFFER_BYTES_MIN = 96 * 2 ** 20;
-/** Fewer bytes are not worth a collection, however scarce memory is. */
+/** Minimum growth in bytes that justifies a collection, even under memory pressure. */
 const SCARCE_BYTES_MIN = 32 * 2 ** 20;
-/** Part of the memory limit that the process is to stay below. By default its worker pauses there. */
+/** Fraction of the memory limit that the process should stay below. By default, a worker pauses there. */
 const SCARCE_SHARE = 0.8;
 
-/** A copy, because tasks can replace it. */
+/** Captured at load time, because tasks can replace it. */
 const { memoryUsage } = Deno;
 
 type Rules = Pick<TaskRules, "garbageBytes" | "nthreads">;
 
-/** Bytes of the thread's heap, of its buffers, which are outside of it, and of the whole process. */
+/** Bytes used by the thread's heap, by its off-heap buffers, and by the whole process. */
 type Sizes = Record<"heap" | "buffers" | "process", number>;
 
-/** Watches the memory of one thread. */
+/** Watches the memory of one thread, and decides when to collect garbage. */
 export class LeftGarbage {
   readonly #rules: Rules;
   readonly #processLimit: ArrayLike<number>;
@@ -45,12 +47,14 @@ export class LeftGarbage {
     this.#measure = measure;
   }
 
-  /** Collects it, if there is much, before a task whose function has taken up to `longestMs`. */
+  /**
+   * Collects garbage before a task if there is a lot. `longestMs` is the longest recent run of its function.
+   */
   beforeTask(longestMs: number): void { // hot: per task
     const { garbageBytes } = this.#rules;
     if (longestMs < SHORT_MS || garbageBytes === 0) return;
     const growth = this.#growth();
-    // A collection takes the longer the more is alive, as in an actor.
+    // A collection takes longer the more data is live, as in an actor, so the threshold grows with the heap.
     const most = Math.max(garbageBytes, this.#least.heap / 2);
     const hasMuch = growth.heap > most || growth.buffers > Math.max(most, BUFFER_BYTES_MIN);
     if (!hasMuch && !this.#wouldBeScarce(growth, droppedBytes())) return;
@@ -58,7 +62,9 @@ export class LeftGarbage {
     this.#least = this.#measure();
   }
 
-  /** Frees arguments that took `ms` to decode, if a copy of the result may not fit beside them. */
+  /**
+   * Frees a task's arguments if its serialized result may not fit beside them. `ms` is their decoding time.
+   */
   beforeResult(ms: number): void { // hot: per task
     if (ms < SHORT_MS || this.#rules.garbageBytes === 0) return;
     if (this.#wouldBeScarce(this.#growth())) collectAtOnce();
@@ -74,9 +80,11 @@ export class LeftGarbage {
   }
 
   /**
-   * Whether memory would be scarce if each thread of this worker grew by half as much as this one has.
+   * Whether the process would near its limit if each thread of this worker grew by half as much as this one
+   * has.
    *
-   * @param dropped Bytes of shared memory. They alone are no reason: the worker may still have them.
+   * @param dropped Bytes of shared memory that this thread has dropped. They alone never trigger a
+   * collection, as the worker may still hold them.
    */
   #wouldBeScarce(growth: Sizes, dropped = 0): boolean {
     const own = growth.heap + growth.buffers;

@@ -1,26 +1,26 @@
 /**
- * Notices a function whose tasks spend much of their time on decoding the same inputs again and again.
- * Nothing else would tell its author why they are slow.
+ * Detects a function whose tasks spend much of their time decoding the same inputs repeatedly, so that the
+ * user can be warned. Nothing else would show why the tasks are slow.
  *
  * @module
  */
 
-/** Milliseconds that are lost before a thread says so. */
+/** Milliseconds of repeated decoding after which a thread warns. */
 const LOST_MS_MAX = 2000;
-/** A task's inputs count if they take so many milliseconds, and this part of its time. */
+/** Decoding counts as wasted only if it takes at least 1 ms and a quarter of the task's time. */
 const COUNTED_MS = 1;
 const COUNTED_PART = 1 / 4;
-/** Times that an input is decoded before that counts. To share it takes about as long. */
+/** The first 3 decodings of an input are not counted. Setting up sharing would cost about as much. */
 const FREE_TIMES = 3;
-/** Number of inputs that are remembered, besides those of one task. */
+/** Maximum number of inputs that are tracked, in addition to those of the latest task. */
 const RECENT_MAX = 64;
 
-/** What one function has lost in one thread. */
+/** Tracks the time that one function has wasted on repeated decoding in one thread. */
 export class RepeatedDecoding {
-  /** How often inputs were decoded, by their numbers. */
+  /** Number of times each input was decoded, by input id. */
   #times = new Map<number, number>();
   #lostMs = 0;
-  /** The latest task, the numbers of its inputs, and their milliseconds that don't count yet. */
+  /** The latest task, the ids of its inputs, and its decoding time that is not yet in `#lostMs`. */
   #latest: { readonly task: object; readonly numbers: number[]; ms: number } = {
     task: {},
     numbers: [],
@@ -28,7 +28,8 @@ export class RepeatedDecoding {
   };
 
   /**
-   * Notes that an input took `ms`, where a whole task takes `taskMs`. Returns true once: time to warn.
+   * Records that decoding an input took `ms` in a task of about `taskMs`. Returns true once, when it is time
+   * to warn.
    */
   note(task: object, number: number, ms: number, taskMs: number): boolean {
     if (this.#lostMs >= LOST_MS_MAX) return false;

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { RepeatedDecoding } from "./repeated_decoding.ts";
 
-/** Counts the warnings about 3,000 tasks, each of whose operands takes `ms`. */
+/** Counts the warnings for 3,000 tasks whose inputs each take `ms` to decode. */
 function warnings(numbersOf: (task: number) => readonly number[], ms: number, taskMs: number): number {
   const repeated = new RepeatedDecoding();
   return Array.from({ length: 3000 }, (_, i) => numbersOf(i))
@@ -22,6 +22,6 @@ Deno.test("RepeatedDecoding counts the parts of a table together", () => {
   assertEquals(warnings(parts, 0.1, 100), 0, "the tasks are long");
 });
 
-Deno.test("RepeatedDecoding remembers a table among many operands that change", () => {
+Deno.test("RepeatedDecoding keeps tracking a table among many changing inputs", () => {
   assertEquals(warnings((i) => [0, ...Array.from({ length: 100 }, (_, j) => 1 + 100 * i + j)], 20, 30), 1);
 });

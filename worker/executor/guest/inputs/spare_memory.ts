@@ -1,5 +1,5 @@
 /**
- * A thread's part in the reuse of memory (`worker/memory/recycler.ts`).
+ * Writes task results into the spare buffers that the worker recycles (`worker/memory/recycler.ts`).
  *
  * @module
  */
@@ -12,8 +12,9 @@ import type { Job } from "../loading/job.ts";
 import { bufferAt, isShared, type PackedBytes } from "../../channel/packing.ts";
 
 /**
- * Returns the buffers that a task has got for its result; undefined if nobody reuses memory for it. Each call
- * returns all of them, so only one caller may write: `shareText` for a large text, else `intoSpares`.
+ * Returns the spare buffers offered for a task's result; undefined if the worker recycles none for this task.
+ * Each call returns all of them, so only one caller may write to them: `shareText` for a large string, else
+ * `intoSpares`.
  */
 export function sparesOf({ task, batch }: Job): Uint8Array[] | undefined { // hot: per task
   const places = task.length > 7 ? task[7]?.spares : undefined;
@@ -24,17 +25,19 @@ function buffersAt(bytes: PackedBytes, places: readonly number[]): Uint8Array[] 
   return places.map((place) => new Uint8Array(bufferAt(bytes, place)));
 }
 
-/** Returns shared memory for a frame: in one of the spares, which is removed, or else new. */
+/**
+ * Returns shared memory for a frame: a fitting spare buffer, which is removed from `spares`, or a new one.
+ */
 export function memoryFor(nbytes: number, spares: Uint8Array[]): Uint8Array {
   const index = bestFit(spares, nbytes);
-  if (index < 0) noteDropped(nbytes); // a spare was counted when it came
+  if (index < 0) noteDropped(nbytes); // a spare buffer was counted on arrival
   const memory = index < 0 ? sharedMemory(newSize(spares, nbytes)) : spares.splice(index, 1)[0] as Uint8Array;
   return memory.subarray(0, nbytes);
 }
 
 /**
- * Returns a result whose large frames are copied to shared memory, to the spares as far as they fit. It
- * shares no memory with an input, so the memory of both can be reused.
+ * Copies a result's large frames to shared memory, using the spare buffers that fit. The returned result
+ * aliases no input, so the memory of both can be recycled.
  */
 export function intoSpares(spares: Uint8Array[], result: Serialized): Serialized {
   const frames = result.frames.map((frame) => {

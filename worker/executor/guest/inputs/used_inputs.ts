@@ -1,7 +1,7 @@
 /**
- * Inputs of tasks that a thread has used. They are in memory that it shares with others, which is freed when
- * each of them has looked for garbage. Others would wait for a look, so it is taken when the thread is idle,
- * unless there is much.
+ * Releases the shared memory of the inputs that a thread has finished with. That memory is freed only after
+ * every thread that used it has collected garbage. A collection delays tasks, so it waits until the thread is
+ * idle, unless a lot of memory is at stake.
  *
  * @module
  */
@@ -12,13 +12,13 @@ import { freeDropped, noteDropped } from "../../../../internal/v8/shared_memory.
 /** Milliseconds without a task after which a thread is idle. */
 const IDLE_MS = 1000;
 
-/** A copy, because tasks can replace the global one. */
+/** Captured at load time, because tasks can replace the global. */
 const now = performance.now.bind(performance);
 
-/** What one thread has used. */
+/** Counts the shared input bytes of one thread, and schedules their garbage collection. */
 export class UsedInputs {
   readonly #isResting: () => boolean;
-  /** Bytes that the latest tasks use. */
+  /** Shared input bytes of the latest batch. */
   #bytes = 0;
   #restsSince = 0;
   #isWaiting = false;
@@ -28,13 +28,15 @@ export class UsedInputs {
     this.#isResting = isResting;
   }
 
-  /** Notes that the thread got tasks with `bytes` bytes of inputs. Earlier inputs count as used. */
+  /**
+   * Records a new batch with `bytes` bytes of shared inputs. The previous batch's inputs count as dropped.
+   */
   add(bytes: number): void { // hot: per batch
     if (this.#bytes > 0) noteDropped(this.#bytes);
     this.#bytes = bytes;
   }
 
-  /** The thread has nothing left to do. */
+  /** Call this when the thread runs out of tasks. */
   rest(): void {
     this.add(0);
     this.#restsSince = now();
@@ -46,10 +48,11 @@ export class UsedInputs {
     this.#isWaiting = true;
     setTimeout(() => {
       this.#isWaiting = false;
-      if (!this.#isResting()) return; // it will rest again
+      if (!this.#isResting()) return; // `rest` will be called again
       const left = this.#restsSince + IDLE_MS - now();
       if (left > 0) this.#wait(left);
-      else if (freeDropped(true)) this.#wait(IDLE_MS); // a look can take a while, or is not due yet
+      // retry: the collection is unfinished, or was throttled
+      else if (freeDropped(true)) this.#wait(IDLE_MS);
     }, milliseconds);
   }
 }

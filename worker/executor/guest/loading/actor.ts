@@ -1,5 +1,5 @@
 /**
- * The objects of actors, which stay where they were made.
+ * Hosts actor objects in the thread that created them, and runs their method calls in order.
  *
  * @module
  */
@@ -8,25 +8,25 @@ import { isPromiseLike } from "../../../../internal/async/promise_like.ts";
 import { findPlace } from "../../../../internal/task_place.ts";
 import type { TaskFunction } from "./load_function.ts";
 
-/** An actor from the begin of its making. */
+/** The state of one actor, from the start of its construction. */
 interface Kept {
-  /** Its object, once that is made. */
+  /** The actor object; undefined until it is constructed, and after it is dropped. */
   object: object | undefined;
-  /** Settles when its last asynchronous call has ended; undefined if none is under way. */
+  /** Settles when the latest asynchronous call has finished; undefined if none is in progress. */
   last: Promise<unknown> | undefined;
-  /** Ends the call that is awaited, whatever its method does. */
+  /** Rejects the call in progress, even if its method never settles. */
   giveUp: ((reason: unknown) => void) | undefined;
-  /** Resolved when it is dropped. */
+  /** Resolved when the actor is dropped. */
   readonly end: PromiseWithResolvers<void>;
 }
 
-/** Has the objects of one thread, by the names of the functions that call them. */
+/** The actors of one thread, by actor id. */
 export class ActorPlace {
   readonly #actors = new Map<string, Kept>();
-  /** The ends of actors, by the tasks that make them. */
+  /** For each task that constructs an actor, a promise that resolves when the actor is dropped. */
   readonly #ends = new WeakMap<object, Promise<void>>();
 
-  /** Returns a function that makes an actor by `make`, and keeps it. */
+  /** Returns a task function that constructs an actor by calling `make`, and stores it under `id`. */
   makerOf(id: string, make: TaskFunction): TaskFunction {
     return async (...args) => {
       const kept: Kept = {
@@ -45,13 +45,13 @@ export class ActorPlace {
         );
       }
       kept.object = made;
-      return null; // the object stays here
+      return null; // the actor object never leaves this thread
     };
   }
 
   /**
-   * Returns a function that calls a method of an actor, when its earlier calls have ended. Without a name,
-   * that returns whether the actor is there: a new thread has none.
+   * Returns a task function that calls a method of an actor once its earlier calls have finished. With a null
+   * method name, that function returns whether the actor exists, which it doesn't in a replacement thread.
    */
   callerOf(id: string): TaskFunction {
     return (name, ...args) => { // hot: per call
@@ -69,7 +69,7 @@ export class ActorPlace {
     };
   }
 
-  /** Lets the next call of an actor begin, if there is such an actor: the one under way has failed. */
+  /** Fails an actor's call in progress, so that its next call can start. Does nothing for an unknown id. */
   giveUp(id: string, reason: unknown): void {
     this.#actors.get(id)?.giveUp?.(reason);
   }
@@ -88,7 +88,10 @@ export class ActorPlace {
     for (const id of this.#actors.keys()) this.drop(id);
   }
 
-  /** Resolves when the actor is dropped that `task` makes; undefined if it makes none. */
+  /**
+   * Returns a promise that resolves when the actor created by `task` is dropped; undefined if it creates
+   * none.
+   */
   endOfActorMadeBy(task: object | undefined): Promise<void> | undefined {
     return task && this.#ends.get(task);
   }
@@ -103,8 +106,8 @@ function callMethod(kept: Kept, name: string, args: readonly unknown[]): unknown
   return new Promise((resolve, reject) => {
     kept.giveUp = reject;
     value.then(resolve, reject);
-  }).finally(() => kept.giveUp = undefined); // it would keep the result
+  }).finally(() => kept.giveUp = undefined); // otherwise the callback would retain the result
 }
 
-/** That of this thread, which runs no tasks if it has actors. */
+/** The actors of this thread. A thread that hosts actors runs no ordinary tasks. */
 export const THREAD: ActorPlace = new ActorPlace();

@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { ActorPlace } from "./actor.ts";
 
-Deno.test("ActorPlace forgets an actor that is dropped, and begins none of its calls that wait", async () => {
+Deno.test("ActorPlace forgets a dropped actor, and starts none of its queued calls", async () => {
   const place = new ActorPlace();
   const door = Promise.withResolvers<string>();
   await place.makerOf("a", () => ({ wait: () => door.promise }))();

@@ -1,5 +1,5 @@
 /**
- * The console of tasks: what they write goes to the log of their worker.
+ * Redirects the console output of tasks to the worker's log, with a rate limit.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import { Console } from "node:console";
 import type { LineLevel } from "../../executor.ts";
 import { cleanStack } from "./positions.ts";
 
-/** Level of a line by the method that wrote it; all others are for information. */
+/** Log level of each console method. All other methods log at `info`. */
 const LEVELS: Readonly<Record<string, LineLevel>> = {
   debug: "debug",
   error: "error",
@@ -16,11 +16,11 @@ const LEVELS: Readonly<Record<string, LineLevel>> = {
   trace: "error",
   warn: "warning",
 };
-/** Methods that keep no state, such as a count. A call that is left out need not be made. */
+/** Methods without state such as a counter. When their output would be dropped, the call is skipped. */
 const STATELESS: readonly string[] = ["log", "info", "debug", "warn", "error", "dir", "table", "trace"];
-/** Characters of one call that are passed on; the log shortens them further. */
+/** Maximum number of characters forwarded per call. The log may truncate further. */
 const TEXT_MAX = 16_384;
-/** Calls of one level and second that are passed on, so that an endless loop can't drown the worker. */
+/** Maximum number of calls forwarded per second and level, so that an endless loop can't flood the worker. */
 const LINES_PER_SECOND = 1000;
 
 type Write = (level: LineLevel, text: string) => void;
@@ -34,7 +34,7 @@ export function captureConsole(write: Write): void {
     warning: new Limit(write),
     error: new Limit(write),
   };
-  // All that a console needs of a stream; loading `node:stream` would take longer than all of this.
+  // The minimal stream that `Console` needs. Loading `node:stream` would take longer than this whole set-up.
   const stdout = {
     write: (text: string) => {
       if (limits[level].take()) write(level, cleanStack(text.replace(/\n$/, "").slice(0, TEXT_MAX)));
@@ -57,7 +57,7 @@ export function captureConsole(write: Write): void {
   }
 }
 
-/** Limits the number of lines per second. Says when it begins to leave some out, and later how many. */
+/** A rate limit on lines per second. Logs when it starts to drop lines, and later how many it dropped. */
 class Limit {
   readonly #write: Write;
   #second = 0;
@@ -68,14 +68,14 @@ class Limit {
     this.#write = write;
   }
 
-  /** Counts a line as written, if there is room for it. */
+  /** Counts a line as written and returns true, unless the limit is reached. */
   take(): boolean {
     if (this.dropIfFull()) return false;
     this.#taken++;
     return true;
   }
 
-  /** Counts a line as left out, if there is no room for it. */
+  /** Counts a line as dropped and returns true if the limit is reached. */
   dropIfFull(): boolean {
     const second = Math.floor(performance.now() / 1000);
     if (second !== this.#second) {

@@ -1,5 +1,6 @@
 /**
- * Fetches packages and modules for hooks, which can't wait for that.
+ * Prefetches packages and modules without running them. Import hooks are synchronous, and can't fetch
+ * anything themselves.
  *
  * @module
  */
@@ -10,13 +11,13 @@ const STOPPED = "fetched, and not run";
 const STOP = moduleUrl(`throw "${STOPPED}";`);
 
 const fetched = new Set<string>();
-/** Makes each attempt another module, as Deno remembers one that failed. */
+/** Makes the wrapper module of each attempt unique, as Deno caches failed imports. */
 let attempts = 0;
 
 /**
- * Fetches what `specifier` names with all that it imports, and runs none of it: it may need what an import
- * before it sets up, or never be imported. Deno loads all imports of a module before it runs the first, which
- * throws here.
+ * Fetches a module and its dependencies without evaluating them: the module may rely on an earlier import's
+ * side effects, or never be imported at all. Deno loads all imports of a module before it evaluates the
+ * first, and here the first one throws.
  */
 export async function fetchModule(specifier: string): Promise<void> {
   if (fetched.has(specifier)) return;

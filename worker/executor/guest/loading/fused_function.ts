@@ -1,11 +1,12 @@
 /**
  * Runs the steps of a fused task.
  *
- * A step gets the result of the step before it without a copy, unless it could tell the difference:
+ * A step gets the previous step's result without a copy, except where user code could observe the difference:
  *
- * - A step that is not on the allow-list (`internal/syntax/plain_reads.ts`) may keep its result, as in a
- *   module's cache. A later such step might change that, so it gets a copy.
- * - A typed array that is only a part of its buffer fills its buffer when it comes from another task.
+ * - A step that is not on the allow-list (`internal/syntax/plain_reads.ts`) may retain its result, as in a
+ *   module's cache. A later such step might modify that result, so it gets a copy.
+ * - A typed array that covers only part of its buffer is copied, because an input from another task always
+ *   covers its whole buffer.
  *
  * @module
  */
@@ -27,15 +28,15 @@ import type { Slots } from "../../channel/slots.ts";
 
 /** The function of one or more steps. */
 export interface StepFunction {
-  /** Calls it. */
+  /** Calls the step's function. */
   readonly call: (...args: unknown[]) => unknown;
-  /** Whether it is on the allow-list: it changes no argument, and keeps nothing. */
+  /** Whether the function is on the allow-list: it modifies no argument, and retains nothing. */
   readonly onlyReads: boolean;
 }
 
 /**
- * Returns a function that throws if the running task is to end. This default is for test clusters; threads
- * replace it.
+ * Returns a function that throws if the running task must stop. This default is for test clusters; executor
+ * threads replace it.
  */
 let findStopCheck = (): () => void => {
   const task = currentTask();
@@ -43,7 +44,7 @@ let findStopCheck = (): () => void => {
 };
 
 /**
- * Ties the fused runs in this thread to its tasks.
+ * Makes fused tasks in this thread check the thread's slots for stop requests between steps.
  *
  * @param caller Returns the running task.
  */
@@ -56,12 +57,15 @@ export function hostFusedRuns(slots: Slots, caller: () => Job | undefined): void
   };
 }
 
-/** Returns the function of a fused task. `functions` has each once, beginning with the first step's. */
+/**
+ * Returns the function of a fused task. `functions` lists each distinct function once, the first step's
+ * first.
+ */
 export function fusedFunction(functions: readonly StepFunction[]): StepFunction["call"] {
   return (args, steps) => new Run(functions, decodeSteps(steps)).begin(args as unknown[]);
 }
 
-/** One run of a chain. It refers only to the last result. */
+/** One run of a fused chain. It retains only the latest step's result. */
 class Run {
   readonly #checkStop = findStopCheck();
   readonly #functions: readonly StepFunction[];
@@ -76,7 +80,10 @@ class Run {
     this.#steps = steps;
   }
 
-  /** @param args Those of the first step. The caller's frame keeps that list, so it is emptied. */
+  /**
+   * @param args Arguments of the first step. The array is emptied afterwards, as the caller's frame retains
+   * it.
+   */
   begin(args: unknown[]): unknown {
     this.#call(this.#functionAt(0), args);
     args.length = 0;
@@ -93,7 +100,10 @@ class Run {
     return this.#result;
   }
 
-  /** In two callbacks, as the one that gets a result keeps it until it returns. */
+  /**
+   * Continues after an asynchronous step. Uses two callbacks, as a callback retains its argument until it
+   * returns.
+   */
   #proceedLater(): Promise<unknown> {
     const keep = (result: unknown) => void (this.#result = result);
     return Promise.resolve(this.#result).then(keep).then(() => this.#proceed());
@@ -130,7 +140,10 @@ class Run {
   }
 }
 
-/** Steps that get views of stored results can't read `buffer`, so only the offset of such a view shows. */
+/**
+ * Whether a typed array is visibly only part of its buffer. For views of stored results only the offset
+ * counts, as steps that get those can't read `buffer`.
+ */
 function isPartOfBuffer(value: unknown): boolean {
   if (!ArrayBuffer.isView(value)) return false;
   return value.byteOffset > 0 || (value.byteLength < value.buffer.byteLength && !isStoredView(value));

@@ -1,6 +1,7 @@
 /**
- * Sets hooks for `import` that `require` does not meet. While there are hooks, Deno parses every required
- * file as JavaScript, also JSON and addons, and can't require an ES module that imports another file.
+ * Registers module hooks for `import` that don't affect `require`. While hooks are registered, Deno parses
+ * every required file as JavaScript, even JSON and addons, and can't require an ES module that imports
+ * another file.
  *
  * @module
  */
@@ -10,11 +11,11 @@ import * as modules from "node:module"; // Bun has no hooks, and loads this modu
 /** Sets the hooks. Called once. */
 export function setImportHooks({ resolve, load }: Required<modules.RegisterHooksOptions>): void {
   setExceptDuring({ resolve }, modules.Module, "_resolveFilename");
-  // The file runs during this call. What it gives to `import()` is resolved at once, and loaded later.
+  // A required file runs during `load`. Its `import()` calls are resolved at once, but loaded later.
   setExceptDuring({ load }, modules.Module.prototype, "load");
 }
 
-/** Sets hooks that are away during each call of a method. */
+/** Registers hooks, and deregisters them for the duration of each call of the method `owner[name]`. */
 function setExceptDuring(hooks: modules.RegisterHooksOptions, owner: object, name: string): void {
   const method = Reflect.get(owner, name) as (...args: unknown[]) => unknown;
   let registered: modules.ModuleHooks | undefined = modules.registerHooks(hooks);

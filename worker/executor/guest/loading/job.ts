@@ -1,5 +1,5 @@
 /**
- * A task that a thread was given.
+ * The state of one task inside an executor thread.
  *
  * @module
  */
@@ -13,19 +13,19 @@ import { type Slots, StopOrder } from "../../channel/slots.ts";
 import type { TaskRules } from "../../channel/task_rules.ts";
 import { cancelledError, timeoutError } from "../../stop_errors.ts";
 
-/** What tells the clients of a task of its end. */
+/** Promises that notify a task's clients when the task must stop, and when it has ended. */
 interface ClientEnd extends Readonly<Record<"stopped" | "ended", PromiseWithResolvers<void>>> {
-  /** Whether it has got an error for being stopped. */
+  /** Whether the task has received its stop error, and so is exempt from further stop checks. */
   isSpared: boolean;
 }
 
-/** Data that the tasks of one message share. */
+/** Data shared by the tasks of one batch. */
 export interface Batch {
-  /** Frames. */
+  /** The batch's frames. */
   readonly bytes: PackedBytes;
-  /** Payloads. */
+  /** The batch's payloads, by value index. */
   readonly values: readonly PackedValue[];
-  /** Numbers of those that other tasks take, too, by their index. */
+  /** Ids of the payloads that other tasks use too, by value index. */
   readonly reused: PackedTasks["reused"];
 }
 
@@ -37,47 +37,47 @@ const NO_BATCH: Batch = {
 
 /** A stored result of which a task has views. */
 export interface ViewedInput {
-  /** Its position among the dependencies of the task. */
+  /** Index of the result among the task's dependencies. */
   readonly position: number;
   /** Checksum of the memory before the task; 0 unless the worker validates. */
   readonly checksum: number;
 }
 
-/** One task. */
+/** A task that this thread has received. */
 export class Job {
-  /** Its place in the shared memory. */
+  /** Index of the task in the shared `Slots`. */
   readonly slot: number;
-  /** Key. */
+  /** Key of the task. */
   readonly key: Key;
-  /** Function; absent if its body did not come. */
+  /** The task's function; undefined if the thread never received its body. */
   readonly fn: LoadedFunction | undefined;
   /** Hash of the function. */
   readonly hash: FunctionHash;
-  /** As it came. */
+  /** The task in its packed form. */
   readonly task: PackedTask;
-  /** What it came with, until it has ended. */
+  /** The batch that the task arrived in. Cleared when the task ends. */
   batch: Batch;
-  /** Milliseconds since the thread's time origin when it began. */
+  /** Start time, in milliseconds since the thread's time origin. */
   start = 0;
-  /** When its arguments were there. */
+  /** Time at which the arguments were decoded and the function was called. */
   called = 0;
-  /** Milliseconds in which it waited for a promise. */
+  /** Milliseconds spent awaiting the task's promise. */
   waited = 0;
-  /** Whether its outcome is known. */
+  /** Whether the task's outcome is known. */
   isEnded = false;
-  /** The stored results of which it has views, by their memory. */
+  /** The stored results of which the task has views, by buffer. */
   viewed: Map<ArrayBufferLike, ViewedInput> | undefined = undefined;
-  /** Whether a check has thrown in it. */
+  /** Whether a stop check has thrown in this task. */
   wasHit = false;
-  /** Set if it has a client, or has called an actor. */
+  /** Set if the task has a client, or has called an actor. */
   clientEnd: ClientEnd | undefined = undefined;
-  /** Whether it gave its place to others. */
+  /** Whether the task has seceded. */
   hasSeceded = false;
-  /** What it was told about itself, if it asked. */
+  /** The object that `currentTask()` returns, created on first use. */
   facts: JobFacts | undefined = undefined;
   #stopError: Error | undefined = undefined;
 
-  /** Takes a task from a batch. */
+  /** Creates the state for a task of a batch. */
   constructor(task: PackedTask, hash: FunctionHash, fn: LoadedFunction | undefined, batch: Batch) {
     this.slot = task[0];
     this.key = task[1];
@@ -87,7 +87,10 @@ export class Job {
     this.batch = batch;
   }
 
-  /** Notes that its outcome is known. A timer that it has set may keep it for long, but not its inputs. */
+  /**
+   * Marks the task as ended, and releases its inputs: a timer that the task set may retain this object for
+   * long.
+   */
   end(): void { // hot: per task
     this.isEnded = true;
     this.batch = NO_BATCH;
@@ -96,29 +99,29 @@ export class Job {
   }
 
   /**
-   * Whether checks may stop it. A task with a client gets one error, from a wait or a check. Then it may
-   * clean up.
+   * Whether stop checks may throw in this task. A task with a client gets one stop error, from a wait or a
+   * stop check, and may then clean up undisturbed.
    */
   get isStoppable(): boolean { // hot: per task
     return !this.isEnded && this.clientEnd?.isSpared !== true;
   }
 
-  /** Whether no other task may run beside it. */
+  /** Whether the task must run alone, because it is suspected of a crash. */
   get isAlone(): boolean {
     return this.task[7]?.alone === true;
   }
 
-  /** The task before it in a series. */
+  /** Key of the preceding task in a series. */
   get after(): Key | undefined {
     return this.task[7]?.after;
   }
 
-  /** Milliseconds that it may take. */
+  /** Time-out in milliseconds. */
   get timeout(): number {
     return this.task[7]?.timeout ?? Infinity;
   }
 
-  /** The error with which it is stopped. It is always the same. */
+  /** Returns the error that stops this task. Every call returns the same object. */
   stopError(order: number): Error {
     return this.#stopError ??= (order & StopOrder.timeout) === 0
       ? cancelledError(this.key)
@@ -126,7 +129,7 @@ export class Job {
   }
 }
 
-/** A task as it sees itself. */
+/** The object that `currentTask()` returns to a task. */
 export class JobFacts implements CurrentTask {
   readonly #job: Job;
   readonly #slots: Slots;
@@ -134,7 +137,7 @@ export class JobFacts implements CurrentTask {
   readonly #rules: TaskRules;
   readonly worker: Address;
 
-  /** `slots`: tell whether it is to end. */
+  /** `slots` has the task's stop request. */
   constructor(job: Job, slots: Slots, rules: TaskRules) {
     this.#job = job;
     this.#slots = slots;
@@ -143,21 +146,21 @@ export class JobFacts implements CurrentTask {
   }
 
   get key(): Key {
-    return keyText(this.#job.key) as Key; // as its program wrote it
+    return keyText(this.#job.key) as Key; // the key as the client program wrote it
   }
 
   get attempt(): number {
     return this.#job.task[7]?.attempt ?? 1;
   }
 
-  /** A function that never returns to the event loop learns it here. */
+  /** Polls for a stop request on each read, for functions that never yield to the event loop. */
   get signal(): AbortSignal {
     if (!this.#job.isEnded && !this.#rules.isIrreplaceable) this.#slots.setPatient(this.#job.slot);
     this.heed();
     return this.#controller.signal;
   }
 
-  /** Aborts the signal if the task is to end. */
+  /** Aborts the signal if the task has a stop request. */
   heed(): void {
     if (this.#job.isEnded || this.#controller.signal.aborted) return;
     const order = this.#slots.orderFor(this.#job.slot);

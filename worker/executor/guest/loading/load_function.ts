@@ -1,5 +1,6 @@
 /**
- * Creates functions from their bodies. No other module of this package evaluates text that it was sent.
+ * Turns function bodies from the wire into callable functions. This is the only module of the package that
+ * evaluates source received from peers.
  *
  * @module
  */
@@ -46,7 +47,7 @@ export function inputUseOfFunction(fn: TaskFunction): InputUse {
   return inputUses.get(fn) ?? UNKNOWN_USE;
 }
 
-/** Functions that programs of Python wrote. */
+/** Functions that Python clients submitted. */
 const forPython = new WeakSet<TaskFunction>();
 
 /** Whether Python is likely to read the results of a loaded function. */
@@ -61,12 +62,12 @@ export class FunctionLoadError extends Error {
 }
 
 /**
- * Returns the function of a body (`docs/wire.md`).
+ * Decodes a function body (`docs/wire.md`), and returns the function.
  *
- * @param checks What is inserted into its source to check whether it is to end. Default: nothing.
- * @param place Where an actor lives. Default: in this thread.
- * @param hash SHA-256 of the body, if it is known: it is in the name of the function's text.
- * @throws {FunctionLoadError} If the body is damaged, of an unknown kind, or its source is no function.
+ * @param checks The stop checks to insert into the source. Default: none.
+ * @param place Hosts the actors that the function creates or calls. Default: this thread's host.
+ * @param hash SHA-256 of the body, if known. It is part of the function's URL in stack traces.
+ * @throws {FunctionLoadError} If the body is damaged or of an unknown kind, or its source is not a function.
  */
 export function loadFunction(
   body: Uint8Array,
@@ -139,14 +140,14 @@ function decodeBody(body: Uint8Array): Readonly<Record<string, unknown>> {
 let callLater = (): (fn: () => unknown) => unknown => (fn) => fn();
 
 /**
- * Has functions of modules called by what `later` returns, if they had to be imported first. `later` is
- * called before the import.
+ * Sets the wrapper for a module function's first call, which has to await the import. `later` is called
+ * before the import, and returns the wrapper. This carries a task's time-out across the import.
  */
 export function callImportedBy(later: typeof callLater): void {
   callLater = later;
 }
 
-/** Imports the module when it is called first; every call after that is direct. */
+/** Returns a function that imports its module on the first call. Later calls are direct. */
 function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
   const { url, export: name, files, imports, scopes, texts, web } = body;
   if (typeof url !== "string" || typeof name !== "string") {
@@ -171,7 +172,7 @@ function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
     : undefined;
   let fn: TaskFunction | undefined;
   let check: Imported["check"];
-  // What a function imports while it runs is known when it has ended; then its result can be refused.
+  // Dynamic imports are known only once the function has finished, so they are verified then.
   const checked = (result: unknown) =>
     check !== undefined && result instanceof Promise ? result.finally(check) : result;
   const prepare = async (args: readonly unknown[]) => {
@@ -181,14 +182,14 @@ function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
     return await callNow(() => checked(imported.fn(...args)));
   };
   const call: TaskFunction = (...args) => fn === undefined ? prepare(args) : checked(fn(...args));
-  inputUses.set(call, { ...inputUseOf(body), sharing: "none" }); // nobody has seen its source
+  inputUses.set(call, { ...inputUseOf(body), sharing: "none" }); // its source was not analysed
   return call;
 }
 
-/** A function of a module. */
+/** A function imported from a module. */
 interface Imported {
   readonly fn: TaskFunction;
-  /** Checks the modules from the Web that were imported so far, if it needs any. */
+  /** Verifies the remote modules imported so far against the lock file; undefined if there are none. */
   readonly check: (() => Promise<void> | undefined) | undefined;
 }
 
@@ -202,7 +203,8 @@ async function importFunction(
   try {
     if (versions === undefined) checkPresent(url);
     const web = versions?.web;
-    // First, as a module from the Web gets its packages when it is fetched, which `versionedUrl` may do.
+    // This comes first: a remote module's packages are resolved when it is fetched, which `versionedUrl` may
+    // do.
     if (web !== undefined) {
       setHooks();
       await prepareWebModules(web);
@@ -211,7 +213,7 @@ async function importFunction(
     if (web !== undefined) {
       checkImport(import.meta.url, versioned, web);
       check = importsCheck(versioned, web);
-      // Only what is loaded has its final text. If it can't be loaded, the import says why.
+      // A module's source is final only once it is loaded. If loading fails, the import below reports why.
       await fetchModule(versioned).then(check, () => {});
     }
     exports = await importModule(versioned);
@@ -221,7 +223,7 @@ async function importFunction(
     nameCure(cause);
     nameFolder(cause, url, Object.keys(versions?.files ?? {}));
     const told = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
-    const reason = told.replace(/^TypeError: Error: /, ""); // Deno wraps what a hook throws
+    const reason = told.replace(/^TypeError: Error: /, ""); // Deno wraps errors thrown by hooks
     throw new FunctionLoadError(`Cannot import "${url}" on this worker: ${withoutVersions(reason)}`, {
       cause,
     });
@@ -237,32 +239,33 @@ async function importFunction(
   );
 }
 
-/** Whether a function is a class, which can't be called; an actor can be made of it. */
+/** Whether a function is a class, which needs `new`. Actors can be created from classes. */
 function isClass(fn: unknown): fn is new (...args: unknown[]) => unknown {
   return /^class\b/.test(Function.prototype.toString.call(fn));
 }
 
 /**
- * To a thread, a client is code of a task: it is loaded when the first task asks for it, by its URL, as a
- * task's own module would load it (`docs/decisions/0061-clients-in-tasks.md`).
+ * URL of the client for use in tasks. The worker does not import client code statically: it is loaded when a
+ * task first asks for it, as a task's own module would load it.
  */
 const CLIENT = import.meta.resolve("../../../../client/worker_client.ts");
 
-/** Permissions with which a process can load it and reach the cluster. */
+/** The permissions that a task process needs to load the client and reach the cluster. */
 const NEEDED = CLIENT.startsWith("file:")
   ? `net,read=${fileURLToPath(new URL("../../../..", import.meta.url)).replace(/\/$/, "")}`
   : `import=${new URL(CLIENT).host},net`;
 
 /**
- * For functions that were sent as source: they do not know where the worker has this package. If it were
- * called `workerClient`, a bundler would rename the one that these functions use.
+ * `workerClient` for functions sent as source, which can't import this package. It has another name here,
+ * because a bundler would otherwise rename the `workerClient` that those functions refer to.
  */
 async function loadWorkerClient(...args: readonly unknown[]): Promise<unknown> {
   let module: Readonly<Record<string, unknown>>;
   try {
     module = await importModule(CLIENT);
   } catch (cause) {
-    const [why] = String(cause).split(/\n|, run again/, 1); // then come hints for modules of one's own
+    // drop Deno's hints, which are meant for user modules
+    const [why] = String(cause).split(/\n|, run again/, 1);
     throw new FunctionLoadError(
       `This task can't have a client, as its process could not load this package (${why}). ` +
         `Tasks can in threads of a worker with --allow-read, and in processes with --task-permissions ${NEEDED}`,
@@ -274,10 +277,10 @@ async function loadWorkerClient(...args: readonly unknown[]): Promise<unknown> {
 
 /** Names that functions sent as source may use as if they were global. */
 const TASK_NAMES = { currentTask, workerClient: loadWorkerClient, Reschedule };
-/** Finds them; they may be written with escapes. */
+/** Matches source that may use one of `TASK_NAMES`, possibly spelled with Unicode escapes. */
 const TASK_NAME = /currentTask|workerClient|Reschedule|\\u/;
 
-/** Evaluates the source of a function, in which `names` are known besides the globals. */
+/** Evaluates the source of a function, with `names` in scope in addition to the globals. */
 function evaluate(
   name: string,
   source: string,
@@ -287,15 +290,15 @@ function evaluate(
   names: Readonly<Record<string, unknown>>,
 ): unknown {
   const parameters = Object.keys(names).join();
-  // Most functions have none, and are compiled faster without a function around them.
+  // Most functions use none of the names, and compile faster without a wrapper function.
   const isPlain = parameters === "";
-  // Strict, as the module was that the function stood in. Its first line is line 1 of what stacks name.
+  // Strict mode, like the module that the function came from. The prefix adds no line, to keep line numbers.
   const prefix = isPlain ? PREFIX : `"use strict";((${parameters})=>(`;
   const end = isPlain ? ")" : "))";
   const text = `${prefix}${withChecks(source, stops, checks)}\n${end}\n//# sourceURL=${url}`;
   noteInsertions(url, prefix, source, stops, checks);
   try {
-    const made = (0, eval)(text) as TaskFunction; // indirect: sees globals alone
+    const made = (0, eval)(text) as TaskFunction; // indirect eval sees only globals
     return isPlain ? made : made(...Object.values(names));
   } catch (cause) {
     const reason = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);

@@ -2,12 +2,12 @@ import { assertEquals, assertRejects, assertStringIncludes, assertThrows } from 
 import { encodeMsgpack } from "../../../../protocol/msgpack/msgpack.ts";
 import { FunctionLoadError, loadFunction } from "./load_function.ts";
 
-Deno.test("loadFunction makes a function of source", () => {
+Deno.test("loadFunction creates a function from source", () => {
   const body = encodeMsgpack({ kind: "source", name: "twice", source: "(x) => x * 2 // comment" });
   assertEquals(loadFunction(body)(4), 8);
 });
 
-Deno.test("loadFunction evaluates in strict mode, and sees globals alone", () => {
+Deno.test("loadFunction evaluates in strict mode, with only globals in scope", () => {
   const load = (source: string) => loadFunction(encodeMsgpack({ kind: "source", name: "f", source }));
   assertEquals(load("function () { return this }")(), undefined);
   assertThrows(() => load("() => { undeclared = 1 }")(), ReferenceError);

@@ -1,5 +1,5 @@
 /**
- * The functions that a thread has.
+ * A thread's cache of compiled task functions, with their recent run times.
  *
  * @module
  */
@@ -14,35 +14,37 @@ import {
 } from "./load_function.ts";
 import type { CheckTexts } from "./stop_checks.ts";
 
-/** Number of released functions that are kept. */
+/** Maximum number of released functions that stay cached. */
 const RELEASED_MAX = 32;
-/** Maximum bytes of the body of each. */
+/** Maximum body size in bytes of a released function that stays cached. */
 const RELEASED_BYTES_MAX = 16 * 1024;
-/** How fast the longest run of a function is forgotten. */
+/** Factor by which a function's longest run time decays with each further run. */
 const LONGEST_DECAY = 0.9;
 /**
- * A function that took N ms counts as long for its next N runs: it may be a cache with rare misses. To report
- * outcomes before each of these runs costs a few percent of N ms.
+ * A function that took N ms counts as slow for its next N runs, as it may be a cache with rare misses.
+ * Flushing outcomes before each of those runs costs a few percent of N ms.
  */
 const WARY_RUNS_PER_MS = 1;
 
-/** A body that came, compiled when the first task calls it. */
+/** A task function, compiled lazily from its body. */
 export class LoadedFunction {
   readonly #hash: FunctionHash;
   #body: Uint8Array | undefined;
   readonly #checks: CheckTexts | undefined;
   #fn: TaskFunction | undefined = undefined;
   #waryRuns = 0;
-  /** Milliseconds of its longest recent run. */
+  /** Duration of the longest recent run in milliseconds; `Infinity` before the first run. */
   longest = Infinity;
-  /** Whether it is compiled, and on the allow-list of `internal/syntax/plain_reads.ts`. */
+  /** Whether the function is compiled, and on the allow-list of `internal/syntax/plain_reads.ts`. */
   onlyReads = false;
-  /** Whether Python is likely to read its results. */
+  /** Whether Python is likely to read the function's results. */
   isForPython = false;
-  /** Whether it is compiled, small, and keeps nothing of its tasks, as it could in its own properties. */
+  /**
+   * Whether the function may stay cached after its release: it is compiled, small, and retains no task data.
+   */
   outlivesRelease = false;
 
-  /** Takes a body. `checks`: for its loops. */
+  /** Stores a body. `checks` are the stop checks to insert when it is compiled. */
   constructor(hash: FunctionHash, body: Uint8Array, checks: CheckTexts | undefined) {
     this.#hash = hash;
     this.#body = body;
@@ -69,23 +71,23 @@ export class LoadedFunction {
     this.#waryRuns = Math.max(this.#waryRuns - 1, Math.floor(WARY_RUNS_PER_MS * milliseconds));
   }
 
-  /** Whether a recent run took longer than `milliseconds`, or it still counts as long. */
+  /** Whether the next run may take longer than `milliseconds`, judging by recent runs. */
   mayOutlast(milliseconds: number): boolean { // hot: per task
     return this.longest > milliseconds || this.#waryRuns > 0;
   }
 }
 
 /**
- * Functions by their hashes. A client releases a function within seconds after its last task. So the last
- * released ones are kept: if they come again, V8 still has their optimized code.
+ * A thread's functions, by hash. A client releases a function within seconds of its last task, so the most
+ * recently released ones stay cached. If one is submitted again, V8 still has its optimized code.
  */
 export class LoadedFunctions {
   readonly #checks: CheckTexts | undefined;
   readonly #given = new Map<FunctionHash, LoadedFunction>();
-  /** The oldest first. */
+  /** Released functions that are still cached, oldest first. */
   readonly #released = new Map<FunctionHash, LoadedFunction>();
 
-  /** @param checks What is inserted into loops. */
+  /** @param checks The stop checks to insert into functions. */
   constructor(checks: CheckTexts | undefined) {
     this.#checks = checks;
   }
@@ -95,18 +97,18 @@ export class LoadedFunctions {
     return this.#given.get(hash);
   }
 
-  /** Takes a body, which may be a view of a whole batch. */
+  /** Adds a function. `body` is copied, as it may be a view that would retain a whole batch. */
   add(hash: FunctionHash, body: Uint8Array): void {
     this.#given.set(hash, this.#released.get(hash) ?? new LoadedFunction(hash, body.slice(), this.#checks));
     this.#released.delete(hash);
   }
 
-  /** Notes that no further task has this function, unless it is added again. */
+  /** Releases a function. No later task uses it, unless it is added again. */
   release(hash: FunctionHash): void {
     const fn = this.#given.get(hash);
     this.#given.delete(hash);
     if (fn?.outlivesRelease !== true) return;
-    fn.longest = Infinity; // a small trial may be followed by the real work
+    fn.longest = Infinity; // reset, as a small trial run may be followed by the real workload
     this.#released.set(hash, fn);
     if (this.#released.size <= RELEASED_MAX) return;
     this.#released.delete(this.#released.keys().next().value as FunctionHash);

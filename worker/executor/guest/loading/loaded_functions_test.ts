@@ -32,7 +32,7 @@ Deno.test("LoadedFunctions keeps no released function that is large, or that may
   }
 });
 
-Deno.test("LoadedFunctions forgets that a released function was short: outcomes would wait for its next task", () => {
+Deno.test("LoadedFunctions resets the run time of a released function, so that outcomes are flushed before it", () => {
   const functions = new LoadedFunctions(undefined);
   const { hash, body } = functionBody((x: number) => x);
   functions.add(hash, body);

@@ -1,7 +1,8 @@
 /**
- * Clients name packages by exact versions. Deno would add each such name to the worker's lock file, which in
- * a local cluster is the program's, and with `--frozen` it would start no more threads. So a package is
- * imported by the range that the lock file already has for this version.
+ * Imports packages without modifying the worker's lock file. Clients name packages by exact version. Deno
+ * would add each such specifier to the worker's lock file, which in a local cluster is the user's, and with
+ * `--frozen` it would then start no more threads. So a package is imported through the range that the lock
+ * file already pins to this version.
  *
  * @module
  */
@@ -10,21 +11,27 @@ import { resolveHere } from "../../../../internal/modules/import_module.ts";
 import { isAt, rangeFor } from "../../../../internal/modules/package_versions.ts";
 import { fetchModule } from "./fetch_module.ts";
 
-/** Ranges by exact specifier, as far as Deno was seen to take that version for them. */
+/** Range specifiers by exact specifier. Has only ranges that Deno was seen to resolve to that version. */
 const ranges = new Map<string, string>();
 let program = "";
 
-/** Notes the main module of this process, which a thread can't see. Processes of tasks have no lock file. */
+/**
+ * Records the process's main module, which a thread can't see. Task processes have no lock file, and skip
+ * this.
+ */
 export function noteProgram(url: string): void {
   program = url;
 }
 
-/** Returns the name by which to import what was given to {@linkcode findLockedName}. */
+/** Returns the range that {@linkcode findLockedName} found for `specifier`, or else `specifier` itself. */
 export function lockedName(specifier: string): string {
   return ranges.get(specifier) ?? specifier;
 }
 
-/** Returns the range that means the same here as `specifier`, and fetches it; or else `specifier`. */
+/**
+ * Finds and fetches a locked range that resolves to the same version as `specifier`. Falls back to
+ * `specifier`.
+ */
 export async function findLockedName(specifier: string): Promise<string> {
   if (program === "" || !/^(?:npm|jsr):/.test(specifier) || ranges.has(specifier)) {
     return lockedName(specifier);
@@ -32,7 +39,8 @@ export async function findLockedName(specifier: string): Promise<string> {
   const { ownLock } = await import("../../../../internal/modules/lock_file.ts"); // most threads never need it
   const range = rangeFor(specifier, ownLock(program)?.specifiers ?? {});
   if (range === undefined) return specifier;
-  // A flag may have named another lock file. If it can't be fetched, the exact one tells why.
+  // Verify the range, as `--lock` may name another lock file. If the fetch fails, the exact import reports
+  // why.
   const isSame = await fetchModule(range).then(() => isAt(specifier, resolveHere(range))).catch(() => false);
   if (isSame) ranges.set(specifier, range);
   return lockedName(specifier);

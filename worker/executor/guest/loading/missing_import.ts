@@ -1,6 +1,6 @@
 /**
- * Says what helps if a task imports a name that nothing explains to its worker: there is an import map where
- * the program was written, and maybe none here.
+ * Adds advice to the error of a task that imports a bare specifier which the worker can't resolve. The client
+ * program may have an import map that the worker lacks.
  *
  * @module
  */
@@ -8,21 +8,21 @@
 import { rewriteError } from "../guards/missing_permission.ts";
 import { explainImportSource } from "./wasm_module.ts";
 
-/** What Deno says of such a name. With hooks, it looks for a file of that name instead. */
+/** Matches Deno's error for an unmapped specifier. With hooks, Deno looks for a file of that name instead. */
 const UNKNOWN =
   /(?:Import|Relative import path) "([^"\n]+)" not (?:a dependency|prefixed with \/ or \.\/ or \.\.\/)(?: and not in import map from "[^"\n]*")?/g;
 const NO_FILE = /Module not found "([^"\n]+)"/g;
 
-/** Names that were taken for files, by the URLs of these. */
+/** Bare specifiers that Deno resolved as relative files, by the resulting URL. */
 const taken = new Map<string, string>();
 
-/** Notes as which URL a name was resolved. */
+/** Records how a specifier was resolved, in case a bare specifier was mistaken for a file. */
 export function noteResolved(name: string, parent: string, url: string): void {
   if (/^\.{0,2}\//.test(name) || URL.canParse(name)) return;
   if (URL.canParse(name, parent) && new URL(name, parent).href === url) taken.set(url, name);
 }
 
-/** Rewrites an error, and its causes, if they are about an import that can't work here. */
+/** Adds advice to import errors in an error and its causes. */
 export function nameCure(error: unknown): void {
   rewriteError(
     error,

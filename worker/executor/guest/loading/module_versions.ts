@@ -19,59 +19,59 @@ import { isWasmFile, wasmModule } from "./wasm_module.ts";
 
 /** The local modules that a function needs; see `client/functions/module_graph.ts`. */
 export interface ModuleVersions {
-  /** Version and SHA-256 of each file, by URL; no SHA-256 if the client lacks the file. */
+  /** Version and SHA-256 of each file, by URL. The SHA-256 is empty if the client lacks the file. */
   readonly files: Readonly<Record<string, readonly [version: string, content: string]>>;
   /** The client's import map. */
   readonly imports: Readonly<Record<string, string>>;
-  /** By the URL of a file: what counts there before `imports`. */
+  /** Per-file import mappings, by the file's URL. They take precedence over `imports`. */
   readonly scopes?: Readonly<Record<string, Readonly<Record<string, string>>>>;
-  /** Texts of the files, if the client sent them. */
+  /** Source of each file, if the client uploaded it. */
   readonly texts?: Readonly<Record<string, string>>;
-  /** Texts that modules from the Web must have. */
+  /** The lock file's entries, which remote modules must match. */
   readonly web?: WebPins;
 }
 
 interface Known {
   readonly url: string;
   readonly content: string;
-  /** Its text, if any job has sent it. */
+  /** The module's source, if any client has uploaded it. */
   readonly text: string | undefined;
   readonly versions: ModuleVersions;
 }
 
-/** Modules by their URL with the version. */
+/** Modules by versioned URL. */
 const known = new Map<string, Known>();
-/** Their URLs without it. */
+/** The unversioned URLs of all modules in `known`. */
 const versionedFiles = new Set<string>();
 let areHooksSet = false;
 const UNPREPARED = /^Loading unprepared module: (\S+), imported from: /;
 
 /**
- * Returns the URL under which `url` is imported in this version. Importing it fails if the file here has
- * another text.
+ * Registers a function's module versions, and returns the versioned URL of `url`. Importing that URL fails if
+ * the worker's file differs from the client's.
  */
 export async function versionedUrl(url: string, versions: ModuleVersions): Promise<string> {
   const versioned = withVersion(url, versions);
   const met = known.get(versioned);
   if (met !== undefined && (met.text !== undefined || versions.texts === undefined)) return versioned;
   setHooks();
-  // Hooks can't fetch packages, so they are here before.
+  // Hooks are synchronous and can't fetch packages, so fetch them in advance.
   for (const target of [versions.imports, ...Object.values(versions.scopes ?? {})].flatMap(Object.values)) {
     if (target.startsWith("file:")) continue;
     await fetchModule(await findLockedName(target)).catch((failure) => {
-      if (!/^https?:/.test(target)) throw failure; // one from the Web is refused when it is imported
+      if (!/^https?:/.test(target)) throw failure; // a remote module fails later, when it is imported
     });
   }
   for (const [file, [, content]] of Object.entries(versions.files)) {
     const name = withVersion(file, versions);
-    const text = versions.texts?.[file] ?? known.get(name)?.text; // an earlier job may still import it
+    const text = versions.texts?.[file] ?? known.get(name)?.text; // an earlier submission may still import it
     known.set(name, { url: file, content, text, versions });
     versionedFiles.add(file);
   }
   return versioned;
 }
 
-/** Refuses a file without a version if it is gone: Deno would still import the text that it saw first. */
+/** Throws if an unversioned file was deleted. Deno would otherwise still import its cached source. */
 export function checkPresent(url: string): void {
   if (url.startsWith("file:") && isGone(new URL(url))) throw new Error(`Module not found "${url}"`);
 }
@@ -81,13 +81,13 @@ function isGone(path: string | URL): boolean {
     Deno.statSync(path);
     return false;
   } catch (error) {
-    return error instanceof Deno.errors.NotFound; // the import reports all else
+    return error instanceof Deno.errors.NotFound; // the import reports other errors
   }
 }
 
 /**
- * Returns why a module can't be imported. Of a module that another one needs, Deno says only that it was not
- * prepared, because its URL has a version. Imported alone, it fails with the reason.
+ * Returns the root cause of a failed import. If a dependency with a versioned URL fails, Deno says only that
+ * it is "unprepared". Importing that dependency directly gives the real error.
  */
 export async function importFailure(failure: unknown): Promise<unknown> {
   const [, url] = UNPREPARED.exec(messageOf(failure)) ?? [];
@@ -105,12 +105,12 @@ function withVersion(url: string, { files }: ModuleVersions): string {
   return version === undefined ? url : `${url}${url.includes("?") ? "&" : "?"}version=${version}`;
 }
 
-/** Returns a text with the URLs that people know. */
+/** Removes the version parameter from all URLs in a message. */
 export function withoutVersions(text: string): string {
   return text.replace(/[?&]version=[0-9a-f]{16}\b/g, "");
 }
 
-/** Sets the hooks, once. They give imports their versions, and note which modules come from the Web. */
+/** Registers the module hooks, once. They add versions to imports, and track remote modules. */
 export function setHooks(): void {
   if (areHooksSet) return;
   areHooksSet = true;
@@ -154,7 +154,7 @@ export function setHooks(): void {
   });
 }
 
-/** Returns what the client's import map makes of a name that a module imports. */
+/** Applies the client's import map to a specifier that a module imports. */
 function mappedName(name: string, { url, versions: { imports, scopes } }: Known): string {
   return [scopes?.[url] ?? {}, imports].find((table) => Object.hasOwn(table, name))?.[name] ?? name;
 }

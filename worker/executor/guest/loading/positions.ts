@@ -1,6 +1,6 @@
 /**
- * Positions in the source of functions, as stacks tell them. What a thread inserts into a source shifts the
- * columns behind it; here that is undone, so that clients find the place in their own files.
+ * Corrects column numbers in the stack traces of task functions. Stop checks inserted into the source shift
+ * the columns after them. Undoing that lets clients map each frame to the user's own file.
  *
  * @module
  */
@@ -9,13 +9,14 @@ import { withoutOwnFrames } from "../../../../internal/v8/own_frames.ts";
 import type { StopPoint, StopPoints } from "../../../../protocol/messages/types/stop_points.ts";
 import { type CheckTexts, withoutChecks } from "./stop_checks.ts";
 
-/** What stands before the source in the first line, as clients expect it. */
+/** The wrapper that precedes the source on line 1. Clients expect columns to include it. */
 export const PREFIX = `"use strict";(`;
-/** Functions that are remembered; of others, columns may be wrong. */
+/** Maximum number of functions whose insertions are remembered. Columns of others may be wrong. */
 const MOST = 1000;
 /**
- * A place in a function; V8 names the outermost one "eval" and adds `<anonymous>`. Colons in names are
- * escaped, so a search ends at the next `task:`, of which a message can have many.
+ * Matches a position in a task function; V8 calls the outermost function "eval" and adds `<anonymous>`.
+ * Colons in names are escaped, so a failed match ends at the next `task:`, which keeps matching linear in
+ * messages that have many.
  */
 const PLACE = /(task:[^\s/():]*\/[0-9a-f]{16})((?:, <anonymous>)?):(\d+):(\d+)/g;
 
@@ -25,11 +26,11 @@ type Insertion = readonly [column: number, length: number];
 const known = new Map<string, ReadonlyMap<number, readonly Insertion[]>>();
 
 /**
- * Notes what stands in a source that it had not when it came.
+ * Records what was inserted into a function's source.
  *
- * @param url What stacks call it.
- * @param prefix What stands before it in its first line.
- * @param texts What is inserted for each kind of stop point.
+ * @param url The function's URL in stack traces.
+ * @param prefix The wrapper that precedes the source on line 1.
+ * @param texts The code inserted at each kind of stop point.
  */
 export function noteInsertions(
   url: string,
@@ -62,7 +63,7 @@ export function noteInsertions(
   known.set(url, lines);
 }
 
-/** Returns a stack without what is this package's own, and with the columns of sources as they came. */
+/** Removes this package's frames and stop checks from a stack trace, and restores the original columns. */
 export function cleanStack(stack: string): string {
   return withoutChecks(withoutOwnFrames(stack)).replace(PLACE, (place, url, anonymous, line, column) => {
     const insertions = known.get(url)?.get(Number(line));

@@ -29,7 +29,7 @@ function placeOf(fn: AnyFunction): readonly string[] {
   return [];
 }
 
-Deno.test("cleanStack gives the positions of a source as it came, whatever was inserted into it", async (t) => {
+Deno.test("cleanStack restores the original positions, whatever was inserted into the source", async (t) => {
   announceChecks({ flag: new Int32Array(1), error: () => new Error(), look: () => {} });
   for (const source of SOURCES) {
     await t.step(source, () => {

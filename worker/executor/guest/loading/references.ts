@@ -7,13 +7,16 @@
 import type { CarriedInputs, PlaceRun } from "../../../../protocol/messages/types/run_spec.ts";
 import { deserializeFrame } from "../../../../protocol/values/values.ts";
 
-/** The keys of maps with places, which have no index of their own. No task has seen these maps yet. */
+/**
+ * Caches the keys of each `Map` argument, whose entries are addressed by index. No task has seen these maps
+ * yet.
+ */
 const keysByMap = new WeakMap<object, readonly unknown[]>();
 
 /**
- * Puts the results that came with a task into `args`.
+ * Puts the inputs that were inlined in a task into `args`.
  *
- * @throws {RangeError} If they are not as many as their places, or the arguments have no such place.
+ * @throws {RangeError} If the numbers of values and paths differ, or a path does not exist in the arguments.
  */
 export function placeCarried(args: unknown[], [frame, places]: CarriedInputs): void {
   const values = deserializeFrame(frame);
@@ -24,10 +27,10 @@ export function placeCarried(args: unknown[], [frame, places]: CarriedInputs): v
 }
 
 /**
- * Puts a value into each of the places of carried results.
+ * Puts a value at each path of a task's inlined inputs.
  *
- * @param valueAt Returns the value for the place with an index.
- * @throws {RangeError} If the arguments have no such place.
+ * @param valueAt Returns the value for the path with the given index.
+ * @throws {RangeError} If a path does not exist in the arguments.
  */
 export function fillPlaces(
   args: unknown[],
@@ -47,13 +50,13 @@ export function fillPlaces(
 /**
  * Puts the results of other tasks into `args`.
  *
- * A client numbers the distinct Futures of a call, and puts those numbers in their places. Places with the
- * same input and the same number get one value, and others get one each, as in a local call. Python and
- * earlier clients put null there, so all places of an input get one value.
+ * A client numbers the distinct Futures of a call, and leaves those numbers as placeholders. Placeholders
+ * with the same input and number get the same object, and others get separate copies, as in a local call.
+ * Python and earlier clients use null as the placeholder, so all uses of an input get the same object.
  *
- * @param references For each place: its input, then its path.
- * @param decode Returns a new value of an input. `isRepeat` is true if it has returned one before.
- * @throws {RangeError} If the arguments have no such place.
+ * @param references For each placeholder: its input, then its path.
+ * @param decode Returns a fresh value of an input. `isRepeat` is true if that input was decoded before.
+ * @throws {RangeError} If a path does not exist in the arguments.
  */
 export function placeInputs<Input>(
   args: unknown[],
@@ -71,10 +74,10 @@ export function placeInputs<Input>(
 }
 
 /**
- * Puts `value` where `path` leads to in `args`: index of the argument, then array index, property name, or
- * index of the entry in a `Map`.
+ * Puts `value` at `path` in `args`. A path is an argument index, followed by array indices, property names or
+ * `Map` entry indices.
  *
- * @throws {RangeError} If the arguments have no such place.
+ * @throws {RangeError} If the path does not exist in the arguments.
  */
 export function placeAt(args: unknown[], path: readonly (string | number)[], value: unknown): void {
   let container: unknown = args;
@@ -88,7 +91,7 @@ export function placeAt(args: unknown[], path: readonly (string | number)[], val
   } else if (container instanceof Map) {
     container.set(entryKey(container, name, path), value);
   } else if (typeof container === "object" && container !== null && Object.hasOwn(container, name)) {
-    // "__proto__" as an own property must stay one.
+    // Not an assignment, which would set the prototype for an own property named "__proto__".
     Object.defineProperty(container, name, { value, writable: true, enumerable: true, configurable: true });
   } else {
     throw noPlace(path);

@@ -21,14 +21,14 @@ Deno.test("placeAt puts a value where the path leads", () => {
   ]);
 });
 
-Deno.test("placeAt keeps an own property __proto__ one, and the prototype as it was", () => {
+Deno.test("placeAt sets an own property named __proto__ without changing the prototype", () => {
   const record = JSON.parse(`{"__proto__": null}`) as object;
   placeAt([record], [0, "__proto__"], { polluted: true });
   assert(Object.hasOwn(record, "__proto__"));
   assertEquals(Object.getPrototypeOf(record), Object.prototype);
 });
 
-Deno.test("placeAt refuses a place that is not there", () => {
+Deno.test("placeAt rejects a path that does not exist", () => {
   const refused: readonly (readonly (string | number)[])[] = [
     [],
     [1],

@@ -1,6 +1,7 @@
 /**
- * Has `require` give each job its own version of a local file. Node's cache has one module per path, and
- * hooks learn neither of its hits nor of the version that asks. So such files are loaded and kept here.
+ * Makes `require` load the version of a local file that the calling task was submitted with. Node caches one
+ * module per path, and hooks see neither cache hits nor the caller's version. So versioned files are loaded
+ * and cached here.
  *
  * @module
  */
@@ -11,15 +12,15 @@ import { types } from "node:util";
 import { type RawFrame, type Stack, withRawStacks } from "../../../../internal/v8/raw_stacks.ts";
 import { isRequiredPath } from "../../../../internal/modules/required_path.ts";
 
-/** A local file in the version of a job. */
+/** One version of a local file. */
 export interface VersionedFile {
-  /** Its URL with the version. */
+  /** The versioned URL. */
   readonly name: string;
-  /** Throws if the file here has another text. */
+  /** Throws if the worker's file differs from the client's. */
   readonly check: () => void;
 }
 
-/** Returns the file at `url` as the job of the module `asker` has it; undefined if it has no version. */
+/** Returns the version of the file at `url` that the module `asker` needs; undefined if it is unversioned. */
 export type FindVersion = (url: string, asker: string) => VersionedFile | undefined;
 
 /** A CommonJS module. */
@@ -30,7 +31,7 @@ interface Loaded {
 
 type Parent = Loaded | null | undefined;
 
-/** What Node's types leave out of `Module`. */
+/** The private members of `Module`, which Node's types omit. */
 interface Loader {
   new (path: string, parent: Parent): Loaded;
   _load(request: string, parent: Parent, isMain?: boolean): unknown;
@@ -39,19 +40,19 @@ interface Loader {
 
 const loader = Module as unknown as Loader;
 const { captureStackTrace } = Error; // tasks may replace it
-/** Frames of a stack that are looked at: some of `require` itself, and those that call it. */
+/** Number of stack frames to inspect: enough for those of `require` itself, and its callers. */
 const FRAMES_MAX = 12;
 
-/** Modules by their URL with the version, and the other way round. */
+/** Loaded modules by versioned URL, and the reverse mapping. */
 const loaded = new Map<string, Loaded>();
 const names = new WeakMap<Loaded, string>();
 /** By URL, the version of each file that a thread can load only once: ES modules and native addons. */
 const onlyVersions = new Map<string, string>();
 
 /**
- * Has `require` load the files that `find` knows by version; all others as before. Called once.
+ * Patches `require` to load the files that `find` knows by version. Other files are unaffected. Call it once.
  *
- * @param isVersioned Whether any job has a version of the file at a URL. Only then it matters who asks.
+ * @param isVersioned Whether any version of the file at a URL is known. Only then is the caller looked up.
  */
 export function requireByVersion(isVersioned: (url: string) => boolean, find: FindVersion): void {
   const load = loader._load.bind(loader);
@@ -75,8 +76,8 @@ export function requireByVersion(isVersioned: (url: string) => boolean, find: Fi
 }
 
 /**
- * Returns the URLs of the modules that may be asking. `createRequire` drops the version from a URL, and so
- * does Deno's wrapper of an imported CommonJS module: then only the stack has it.
+ * Returns the URLs of the modules that may be calling `require`. `createRequire` drops the version from a
+ * URL, as does Deno's wrapper of an imported CommonJS module. Then only the stack trace has the version.
  */
 function askers(parent: Parent): string[] | undefined {
   const name = parent ? names.get(parent) : undefined;
@@ -95,7 +96,7 @@ function callers(): string[] | undefined {
   }, FRAMES_MAX);
 }
 
-/** To load the file as usual could give a job the version of another one. */
+/** Throws when the caller is unknown, as a normal `require` could then return the wrong version. */
 function refuseUnknown(url: string): never {
   throw new Error(
     `Cannot require "${url}": a task has frozen or replaced Error, whose stacks tell which job's ` +
@@ -105,7 +106,7 @@ function refuseUnknown(url: string): never {
 
 function loadVersion(path: string, { name }: VersionedFile, parent: Parent): unknown {
   const module = new loader(path, parent);
-  loaded.set(name, module); // before it runs, as modules may require each other
+  loaded.set(name, module); // before it runs, to support circular requires
   names.set(module, name);
   try {
     module.load(path);

@@ -1,22 +1,22 @@
 /**
- * Inserts checks into the source of a function, so that a task can be stopped in the middle of its loops. A
- * check reads one number; only if that is set, more is looked at.
+ * Inserts stop checks into the source of a function, so that a task can be stopped in the middle of a loop.
+ * The fast path of a check reads one integer.
  *
- * What checks refer to are globals that never change: V8 puts them into the machine code. And they throw
- * where they are, because a call from which a loop could go on keeps V8 from optimizing the loop: a product
- * of matrices would take two to three times as long (`stop_checks_bench.ts`).
+ * Checks refer only to constant globals, which V8 embeds in the machine code. They throw inline, because a
+ * call that might return to the loop keeps V8 from optimizing it: a matrix product would take two to three
+ * times as long (`stop_checks_bench.ts`).
  *
  * @module
  */
 
 import { StopPoint, type StopPoints } from "../../../../protocol/messages/types/stop_points.ts";
 
-/** What is inserted, by {@linkcode StopPoint}. */
+/** The code to insert at each kind of {@linkcode StopPoint}. */
 export type CheckTexts = Readonly<Record<StopPoint, string>>;
 
-/** Names that checks refer to; no function of a program has such names. */
+/** Names of the globals that checks use, chosen not to clash with user code. */
 const [FLAG, ERROR, LOOK] = ["dask_stop_flag", "dask_stop_error", "dask_stop_look"] as const;
-/** Stands before inserted brackets, so that {@linkcode withoutChecks} knows them from the program's. */
+/** Precedes inserted brackets, so that {@linkcode withoutChecks} can tell them from the user's. */
 const MARK = "/*dask_stop*/";
 
 function textsWith(check: string): CheckTexts {
@@ -29,31 +29,31 @@ function textsWith(check: string): CheckTexts {
   };
 }
 
-/** For threads that run one task at a time: whatever loops while the flag is set is to end. */
+/** Checks for threads that run one task at a time: any loop that sees the flag throws. */
 export const CHECKS: CheckTexts = textsWith(`if(${FLAG}[0]<0)throw ${ERROR}();`);
 
-/** For threads in which tasks overlap: it may be the turn of another one. */
+/** Checks for threads with concurrent tasks: a loop first finds out whether its own task must stop. */
 export const SHARED_CHECKS: CheckTexts = textsWith(`if(${FLAG}[1]!==0||${FLAG}[0]<0)${LOOK}();`);
 
-/** All that is inserted; what has another text inside comes before that. */
+/** All inserted snippets, longest first, as some contain others. */
 const INSERTED = [...new Set([CHECKS, SHARED_CHECKS].flatMap((texts) => Object.values(texts)))]
   .sort((a, b) => b.length - a.length);
 
-/** How checks find out that a task is to end. */
+/** The values behind the globals that stop checks use. */
 export interface StopChecks {
   /**
-   * Its first number is negative while whatever loops is to end. Its second is not 0 while some task is to
-   * end. Its third is not 0 from time to time: V8 ends a thread whose heap is full at the next call, and some
-   * loops make none.
+   * The control words of `Slots.stops`. Index 0 is negative while the running loop must stop. Index 1 is
+   * nonzero while any task must stop. Index 2 is set periodically to force a function call: V8 stops a thread
+   * with a full heap only at a call, and some loops make none.
    */
   readonly flag: Int32Array;
-  /** Returns the error with which it ends. */
+  /** Returns the error that stops the running task. */
   readonly error: () => Error;
-  /** Throws it if the task that runs is meant. */
+  /** Throws that error if the running task must stop. */
   readonly look: () => void;
 }
 
-/** Makes checks work in this thread. */
+/** Defines the globals that stop checks use in this thread. */
 export function announceChecks({ flag, error, look }: StopChecks): void {
   for (const [name, value] of [[FLAG, flag], [ERROR, error], [LOOK, look]] as const) {
     Object.defineProperty(globalThis, name, { value, configurable: true });
@@ -61,24 +61,24 @@ export function announceChecks({ flag, error, look }: StopChecks): void {
 }
 
 /**
- * Has functions tell their text as it was written. A task may give it to a browser or another thread, which
- * lack what checks refer to, or submit the function.
+ * Patches `Function.prototype.toString` to return source without stop checks. A task may submit the function,
+ * or send its source to a browser or another thread, where the checks' globals don't exist.
  */
 export function hideChecks(): void {
   const { apply } = Reflect;
-  const value = new Proxy(Function.prototype.toString, { // a proxy still says that it is native code
+  const value = new Proxy(Function.prototype.toString, { // a proxy still prints as native code
     apply: (toString, fn, args) => withoutChecks(apply(toString, fn, args) as string),
   });
   Object.defineProperty(Function.prototype, "toString", { value });
 }
 
-/** Returns a text without the checks that {@linkcode withChecks} inserted. */
+/** Removes the checks that {@linkcode withChecks} inserted from a string. */
 export function withoutChecks(text: string): string {
   if (!text.includes(FLAG)) return text;
   return INSERTED.reduce((rest, inserted) => rest.replaceAll(inserted, ""), text);
 }
 
-/** Returns `source` with checks. It has as many lines as before. */
+/** Returns `source` with stop checks inserted. Line numbers are unchanged. */
 export function withChecks(source: string, stops: StopPoints, texts: CheckTexts): string {
   let text = "";
   let last = 0;

@@ -1,16 +1,16 @@
 /**
- * WebAssembly modules as JavaScript. Deno can't import the former in a thread that has hooks for modules: it
- * takes what they load for a text.
+ * Wraps WebAssembly modules in JavaScript modules. In a thread with module hooks, Deno can't import
+ * WebAssembly, because it treats everything that hooks load as text.
  *
  * @module
  */
 
-/** What Deno says of `import source` of such a module: if that is new, and if it was imported before. */
+/** Deno's errors for `import source` of a wrapped module: on its first import, and on later ones. */
 const SAID = [
   "Source phase imports are not supported for JavaScript modules",
   'Module source can not be imported for "[^"]*"',
 ];
-/** One of these that was not explained yet. */
+/** Matches one of those errors, unless the explanation was already appended. */
 const NO_SOURCE = new RegExp(`(?:${SAID.join("|")})(?![.] In)`, "g");
 
 /** Adds to the text of an error why `import source` fails, and what works instead. */
@@ -22,16 +22,17 @@ export function explainImportSource(text: string): string {
   );
 }
 
-/** Whether a module is a local file with WebAssembly. */
+/** Whether a URL names a local `.wasm` file. */
 export function isWasmFile(url: string): boolean {
   const { protocol, pathname } = new URL(url);
   return protocol === "file:" && pathname.endsWith(".wasm");
 }
 
 /**
- * Returns the text of a module that exports what the one at `url` does. Import it by the same URL.
+ * Returns the source of a JavaScript module with the same exports as the WebAssembly module at `url`. It must
+ * be imported under that same URL.
  *
- * @throws {WebAssembly.CompileError} If the file is no WebAssembly.
+ * @throws {WebAssembly.CompileError} If the file is not valid WebAssembly.
  */
 export function wasmModule(url: string): string {
   const module = new WebAssembly.Module(Deno.readFileSync(new URL(url)));
@@ -42,7 +43,7 @@ export function wasmModule(url: string): string {
     "const module = new WebAssembly.Module(Deno.readFileSync(new URL(import.meta.url)));",
     `const needed = { ${needed.map((name, i) => `${name}: needed${i}`).join(", ")} };`,
     "const { exports } = new WebAssembly.Instance(module, needed);",
-    // As if it was imported: a global variable is its value.
+    // As in a native import, a WebAssembly global is exported as its value.
     "const valueOf = (one) => one instanceof WebAssembly.Global ? one.value : one;",
     ...names.map((name, i) => `const export${i} = valueOf(exports[${name}]);`),
     `export { ${names.map((name, i) => `export${i} as ${name}`).join(", ")} };`,

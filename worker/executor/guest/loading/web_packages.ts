@@ -1,5 +1,5 @@
 /**
- * Gives modules from the Web their packages in the versions of the client's `deno.lock`.
+ * Pins the packages that remote modules import to the versions in the client's `deno.lock`.
  *
  * @module
  */
@@ -7,28 +7,33 @@
 import { resolveHere } from "../../../../internal/modules/import_module.ts";
 import { fetchModule } from "./fetch_module.ts";
 
-/** Packages with exact versions, by the URL of a module and the range that it names. */
+/** Exact package specifiers, keyed by the importing module's URL and the range that it imports. */
 const packages = new Map<string, string>();
 
-/** Fetches the package `exact`, which the module at `importer` then gets for `range`. */
+/** Fetches the package `exact`, and makes the module at `importer` resolve `range` to it. */
 export async function pinPackage(importer: string, range: string, exact: string): Promise<void> {
-  // What can't be fetched may never be imported; if it is, `checkPackage` fails with the reason.
+  // Ignore a failed fetch, as the package may never be imported. If it is, `checkPackage` reports the error.
   await fetchModule(exact).then(() => packages.set(`${importer} ${range}`, exact), () => {});
 }
 
-/** Returns what the module at `importer` gets for `name`: for a range, the version of the lock file. */
+/**
+ * Returns the pinned specifier for an import of `name` by `importer`, or `name` itself if it is not pinned.
+ */
 export function pinnedName(importer: string, name: string): string {
   return packages.get(`${importer} ${name}`) ?? name;
 }
 
-/** Refuses `found` unless it is `exact`: a module from the Web keeps the packages that it got first. */
+/**
+ * Throws unless `found` is the URL of `exact`. A remote module keeps the package versions of its first
+ * import.
+ */
 export async function checkPackage(
   importer: string,
   range: string,
   found: string,
   exact: string,
 ): Promise<void> {
-  await fetchModule(exact); // only then Deno knows its URL
+  await fetchModule(exact); // Deno can resolve a package only after fetching it
   if (resolveHere(exact) === found) return;
   throw new Error(
     `"${importer}" imports "${range}", which is "${found}" here, and "${exact}" in the deno.lock of the client's ` +

@@ -1,6 +1,6 @@
 /**
- * Checks that modules from the Web have the texts that the client's `deno.lock` has of them. The cache of a
- * worker may be older or newer.
+ * Verifies remote modules against the hashes in the client's `deno.lock`. A worker's module cache may hold
+ * older or newer source.
  *
  * @module
  */
@@ -14,52 +14,54 @@ import { checkPackage, pinPackage } from "./web_packages.ts";
 
 /** What the client's lock file has; see `client/functions/web_modules.ts`. */
 export interface WebPins {
-  /** SHA-256 of texts, by URL. */
+  /** SHA-256 of each module's source, by URL. */
   readonly remote: Readonly<Record<string, string>>;
-  /** Where URLs lead. */
+  /** Redirect targets, by URL. */
   readonly redirects: Readonly<Record<string, string>>;
   /** Exact versions of packages, by specifier. */
   readonly specifiers: Readonly<Record<string, unknown>>;
-  /** URLs of the modules that are imported first. */
+  /** URLs of the remote modules at which verification starts. */
   readonly roots: readonly string[];
 }
 
-/** Whether a field of a function's body is what it should be. */
+/** Whether the `web` field of a function body has the shape of {@linkcode WebPins}. */
 export function isWebPins(value: unknown): value is WebPins {
   return isRecord(value) && isRecord(value["remote"]) && isRecord(value["redirects"]) &&
     isRecord(value["specifiers"]) && Array.isArray(value["roots"]) &&
     value["roots"].every((root) => typeof root === "string");
 }
 
-/** What looks like an import of a URL or a package. */
+/** Matches probable imports of URLs and packages. */
 const IMPORT = /\b(?:from|import)\s*\(?\s*["'`]((?:\.{0,2}\/|https?:|npm:|jsr:)[^"'`$\n]*)["'`]/g;
-/** Lines whose imports never happen: examples in comments, and types. */
+/** Matches lines whose imports never run: comments and type-only imports. */
 const NO_CODE = /^[ \t]*(?:\/\/.*|\* (?!as\b|\/).*|(?:im|ex)port type \{[^}]*\}\s*from)/gm;
 
-/** What is kept of the text of a module. */
+/** A summary of a module's source. */
 interface Text {
-  /** Its SHA-256. */
+  /** SHA-256 of the source. */
   readonly content: string;
-  /** Whether it begins as WebAssembly does. */
+  /** Whether the source starts with WebAssembly's magic bytes. */
   readonly isBinary: boolean;
-  /** URLs and packages that it may import. */
+  /** URLs and packages that the module may import. */
   readonly targets: readonly string[];
 }
 
-/** By the URL of a module: the URLs that it imports, and where each led. */
+/** For each module URL: the URLs that the module imports, and what each resolved to. */
 const imported = new Map<string, Map<string, string>>();
-/** URLs of the modules that this thread has loaded. Their texts are final. */
+/** URLs of the modules that this thread has loaded. Their source can no longer change. */
 const loaded = new Set<string>();
 /** Number of changes of {@linkcode imported} and {@linkcode loaded}. */
 let changes = 0;
-/** By the URL of a module: its text in Deno's cache. `text` is set when it has been read. */
+/** Each module's source in Deno's cache, by URL. `text` is set once the read has finished. */
 const texts = new Map<string, { readonly reading: Promise<Text>; text?: Text }>();
-/** Makes each reading another module, as Deno remembers the text that it gave. */
+/** Makes the URL of each read unique, as Deno caches text imports. */
 let readings = 0;
-/** By the URL of a module: the pins of the last job that can reach it. Hooks know of no jobs. */
+/**
+ * For each module URL, the pins of the latest function that can reach it. Hooks don't know the calling task.
+ */
 const lastPins = new Map<string, WebPins>();
 
-/** Notes that the module at `importer` imports `name`, which led to `found`. */
+/** Records that the module at `importer` imports `name`, which resolved to `found`. */
 export function noteImport(importer: string, name: string, found: string): void {
   if (!URL.canParse(name, importer)) return;
   const targets = imported.get(importer) ?? new Map<string, string>();
@@ -69,8 +71,8 @@ export function noteImport(importer: string, name: string, found: string): void 
 }
 
 /**
- * Notes that Deno has loaded the module at `url`. What was read of it before no longer counts: with
- * `--reload`, Deno fetches a module anew when it loads it, but gives a text from its cache.
+ * Records that Deno has loaded the module at `url`, and discards any source read earlier. With `--reload`,
+ * Deno refetches a module when it loads it, but serves text imports from its cache.
  */
 export function noteLoad(url: string): void {
   if (loaded.has(url)) return;
@@ -79,31 +81,35 @@ export function noteLoad(url: string): void {
   changes++;
 }
 
-/** Packages stay as they are written: a URL could have escapes in their ranges. */
+/**
+ * Resolves a specifier to a URL. Package specifiers stay as written, as URL parsing could escape their
+ * ranges.
+ */
 function targetOf(name: string, importer: string): string {
   return /^(?:npm|jsr):/.test(name) ? name : URL.parse(name, importer)?.href ?? name;
 }
 
 /**
- * Loads all modules that can be reached by the names in their texts, and their packages, before any runs.
- * Hooks can't, as they can't wait. Nothing is refused yet: a name in a text may never be imported.
+ * Loads all remote modules and packages that a scan of the sources can reach, before any of them runs. Hooks
+ * can't do that, as they are synchronous. Mismatches are not errors yet, because a scanned specifier may
+ * never be imported.
  */
 export async function prepareWebModules(pins: WebPins): Promise<void> {
   const tried = new Set<string>();
   for (;;) {
     const fresh = (await followNames(pins)).filter((url) => !loaded.has(url) && !tried.has(url));
     if (fresh.length === 0) return;
-    // Loading may bring other texts, so they are read again. The old ones must not refuse an import.
+    // Loading may fetch newer source, so discard what was read: stale source must not fail an import.
     for (const url of fresh) {
       tried.add(url);
       texts.delete(url);
     }
-    // One after the other: the first loads most of them.
+    // Sequentially, because the first fetch usually loads most of the others.
     for (const url of fresh) if (!loaded.has(url)) await fetchModule(url).catch(() => {});
   }
 }
 
-/** Reads the texts that can be reached, and pins their packages. Returns their URLs. */
+/** Reads the source of all reachable modules, and pins their packages. Returns the modules' URLs. */
 async function followNames(pins: WebPins): Promise<string[]> {
   const { remote, redirects, specifiers, roots } = pins;
   const reached = new Set<string>();
@@ -111,7 +117,7 @@ async function followNames(pins: WebPins): Promise<string[]> {
     const at = redirects[named] ?? named;
     if (reached.has(at) || !Object.hasOwn(remote, at)) return;
     reached.add(at);
-    // What can't be fetched may never be imported; if it is, that fails with the reason.
+    // Ignore a failed fetch, as the module may never be imported. If it is, the import reports the error.
     const text = await textOf(at).catch(() => undefined);
     if (text === undefined) return;
     if (isAsLocked(at, text, remote)) lastPins.set(at, pins);
@@ -125,10 +131,11 @@ async function followNames(pins: WebPins): Promise<string[]> {
 }
 
 /**
- * Refuses an import of `url`, before that runs, if {@linkcode prepareWebModules} found another text there, or
- * in what it imports. Hooks are not asked again about the imports of a module that is loaded.
+ * Throws, before `url` runs, if {@linkcode prepareWebModules} found that it or one of its dependencies
+ * differs from the lock file. Dependencies are checked here because hooks are not called again for the
+ * imports of a loaded module.
  *
- * @param pins Those of the importer's job. Default: of the last job that can reach the importer.
+ * @param pins The importer's pins. Default: those of the latest function that can reach the importer.
  */
 export function checkImport(
   importer: string,
@@ -145,9 +152,9 @@ export function checkImport(
 }
 
 /**
- * Returns a check of what the module at `url` has imported so far, directly or not. It finds what no text
- * shows: names that are computed, and what was imported for an earlier job. It does nothing while nothing new
- * is imported, and rejects if something is not as the client's lock file says.
+ * Returns a function that verifies everything that the module at `url` has imported so far, transitively.
+ * That covers what a source scan misses: computed specifiers, and imports made for an earlier function. The
+ * function does nothing if there are no new imports, and rejects on a mismatch with the client's lock file.
  */
 export function importsCheck(url: string, pins: WebPins): () => Promise<void> | undefined {
   let checked: number | undefined;
@@ -178,8 +185,9 @@ async function checkImports(url: string, { remote, redirects, specifiers }: WebP
 }
 
 /**
- * Deno gives only texts, and the hash of a binary can't be found from one. Both name and text must say that
- * it is WebAssembly: Deno goes by the content type, so a server can put either kind in the other's place.
+ * Whether a module matches the lock file. WebAssembly is exempt, as Deno provides it only as text, from which
+ * its hash can't be computed. Both the URL and the content must indicate WebAssembly: Deno goes by the
+ * content type, so a server could swap one kind for the other.
  */
 function isAsLocked(url: string, { content, isBinary }: Text, remote: WebPins["remote"]): boolean {
   return content === remote[url] || (isBinary && new URL(url).pathname.endsWith(".wasm"));
