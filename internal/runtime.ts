@@ -346,7 +346,7 @@ export function needsDeno(what: string): void {
   if (runtime.name === "Deno") return refuseOldDeno();
   throw new DistributedError(
     "NEEDS_DENO",
-    `${what} needs Deno, and this is ${runtime.name}: here this package has the client alone. Run schedulers and ` +
+    `${what} needs Deno, and this is ${runtime.name}: only the client is supported here. Run schedulers and ` +
       `workers with Deno (npx -y deno run --allow-net --allow-read jsr:@dask/distributed/scheduler), and connect ` +
       `by Client.connect(address)`,
   );

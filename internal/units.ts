@@ -76,7 +76,7 @@ export function parseBytes(value: number | string): number {
   }
   const bytes = Math.trunc(parts[0] * factor);
   if (!Number.isFinite(bytes)) {
-    throw outOfRange(`Cannot read "${value}" as a number of bytes: no machine has as many`);
+    throw outOfRange(`Cannot read "${value}" as a number of bytes: the number is too large`);
   }
   return bytes;
 }

@@ -16,8 +16,8 @@ export function checkVariable(what: string, name: string, value: unknown): void 
   const refusal = (cure: string) =>
     wrongArgument(`${what} can't set the environment variable ${JSON.stringify(name)}: ${cure}`);
   if (name === "" || name.includes("=") || name.includes("\0")) {
-    throw refusal(`give a name that is not empty, without "=" and NUL`);
+    throw refusal(`the name must not be empty, or contain "=" or NUL`);
   }
-  if (typeof value !== "string") throw refusal(`its value is of type ${typeof value}; give a text`);
-  if (value.includes("\0")) throw refusal("give a value without NUL");
+  if (typeof value !== "string") throw refusal(`its value is of type ${typeof value}; use a string`);
+  if (value.includes("\0")) throw refusal("the value must not contain NUL");
 }

@@ -30,7 +30,7 @@ export function timeoutMs(timeout: number | string | undefined): number {
     : Math.round(parseTimedelta(timeout, "ms") * 1e6) / 1e3; // rounded, so "0.7s" is exactly 700 ms
   if (milliseconds >= 0) return milliseconds;
   throw outOfRange(
-    `Cannot wait for a time-out of "${timeout}": give milliseconds from 0 up, a text such as "30s", or Infinity`,
+    `Invalid time-out "${timeout}": use a number of milliseconds >= 0, a string such as "30s", or Infinity`,
   );
 }
 

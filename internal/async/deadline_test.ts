@@ -30,6 +30,6 @@ Deno.test("Deadline supports time-outs beyond the maximum timer delay", async ()
 
 Deno.test("Deadline rejects an invalid time-out", () => {
   for (const timeout of [NaN, -5, "-1s"]) {
-    assertThrows(() => new Deadline({ timeout }, late), RangeError, `time-out of "${timeout}"`);
+    assertThrows(() => new Deadline({ timeout }, late), RangeError, `Invalid time-out "${timeout}"`);
   }
 });

@@ -62,7 +62,7 @@ export abstract class IndexedLine<Task> implements Iterable<Task> {
 
   /** Appends a task, which must not be in any set of this subclass. */
   add(ts: Task): void { // hot: per task
-    assert(this.placeOf(ts) === -1, "A task stands in two lines");
+    assert(this.placeOf(ts) === -1, "A task is already in an ordered set");
     this.setPlace(ts, this.#start + this.#places.length);
     this.#places.push(ts);
     this.#size++;
@@ -91,7 +91,7 @@ export abstract class IndexedLine<Task> implements Iterable<Task> {
     } else {
       this.#places = this.#places.filter((ts) => ts !== undefined);
       this.#places.forEach((ts, i) => ts !== undefined && this.setPlace(ts, this.#start + i));
-      assert(this.#places.length === this.#size, "A line has lost count of its tasks");
+      assert(this.#places.length === this.#size, "The size of an ordered set does not match its tasks");
     }
     this.#first = 0;
   }

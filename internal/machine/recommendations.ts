@@ -32,7 +32,7 @@ export class Recommendations<State extends number, Task extends Recommendable<St
 
   /** Recommends that `ts` goes to `state`. */
   add(ts: Task, state: State): void { // hot: per task
-    assert(state !== NO_STATE, "A recommendation names no state");
+    assert(state !== NO_STATE, "A recommendation must have a target state");
     if (ts.recommended === NO_STATE) this.#stack.push(ts);
     ts.recommended = state;
   }

@@ -30,5 +30,9 @@ Deno.test("Recommendations skips withdrawn recommendations", () => {
 });
 
 Deno.test("Recommendations rejects NO_STATE", () => {
-  assertThrows(() => new Recommendations().add(taskNamed("x"), 0), AssertionError, "names no state");
+  assertThrows(
+    () => new Recommendations().add(taskNamed("x"), 0),
+    AssertionError,
+    "must have a target state",
+  );
 });

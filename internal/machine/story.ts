@@ -215,7 +215,7 @@ export class Story<StateName extends string> {
   #nameAt(index: number, shift: number): StateName {
     const code = this.#numberAt(index, STATES) >> shift & 0xff;
     const name = this.#names[code];
-    assert(name !== undefined, () => `A story tells of state ${code}, which has no name`);
+    assert(name !== undefined, () => `A story entry has the unknown state code ${code}`);
     return name;
   }
 }

@@ -25,7 +25,10 @@ export class TransitionTable<State extends number, Step> {
     this.#width = width;
     this.#steps = new Array<Step | undefined>(width * width).fill(undefined);
     for (const [start, finish, step] of rows) {
-      assert(start < width && finish < width, () => `A table of ${width} states has no ${start} → ${finish}`);
+      assert(
+        start < width && finish < width,
+        () => `Transition ${start} → ${finish} is outside ${width} states`,
+      );
       assert(!this.has(start, finish), () => `Two steps lead from state ${start} to ${finish}`);
       this.#steps[start * width + finish] = step;
     }

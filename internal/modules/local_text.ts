@@ -31,7 +31,7 @@ export function readBytes(url: string): Uint8Array | Unread {
     const isAbsent = runtime.faultOf(error) === "absent";
     return {
       isAbsent,
-      why: isAbsent ? "there is no such file here; put a copy of it there" : messageOf(error),
+      why: isAbsent ? "there is no such file on this machine; copy it to that path" : messageOf(error),
     };
   }
 }

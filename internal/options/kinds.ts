@@ -32,7 +32,7 @@ export const FINITE: Kind = { wanted: "a finite number", accepts: Number.isFinit
 
 /** A time-out, as `Deadline` accepts it. */
 export const TIMEOUT: Kind = {
-  wanted: 'milliseconds from 0 up, a text such as "30s", or Infinity',
+  wanted: 'a number of milliseconds >= 0, a string such as "30s", or Infinity',
   accepts: isTimeout,
   isNumber: true,
 };
@@ -61,7 +61,7 @@ export const RECORD: Kind = {
 /** A well-formed Unicode string of `least` to `most` characters. */
 export function text(least: number, most: number): Kind {
   return {
-    wanted: `a text of ${least} to ${most} characters`,
+    wanted: `a string of ${least} to ${most} characters`,
     accepts: (value) =>
       typeof value === "string" && value.length >= least && value.length <= most && value.isWellFormed(),
   };
@@ -97,7 +97,7 @@ export const PORT: Kind = whole(0, 65_535);
 export const PORTS: Kind = either(PORT, listOf("ports", PORT, 2, 2));
 
 /** Any string. */
-export const TEXT: Kind = { wanted: "a text", accepts: (value) => typeof value === "string" };
+export const TEXT: Kind = { wanted: "a string", accepts: (value) => typeof value === "string" };
 
 /** An object whose values are strings. `wanted` is the description for error messages. */
 export function textsByName(wanted: string): Kind {

@@ -63,8 +63,8 @@ function isIterable(value: unknown): value is Iterable<unknown> {
 export function described(value: unknown): string {
   switch (typeof value) {
     case "string":
-      if (!value.isWellFormed()) return "a text with half of a surrogate pair";
-      return value.length > SHOWN_MAX ? `a text of ${value.length} characters` : JSON.stringify(value);
+      if (!value.isWellFormed()) return "a string with a lone surrogate";
+      return value.length > SHOWN_MAX ? `a string of ${value.length} characters` : JSON.stringify(value);
     case "object":
       if (value === null) return "null";
       if (Array.isArray(value)) return `a list of ${value.length}`;

@@ -69,7 +69,11 @@ Deno.test("checkOptions rejects options that are not a plain object", () => {
 });
 
 Deno.test("checkOptions throws TypeError for a wrong type, and RangeError for a value out of range", () => {
-  assertThrows(() => check({ timeout: -1 }), RangeError, `"timeout" of start must be milliseconds from 0 up`);
+  assertThrows(
+    () => check({ timeout: -1 }),
+    RangeError,
+    `"timeout" of start must be a number of milliseconds >= 0`,
+  );
   assertThrows(() => check({ timeout: NaN }), TypeError, "not NaN");
   assertThrows(() => check({ timeout: "soon" }), TypeError, 'not "soon"');
   assertThrows(() => check({ timeout: null }), TypeError, "not null");
@@ -85,9 +89,9 @@ Deno.test("checkArgument describes long or malformed strings without quoting the
   assertThrows(
     wrong("a".repeat(101)),
     TypeError,
-    "a text of 1 to 100 characters, not a text of 101 characters",
+    "a string of 1 to 100 characters, not a string of 101 characters",
   );
-  assertThrows(wrong("\ud83d"), TypeError, "not a text with half of a surrogate pair");
+  assertThrows(wrong("\ud83d"), TypeError, "not a string with a lone surrogate");
   assertThrows(wrong(Promise.resolve("a")), TypeError, "awaited first");
 });
 

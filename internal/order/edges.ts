@@ -24,7 +24,7 @@ export class Edges {
 
   /** Appends an entry to the current task's list. */
   add(target: number): void { // hot: per input
-    assert(this.#size < this.#targets.length, "A graph has more edges than it said");
+    assert(this.#size < this.#targets.length, "A graph has more edges than were allocated");
     this.#targets[this.#size++] = target;
   }
 

@@ -127,7 +127,7 @@ export class Walk {
 
   #run(task: number): void { // hot: per task
     if (this.#isDone[task] === 1) return;
-    assert(this.#isReady(task), "A task is in order before its inputs");
+    assert(this.#isReady(task), "A task was ordered before its inputs");
     this.#isDone[task] = 1;
     this.#walked[this.#placed++] = task;
     this.#componentOf[task] = this.#component;

@@ -22,9 +22,9 @@ export function findStrictDifference(fn: SyntaxNode): string | undefined {
   /** @param owner The function that gives `this` and `arguments` to `node`. */
   function visit(node: SyntaxNode, owner: SyntaxNode, isMethod: boolean): string | undefined {
     if (node.type === "ClassBody" || saysStrict(node)) return undefined; // always strict
-    if (node.type === "ThisExpression" && !isMethod) return '"this" in a function that is no method';
+    if (node.type === "ThisExpression" && !isMethod) return '"this" in a function that is not a method';
     if (node["name"] === "arguments" && changesParameters(owner)) {
-      return '"arguments" beside parameters that change';
+      return '"arguments" together with reassigned parameters';
     }
     if (asNode(node["callee"])?.["name"] === "eval") return '"eval"';
     if (asNode(node["object"])?.["name"] === "arguments" && isNoParameter(node, owner)) return undefined;

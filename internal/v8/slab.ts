@@ -31,7 +31,10 @@ export class Slab {
 
   /** Returns a zero-filled array of `length` bytes. */
   allocate(length: number): Uint8Array<ArrayBuffer> { // hot: per task
-    assert(Number.isInteger(length) && length >= 0, "A view has a length that is none");
+    assert(
+      Number.isInteger(length) && length >= 0,
+      "The length of a slab allocation must be a non-negative integer",
+    );
     if (length * VIEWS_PER_BLOCK > this.#blockBytes) return new Uint8Array(length);
     if (this.#used + length > this.#blockBytes) {
       this.#block = new ArrayBuffer(this.#blockBytes);

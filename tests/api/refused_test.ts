@@ -119,7 +119,7 @@ const CALLS: Readonly<
   ],
   "a setting without a name": [
     () => new Config().get(5 as never),
-    /"key" of Config\.get must be a text.*not 5/,
+    /"key" of Config\.get must be a string.*not 5/,
   ],
   "no settings": [() => new Config().with(null as never), /"settings" of Config\.with.*not null/],
   "a callback that is none": [(_, future) => future.addDoneCallback(5 as never), /"callback".*a function/],

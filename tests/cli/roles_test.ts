@@ -204,7 +204,11 @@ Deno.test("A command line that can't be used ends with 2 and names what is wrong
     ],
     ["worker.ts", ["tcp://127.0.0.1:9", "--memory-limit", "much"], "--memory-limit must be"],
     ["worker.ts", ["tcp://127.0.0.1:9", "--thread-heap", "1MiB"], "--thread-heap must be"],
-    ["worker.ts", ["tcp://127.0.0.1:9", "--name", "n".repeat(201)], "must be a text of 1 to 200 characters"],
+    [
+      "worker.ts",
+      ["tcp://127.0.0.1:9", "--name", "n".repeat(201)],
+      "must be a string of 1 to 200 characters",
+    ],
     ["worker.ts", ["nonsense://127.0.0.1:1"], 'unknown address scheme "nonsense"'],
     ["worker.ts", ["tls://127.0.0.1:99999"], 'Invalid address "tls://127.0.0.1:99999"'],
     ["worker.ts", ["tcp://127.0.0.1:9", "--host", "tcp://a:b"], 'port "b" is not a number'],

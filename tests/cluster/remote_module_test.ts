@@ -153,7 +153,7 @@ Deno.test("remoteModule: a CommonJS module requires JSON, in the version of the 
   await assertRejects(
     () => cluster.client.submit(outdated.version).result(),
     TaskError,
-    "has another text here",
+    "differs on this worker",
   );
 });
 
@@ -201,7 +201,7 @@ Deno.test("remoteModule: a file that is required late is of the job that require
       await run(b.nothing);
       files.write("c");
       assertEquals([await run(c.get), await run(a.get)], ["c", "a"]);
-      await assertRejects(() => run(b.get), TaskError, "has another text here");
+      await assertRejects(() => run(b.get), TaskError, "differs on this worker");
     });
   }
   await t.step("a task without a version is not checked", async () => {
@@ -291,7 +291,7 @@ Deno.test("remoteModule: a worker refuses a version that it does not have, and a
   const { client } = cluster;
   const seen = remoteModule<Tasks>(modules.url);
   modules.write("export const version: string = ;");
-  await assertRejects(() => client.submit(seen.answer, 1).result(), TaskError, "has another text here");
+  await assertRejects(() => client.submit(seen.answer, 1).result(), TaskError, "differs on this worker");
   const broken = remoteModule<Tasks>(modules.url);
   await assertRejects(() => client.submit(broken.answer, 1).result(), TaskError, "Cannot import");
   modules.write('export const version: string = "v3 ";');
@@ -351,7 +351,7 @@ console.log(await client.submit(version).result().catch((error) => error.message
     lock();
     assertMatch(
       await run(),
-      /version\.js" has another text here than the deno\.lock of the client's program/,
+      /version\.js" differs on this worker from the hash in the client's deno\.lock/,
     );
   } finally {
     await Deno.remove(folder, { recursive: true });
@@ -529,7 +529,7 @@ Deno.test("remoteModule: a package can require an ES module that imports others,
   modules.write('export const version = "v2 ";');
   const { answer } = remoteModule<Tasks>(modules.url);
   modules.write('export const version = "v3 ";');
-  await assertRejects(() => cluster.client.submit(answer, 1).result(), TaskError, "has another text here");
+  await assertRejects(() => cluster.client.submit(answer, 1).result(), TaskError, "differs on this worker");
 });
 
 Deno.test("remoteModule: a required ES module can import others, local ones and those of npm, as jsdom's do", async () => {
@@ -571,5 +571,5 @@ export const kind = (path) => typeof require(path).constant;`,
     "function",
   );
   modules.write('export const version = "v2";');
-  await assertRejects(() => cluster.client.submit(version).result(), Error, "has another text here");
+  await assertRejects(() => cluster.client.submit(version).result(), Error, "differs on this worker");
 });

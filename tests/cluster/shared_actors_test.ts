@@ -120,7 +120,11 @@ Deno.test("An actor that is being made when its thread ends is told that a neigh
     (globalThis as { room?: Room }).room?.entered.resolve();
     return new Promise<object>(() => {});
   });
-  const failed = assertRejects(() => making, Error, "Actors share it, so another one may be the cause");
+  const failed = assertRejects(
+    () => making,
+    Error,
+    "Several actors share it, so another actor may be the cause",
+  );
   await culprit.entered();
   await assertRejects(() => culprit.exit(), ActorLostError, "Deno.exit");
   await failed;
@@ -161,7 +165,7 @@ Deno.test("Calls of actors say why their process ended, though it named no culpr
   await using cluster = await startSharing("processes");
   using culprit = await cluster.client.actor(Guest);
   using neighbour = await cluster.client.actor(Guest);
-  const why = "or somebody killed it. Actors share it, so another one may be the cause";
+  const why = "or somebody killed it. Several actors share it, so another actor may be the cause";
   const waiting = assertRejects(() => neighbour.addWhenOpen(), ActorLostError, why);
   await culprit.entered();
   await Promise.all([waiting, assertRejects(() => culprit.die(), ActorLostError, why)]);

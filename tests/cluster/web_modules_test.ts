@@ -102,7 +102,7 @@ await ask(local);`,
     { "/changed.js": 'export const version = () => "old";' },
   );
   assertEquals([same, others.length], ["kept", 4]);
-  for (const line of others) assertMatch(line, /changed\.js" has another text here than the deno\.lock/);
+  for (const line of others) assertMatch(line, /changed\.js" differs on this worker from the hash in/);
 });
 
 Deno.test("remoteModule: a module from the Web gets packages in the version of the program's lock file", async () => {
@@ -164,7 +164,7 @@ Deno.test("remoteModule: only WebAssembly by name and by content is exempt from 
     { "/real.wasm?v=1": "bytes that are no text", "/script.wasm": "other", "/binary.js": "other" },
   );
   assertEquals([real, others.length], ["ran", 2]);
-  for (const line of others) assertMatch(line, /has another text here than the deno\.lock/);
+  for (const line of others) assertMatch(line, /differs on this worker from the hash in/);
 });
 
 Deno.test("remoteModule: a module from the Web with another text fails only what imports it", async () => {
@@ -184,7 +184,7 @@ await ask(site + "/used.js");`,
     { "/changed.js": "export {};" },
   );
   assertEquals(
-    lines.map((line) => /changed\.js" has another text here/.test(line) ? "refused" : line),
+    lines.map((line) => /changed\.js" differs on this worker/.test(line) ? "refused" : line),
     ["fine", "refused", "refused", "fine", "undefined", "new"],
   );
 });
@@ -210,7 +210,7 @@ await print(() => client.submit(() => String(globalThis.changed)).result());`,
     before,
   );
   assertEquals(
-    lines.map((line) => /(\w+)\.js" has another text here/.exec(line)?.[1] ?? line),
+    lines.map((line) => /(\w+)\.js" differs on this worker/.exec(line)?.[1] ?? line),
     ["root", "imported", "root", "later", "later", "undefined"],
   );
 });
@@ -245,5 +245,5 @@ export const other = () => "other";`,
     },
   );
   assertEquals(lines.slice(0, 2), ["other", "old"]);
-  assertMatch(lines[2] ?? "", /late\.js" has another text here/);
+  assertMatch(lines[2] ?? "", /late\.js" differs on this worker/);
 });

@@ -362,7 +362,7 @@ for (const executor of ["threads", "processes"] as const) {
       await (shared.go ??= workerClient().then((own) => own.event("go").wait()));
       return x;
     }, Array(SLOTS + 5).keys());
-    await log.line(/WARNING - (Thread|Process) 1 has 4096 tasks that wait with a client/);
+    await log.line(/WARNING - (Thread|Process) 1 has 4096 seceded tasks/);
     await client.event("go").set();
     assertEquals(await client.gather(futures), [...futures.keys()]);
   });

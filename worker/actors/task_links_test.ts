@@ -138,10 +138,10 @@ Deno.test("A task's connections close on request, and with its thread", async ()
   const { links, server } = joined();
   await using first = listen(untilGone);
   const link = await links.open(first.address, "scheduler");
-  const reading = assertRejects(() => link.read(), Error, "ended by this side");
+  const reading = assertRejects(() => link.read(), Error, "closed locally");
   link.abort();
   await reading;
-  await assertRejects(() => link.write([new Uint8Array(1)]), Error, "ended by this side");
+  await assertRejects(() => link.write([new Uint8Array(1)]), Error, "closed locally");
   await using second = listen(untilGone);
   await links.open(second.address, "scheduler");
   server.close(); // the test hangs unless the peers see the close

@@ -124,8 +124,8 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
     if (this.#wasFull) return;
     this.#wasFull = true;
     logger.warning(
-      `${place} has ${count} tasks that wait with a client, and begins no other until one ends. If they wait ` +
-        "for a task that has not begun, give that one a higher priority, or add threads or workers",
+      `${place} has ${count} seceded tasks, and can start no other task until one finishes. If they wait ` +
+        "for a task that has not started, give that task a higher priority, or add threads or workers",
     );
   }
 
@@ -138,7 +138,7 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
   ): void {
     if (culprit !== undefined && this.#blamed.has(culprit)) return;
     if (culprit !== undefined) this.#blamed.add(culprit);
-    const task = key === undefined ? "" : ` under task "${key}"`;
+    const task = key === undefined ? "" : ` while running task "${key}"`;
     logger.warning(`${place} ended${task}, and is replaced: ${reason}`);
   }
 }

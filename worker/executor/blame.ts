@@ -77,7 +77,7 @@ export function withDoubt(
   reason: string,
   { isIrreplaceable }: { readonly isIrreplaceable: boolean },
 ): string {
-  return isIrreplaceable ? `${reason}. Actors share it, so another one may be the cause` : reason;
+  return isIrreplaceable ? `${reason}. Several actors share it, so another actor may be the cause` : reason;
 }
 
 /**

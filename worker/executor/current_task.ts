@@ -62,6 +62,6 @@ export function currentTask(): CurrentTask {
   if (task !== undefined) return task;
   throw new DistributedError(
     "NO_TASK",
-    "There is no current task: only functions that a worker runs as tasks, and what they call, can ask for it",
+    "There is no current task: currentTask() works only in code that a worker runs as a task",
   );
 }

@@ -69,7 +69,7 @@ export interface LinkServer {
 export type ServeLinks = (answer: (message: LinkMessage) => void, permissions?: Permissions) => LinkServer;
 
 /** The error with which an executor that has no proxy refuses to open a connection. */
-export const NO_LINKS = "there are no links for functions that are no tasks";
+export const NO_LINKS = "only tasks can open connections through the worker";
 
 /**
  * Frees a large chunk at once. Left as garbage, the chunks of large values would trigger full collections.

@@ -32,7 +32,7 @@ export class Reschedule extends DistributedError {
 
   /** Takes no message: the scheduler learns only that the task must run again. */
   constructor() {
-    super(CODE, "A task asks to be assigned anew: only a worker that runs it can do that");
+    super(CODE, "The task asked to be rescheduled, which works only when a worker runs it");
   }
 }
 

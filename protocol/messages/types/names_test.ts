@@ -59,7 +59,7 @@ Deno.test("Name validators enforce their limits, and describe what they accept",
   for (const [{ accepts, wanted }, valid, wrong] of KINDS) {
     assertEquals([valid.every(accepts), wrong.some(accepts)], [true, false], wanted);
   }
-  const each = "each a text of 1 to 1000 characters";
+  const each = "each a string of 1 to 1000 characters";
   assertEquals(
     OWN_ANNOTATIONS.wanted.startsWith("an object that JSON can hold, of at most 10000 char"),
     true,

@@ -136,7 +136,7 @@ export const SECURITY: Faults = {
       ["tests/cli/create_test.ts", "security/create prints a configuration that works as it is pasted"],
       [
         "internal/printable_test.ts",
-        "printable shows all that can't be seen, or turns the direction of writing",
+        "printable escapes invisible and bidirectional control characters",
       ],
       ["cli/status_test.ts", "statusText lets no name of a peer steer the terminal"],
       ["protocol/messages/messages_test.ts", "checkNumber shows the rejected value"],

@@ -40,8 +40,8 @@ export const TASKS: Faults = {
   T4: {
     what: "A task that changed JavaScript's built-ins broke its thread, and the next task never settled.",
     tests: [
-      ["worker/executor/threads/unruly_tasks_test.ts", "after one that changed what JavaScript has built in"],
-      ["worker/executor/threads/unruly_tasks_test.ts", "after one that turned on its thread"],
+      ["worker/executor/threads/unruly_tasks_test.ts", "after one that modified built-ins"],
+      ["worker/executor/threads/unruly_tasks_test.ts", "after one that tampered with its thread"],
       ["worker/executor/threads/unruly_tasks_test.ts", "a timer that a task left behind blocks its thread"],
     ],
   },

@@ -106,7 +106,7 @@ export class CallServer<Large> {
 
   #call({ text, bytes }: PackedCalls): void {
     const [id, worker, actor, rows] = JSON.parse(text) as Request;
-    if (this.#open.has(id)) throw new TypeError(`Two requests to actors have the number ${id}`);
+    if (this.#open.has(id)) throw new TypeError(`Two actor requests have the id ${id}`);
     const dropped = new AbortController();
     this.#open.set(id, dropped);
     const calls = rows.map((row) => { // hot: per call

@@ -90,7 +90,7 @@ export function beginTasks<Large>(surroundings: Surroundings<Large>): RunningTas
     try {
       exit();
     } catch { // fails if a task has frozen `globalThis`, for example
-      post({ op: "unusable", reason: "it could not end by itself", functionHash: undefined });
+      post({ op: "unusable", reason: "it failed to exit", functionHash: undefined });
     }
   };
   setErrorLength(rules.errorLength);
@@ -131,13 +131,13 @@ export function beginTasks<Large>(surroundings: Surroundings<Large>): RunningTas
   const onStray = (error: unknown, thrower: ReturnType<typeof throwerOf>): void => {
     if (thrower !== undefined && loop.failAwaited(thrower, error)) return THREAD.giveUp(thrower.hash, error);
     const who = thrower === undefined ? "a task" : `task "${keyText(thrower.key)}"`;
-    let text = "an error without a text";
+    let text = "(the error can't be formatted)";
     try {
       text = tracebackText(error, cleanStack);
     } catch {
       // The error's own getters or methods threw.
     }
-    post({ op: "stray", text: `what ${who} threw outside of its promise: ${text}` });
+    post({ op: "stray", text: `thrown by ${who} outside its promise: ${text}` });
   };
   process.on("uncaughtException", (error) => onStray(error, throwerOf(error)));
   process.on("unhandledRejection", (error) => onStray(error, loop.origin()));

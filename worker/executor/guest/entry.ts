@@ -34,7 +34,7 @@ const memory = data?.slots;
 const mail = data?.mail;
 const processLimit = data?.processLimit;
 if (!data || port === undefined || memory === undefined || mail === undefined) {
-  throw new Error("Cannot start an executor thread by itself: a worker starts it");
+  throw new Error("This module can't be run directly: it is the entry point of a worker's executor threads");
 }
 const rules = data.rules ?? await new Promise<TaskRules>((resolve) => parentPort?.once("message", resolve));
 noteProgram(data.program ?? "");
@@ -95,7 +95,7 @@ Object.defineProperty(globalThis, "self", { value: globalThis, writable: true, c
  */
 Deno.chdir = () => {
   throw new Deno.errors.NotSupported(
-    "Cannot change the current folder in a task, as it is that of its worker and of all other tasks: use absolute paths, " +
+    "Cannot change the working directory in a task, as the worker and all other tasks share it: use absolute paths, " +
       'or processes ("distributed.worker.executor")',
   );
 };

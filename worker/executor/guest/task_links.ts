@@ -162,7 +162,7 @@ class TaskLink implements ByteLink {
     this.#pieces.length = 0;
     if (this.#ended !== undefined) return;
     this.#post({ kind: "end", id: this.id, error });
-    this.#fail(new Error("The link was ended by this side"));
+    this.#fail(new Error("The connection was closed locally"));
   }
 
   #fail(error: Error): void {

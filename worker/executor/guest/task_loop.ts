@@ -243,7 +243,7 @@ export class TaskLoop<Large> {
   #stopError(check: () => unknown): Error {
     const job = this.caller();
     const error = job?.stopError(this.#slots.orderFor(job.slot)) ??
-      new Error("It was left behind by a task, and its thread is needed");
+      new Error("Stopped a loop that a finished task left running, because its thread is needed");
     captureStackTrace(error, check); // start the trace at the user's loop
     if (job !== undefined) {
       job.wasHit = true;
@@ -308,7 +308,7 @@ export class TaskLoop<Large> {
       try {
         this.#run();
       } catch (error) {
-        this.#giveUp(`its own code failed: ${String(error)}`, undefined);
+        this.#giveUp(`internal error in the task loop: ${String(error)}`, undefined);
       }
     });
   }
@@ -458,7 +458,7 @@ export class TaskLoop<Large> {
       }
       this.#forgetAwaited(job);
     } catch (error) {
-      this.#giveUp(`its own code failed: ${String(error)}`, undefined);
+      this.#giveUp(`internal error in the task loop: ${String(error)}`, undefined);
     }
   }
 

@@ -61,6 +61,10 @@ startRelay({ states: slots.states, stops: slots.stops, lock, memoryBytes }, (dat
     garbage.add(data);
     handle(commandFrom(data, frames));
   } catch (error) { // otherwise the command's tasks would be lost silently
-    post({ op: "unusable", reason: `its own code failed: ${String(error)}`, functionHash: undefined });
+    post({
+      op: "unusable",
+      reason: `internal error in the task loop: ${String(error)}`,
+      functionHash: undefined,
+    });
   }
 });

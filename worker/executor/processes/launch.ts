@@ -8,6 +8,7 @@ import { existsSync } from "node:fs";
 import { join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { DistributedError, messageOf } from "../../../internal/errors.ts";
+import { PACKAGE } from "../../../internal/modules/package_files.ts";
 import { runtime } from "../../../internal/runtime.ts";
 import {
   PERMISSION_NAMES,
@@ -85,12 +86,12 @@ export function launch(
   const ownHost = permissions.import === undefined && /^https?:$/.test(protocol) ? host : undefined;
   const rules = { ...common, permissions: { text: permissionsText(permissions), byClient } };
   const { read = [] } = permissions;
-  const ownFolder = read === true ? undefined : unreadableFolder(entry, read);
+  const ownFolder = read === true ? undefined : unreadableFolder(read);
   const told: EntryArguments = { rules, memoryBytes, ownHost, ownFolder };
   const process = new Deno.Command(command, {
     args: [
       ...["run", "--quiet", "--no-prompt", "--no-lock"],
-      ...mayUseNpm(permissions) ? [configFlag(entry)] : flagsWithoutNpm(permissions),
+      ...mayUseNpm(permissions) ? [configFlag()] : flagsWithoutNpm(permissions),
       `--v8-flags=--max-old-space-size=${heapMib}`,
       // A unique location keys Deno's storage. Otherwise threads started by tasks would see other tasks'
       // data.
@@ -119,9 +120,9 @@ function sandboxEntry(entry: string): string {
  * Returns this package's directory, for a temporary read permission. Returns undefined if `readable` covers
  * it already, as revoking a directory's permission would also revoke those of its ancestors.
  */
-function unreadableFolder(entry: string, readable: readonly string[]): string | undefined {
-  if (!entry.startsWith("file:")) return undefined;
-  const folder = fileURLToPath(new URL("../../../", entry));
+function unreadableFolder(readable: readonly string[]): string | undefined {
+  if (PACKAGE.protocol !== "file:") return undefined;
+  const folder = fileURLToPath(PACKAGE);
   if (readable.some((path) => folder.startsWith(join(resolve(path), sep)))) return undefined;
   return folder.replace(/[^/\\]*,.*/s, ""); // Deno splits paths at commas, so use an ancestor without one
 }
@@ -145,8 +146,8 @@ function refused(why: string): Launched {
  * `@std/yaml`. In a checkout, only `deno.json` resolves those; in a published package, the registry has
  * rewritten them.
  */
-function configFlag(entry: string): string {
-  const path = new URL("../../../deno.json", entry);
+function configFlag(): string {
+  const path = new URL("deno.json", PACKAGE);
   const isOfUse = path.protocol === "file:" &&
     runtime.may({ name: "read", path: fileURLToPath(path) }) && existsSync(path);
   return isOfUse ? `--config=${fileURLToPath(path)}` : "--no-config";

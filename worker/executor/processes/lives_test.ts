@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { PACKAGE } from "../../../internal/modules/package_files.ts";
 import { permissionsFrom } from "../../../protocol/messages/types/permissions.ts";
 import { Harness } from "../../../tests/support/executor_harness.ts";
 import { isAlive, runToEnd, TestProcess, untilEnded } from "../../../tests/support/processes.ts";
@@ -34,7 +35,7 @@ function program(root: string): string {
 }
 
 const url = (text: string): string => `data:text/javascript,${encodeURIComponent(text)}`;
-const root = new URL("../../../", import.meta.url).href.slice(0, -1);
+const root = PACKAGE.href.slice(0, -1);
 
 Deno.test("ProcessExecutor's processes end with a worker that is killed, also in a call that does not return", async () => {
   await using worker = new TestProcess({

@@ -149,7 +149,7 @@ export function reportFrom(given: Parcel): ProcessReport {
     case ParcelKind.tasks:
       return taskReport(recordOf(given), given.buffers);
     default:
-      throw new TypeError(`There are no messages of kind ${given.kind}`);
+      throw new TypeError(`Invalid IPC message: unknown kind ${given.kind}`);
   }
 }
 
@@ -190,7 +190,7 @@ function taskReport(
       check(typeof timeOrigin === "number");
       return { op, timeOrigin };
     default:
-      throw new TypeError("There is no such message");
+      throw new TypeError("Invalid IPC message: unknown op");
   }
 }
 
@@ -212,7 +212,7 @@ function linkMessage(given: unknown, bytes: ArrayBuffer): LinkMessage {
       check(error === null || typeof error === "string");
       return { kind, id, error };
     default:
-      throw new TypeError("There is no such message about a link");
+      throw new TypeError("Invalid IPC message: unknown kind of connection message");
   }
 }
 
@@ -268,5 +268,5 @@ function isLevel(level: unknown): level is LineLevel {
 }
 
 function check(isRight: boolean): asserts isRight {
-  if (!isRight) throw new TypeError("A message has wrong fields");
+  if (!isRight) throw new TypeError("Invalid IPC message: missing or malformed fields");
 }

@@ -76,7 +76,7 @@ function joined(pieces: readonly Uint8Array[]): Uint8Array {
 export function recordOf({ text }: Pick<Parcel, "text">): Readonly<Record<string, unknown>> {
   const record = decodeMsgpack(text);
   if (typeof record === "object" && record !== null) return record as Readonly<Record<string, unknown>>;
-  throw new TypeError("A message is no record");
+  throw new TypeError("Invalid IPC message: expected a map");
 }
 
 /**
@@ -123,7 +123,9 @@ export class ParcelReader {
    * pipe.
    */
   async #take(size: number): Promise<Uint8Array<ArrayBuffer> | undefined> {
-    if (!Number.isInteger(size) || size < 0 || size > 2 ** 40) throw new RangeError(`${size} is no size`);
+    if (!Number.isInteger(size) || size < 0 || size > 2 ** 40) {
+      throw new RangeError(`Invalid IPC message size: ${size}`);
+    }
     let bytes = new Uint8Array(size);
     let at = 0;
     for (;;) {

@@ -124,7 +124,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       onReady: (process) => this.#onReady(process),
       onOutcomes: (process, outcomes) => this.#onProcessOutcomes(process, outcomes),
       onTakenBack: (_, entries) => this.#onTakenBack(entries),
-      onStray: ({ number }, text) => logger.warning(`In process ${number}, nobody caught ${text}`),
+      onStray: ({ number }, text) => logger.warning(`Uncaught error in process ${number}, ${text}`),
       onLog: (level, text, request) => logFromTask(level, text, request, options.onConsole),
       onSecede: (process, { key }, seconds) => {
         options.onSecede?.(key, seconds);
@@ -239,7 +239,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     const { process } = entry;
     if (process === undefined) return this.withdraw([key]);
     entry.stopReason ??= "cancelled";
-    const what = entry.stopReason === "cancelled" ? "was cancelled" : "was told that its time is over";
+    const what = entry.stopReason === "cancelled" ? "was cancelled" : "timed out";
     logger.warning(
       `Task "${key}" ${what} ${seconds.toFixed(1)} s ago and still runs: ending process ${process.number}`,
     );
@@ -285,8 +285,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     if (!this.#hasWarnedOfFiles && leaksFiles(sandbox.permissions)) {
       this.#hasWarnedOfFiles = true;
       logger.warning(
-        `Tasks with the permissions "${sandbox.name}" can read every file of this user, by a fault of Deno ` +
-          "that is open to those with npm, and perhaps to all on Windows. If they are not trusted, give " +
+        `Tasks with the permissions "${sandbox.name}" can read every file of this user, because of a Deno bug ` +
+          "that affects tasks with npm access, and perhaps all tasks on Windows. If they are not trusted, give " +
           '"import" a list of hosts without registry.npmjs.org',
       );
     }
@@ -375,7 +375,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     if (size < this.#manyAside * this.nthreads) return;
     this.#manyAside *= 2;
     logger.warning(
-      `${size} more processes hold tasks that wait with a client, each with 50 MB or more. Let fewer tasks ` +
+      `${size} extra processes hold seceded tasks, and each uses 50 MB or more. Let fewer tasks ` +
         "wait at a time, or raise --tasks-per-process",
     );
   }
@@ -528,11 +528,11 @@ function describeEnd(end: ProcessEnd, { heapMib, memoryBytes }: ProcessOptions):
   if (end.tooManyBytes > 0) {
     const [used, most] = [end.tooManyBytes, memoryBytes].map(bytesText);
     return `its process used ${used} of memory, and may use ${most}: raise the memory limit of the worker, or let ` +
-      `the task keep less at a time`;
+      `the task hold less data at a time`;
   }
   if (/out of memory|heap limit/i.test(end.lastWords)) {
-    return `its process ran out of memory: "distributed.worker.thread-heap" is ${heapMib} MiB. Let it keep less at ` +
-      `a time, use typed arrays, which don't count, or raise it by --thread-heap`;
+    return `its process ran out of memory: "distributed.worker.thread-heap" is ${heapMib} MiB. Hold less data at ` +
+      `a time, use typed arrays, which are outside the heap, or raise the limit with --thread-heap`;
   }
   if (!end.wasReady) return `its process could not start: ${end.lastWords.trim() || `code ${end.code}`}`;
   if (end.signal === "SIGKILL") {

@@ -227,7 +227,7 @@ Deno.test("ProcessExecutor blames no running task for an exit that an earlier ta
     setTimeout(() => Deno.exit(5), 150);
   };
   await harness.run(leave);
-  for (const text of [/In process 1, nobody caught what .*: Error: unhandled/, /Error: late/]) {
+  for (const text of [/Uncaught error in process 1, thrown by .*: Error: unhandled/, /Error: late/]) {
     await log.line(text);
   }
   const wait = async () => await new Promise((resolve) => setTimeout(() => resolve("ended"), 400));
@@ -252,7 +252,7 @@ Deno.test("ProcessExecutor goes on after a timer that a task left behind blocks 
   while (!log.lines.some((line) => line.includes("Process 1 ended"))) {
     assertEquals(await harness.run(() => "ran"), "ran");
   }
-  assertMatch(await log.line(/Process 1 ended/), /it began no task, perhaps because of a timer/);
+  assertMatch(await log.line(/Process 1 ended/), /it started no task, perhaps because of a timer/);
 });
 
 Deno.test("ProcessExecutor runs other tasks as usual after one that modified built-ins", async () => {

@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
+import { PACKAGE } from "../../../internal/modules/package_files.ts";
 import { permissionsFrom } from "../../../protocol/messages/types/permissions.ts";
 import { deserializeValue } from "../../../protocol/values/values.ts";
 import { type AnyFunction, Harness, success } from "../../../tests/support/executor_harness.ts";
@@ -173,7 +174,7 @@ Deno.test("ProcessExecutor lets no task read files through a required ES module,
     return process.getBuiltinModule("node:module").createRequire(path)(path).default;
   };
   assertEquals(await harness.run(read, [box, "./key.pem"]), "some text");
-  const ofPackage = import.meta.resolve("../../../README.md"); // the process could read it while it started
+  const ofPackage = new URL("README.md", PACKAGE).href; // the process could read it while it started
   for (const url of ["../key.pem", ofPackage]) {
     assertMatch((await harness.fail(read, [box, url])).exceptionText, /Requires read access/);
   }
@@ -211,7 +212,7 @@ Deno.test("ProcessExecutor ends a process whose sandboxed task has ended its thr
 const load = async (url: string) => (await import(url)).version;
 
 Deno.test("ProcessExecutor lets no task without npm read files through Deno's npm cache", async () => {
-  const path = new URL("../../../README.md", import.meta.url).pathname;
+  const path = new URL("README.md", PACKAGE).pathname;
   const url = `${new URL(".", import.meta.resolve("acorn"))}${"..%2f".repeat(30)}${path.slice(1)}`;
   const read = async (url: string) => (await import(url, { with: { type: "text" } })).default;
   for (const permissions of [{}, { import: ["jsr.io"], net: true as const }]) {

@@ -390,10 +390,10 @@ export class TaskProcess {
    * requests, which means that code left running by a task is blocking it.
    */
   endIfDeaf(): void {
-    if (!this.#isReady && ++this.#startLooks === START_LOOKS) this.kill("its process hung at its start");
+    if (!this.#isReady && ++this.#startLooks === START_LOOKS) this.kill("its process hung during start-up");
     this.#deafLooks = this.isIdle && this.#isBlocked ? this.#deafLooks + 1 : 0;
     if (this.#deafLooks !== DEAF_LOOKS) return;
-    this.kill("it began no task, perhaps because of a timer that a task left behind");
+    this.kill("it started no task, perhaps because of a timer that a task left behind");
   }
 
   /** Forgets functions. Tasks that were handed over before still have them. */

@@ -63,9 +63,7 @@ export class AbandonedThreads {
 
   /** Asks a thread to end whose task should have ended `seconds` ago. */
   addTask(thread: ExecutorThread, { request: { key }, stopReason }: Entry, seconds: number): void {
-    const what = `${stopReason === "timeout" ? "had its time-out" : "was cancelled"} ${
-      seconds.toFixed(1)
-    } s ago`;
+    const what = `${stopReason === "timeout" ? "timed out" : "was cancelled"} ${seconds.toFixed(1)} s ago`;
     logger.warning(`Task "${key}" ${what} and still runs: replacing thread ${thread.number}`);
     this.#add(thread, `task "${key}"`, key, seconds);
   }
@@ -73,9 +71,9 @@ export class AbandonedThreads {
   /** Asks an unresponsive thread, which starts none of its tasks, to exit. */
   addDeaf(thread: ExecutorThread): void {
     logger.warning(
-      `Thread ${thread.number} begins no task, perhaps because of a timer that a task left behind: replacing it`,
+      `Thread ${thread.number} starts no task, perhaps because of a timer that a task left behind: replacing it`,
     );
-    this.#add(thread, "it", "(left behind by a task)", 0);
+    this.#add(thread, "code left by a task", "(left behind by a task)", 0);
   }
 
   #add(thread: ExecutorThread, task: string, key: string, seconds: number): void {

@@ -1,11 +1,12 @@
 import { assertEquals } from "@std/assert";
+import { PACKAGE } from "../../../internal/modules/package_files.ts";
 import type { Key } from "../../../protocol/messages/types/common.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values/values.ts";
 import { Harness, success } from "../../../tests/support/executor_harness.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 
 const LINES = serializeValue(Array.from({ length: 100_000 }, (_, i) => String(i).padEnd(200)));
-const ROOT = import.meta.resolve("../../../");
+const ROOT = PACKAGE.href;
 
 /**
  * A task. Returns whether a few retained lines keep all lines in memory, for its input and for a value it

@@ -1,6 +1,7 @@
 import { Buffer } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { PACKAGE } from "../../../internal/modules/package_files.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
 import { readOnly } from "../../../client/functions/read_only.ts";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
@@ -57,7 +58,7 @@ function countCopies(harness: Harness): (fn: AnyFunction, operand?: Serialized) 
   };
 }
 
-const entry = import.meta.resolve("../../../tests/support/counted_copies.ts");
+const entry = new URL("tests/support/counted_copies.ts", PACKAGE).href;
 
 Deno.test("A task that only reads its operand gets it without a copy, any other with one", async () => {
   await using harness = await Harness.start({ entry });

@@ -359,7 +359,7 @@ export class ExecutorThread {
    * behind a synchronous call. Returns `"unresponsive"` if no task is running and the thread has sent nothing
    * for `patience` calls. A seceded task counts as running, and may stay silent indefinitely.
    */
-  findUnanswered(patience: number): readonly Entry[] | "deaf" {
+  findUnanswered(patience: number): readonly Entry[] | "unresponsive" {
     const { first } = this.#entries;
     const seen = this.#seen;
     const isSame = first !== undefined && first === seen.first && this.#reportCount === seen.reportCount;
@@ -385,7 +385,7 @@ export class ExecutorThread {
       finished.push(entry);
     }
     if (runsSeceded) this.#seen.looks = 0;
-    return this.#isReady && this.#seen.looks >= patience ? "deaf" : [];
+    return this.#isReady && this.#seen.looks >= patience ? "unresponsive" : [];
   }
 
   #onReport(report: ThreadReport, isLast: boolean): void {

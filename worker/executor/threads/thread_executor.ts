@@ -97,7 +97,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       onReady: () => this.#onReady(),
       onOutcomes: (thread, outcomes) => this.#onThreadOutcomes(thread, outcomes),
       onStacks: (stacks) => this.#stacks?.add(Date.now() / 1000, stacks),
-      onStray: ({ number }, text) => logger.warning(`In thread ${number}, nobody caught ${text}`),
+      onStray: ({ number }, text) => logger.warning(`Uncaught error in thread ${number}, ${text}`),
       onLog: (level, text, request) => logFromTask(level, text, request, options.onConsole),
       onSecede: (thread, { key }, seconds) => {
         options.onSecede?.(key, seconds);
@@ -321,7 +321,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   #lookForUnanswered(): void {
     for (const thread of [...this.#threads]) {
       const unanswered = thread.findUnanswered(PATIENCE);
-      if (unanswered !== "deaf") {
+      if (unanswered !== "unresponsive") {
         for (const entry of unanswered) this.giveBack(entry);
       } else {
         this.#dismiss(thread);
@@ -450,7 +450,7 @@ function describeEnd(end: ThreadEnd, heapMib: number): string {
 function failureOf({ error, wasReady }: ThreadEnd): string | undefined {
   if (!(error instanceof Error)) return undefined;
   if (wasReady || hasWorkingDirectory()) return error.message;
-  return "the working directory of the worker was removed. Start the worker again, in a folder that stays";
+  return "the working directory of the worker was removed. Start the worker again, in a directory that exists";
 }
 
 function hasWorkingDirectory(): boolean {

@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { PACKAGE } from "../../../internal/modules/package_files.ts";
 import type { Key } from "../../../protocol/messages/types/common.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values/values.ts";
 import { failure, Harness, success, waitForFile } from "../../../tests/support/executor_harness.ts";
@@ -340,7 +341,7 @@ Deno.test("ThreadExecutor.start rejects an invalid number of threads", async () 
 });
 
 Deno.test("ThreadExecutor runs from a remote URL, with net and read alone", async () => {
-  const root = new URL("../../../", import.meta.url);
+  const root = PACKAGE;
   await using server = Deno.serve({ port: 0, hostname: "127.0.0.1", onListen: () => {} }, async (request) => {
     const source = await Deno.readTextFile(new URL(new URL(request.url).pathname.slice(1), root));
     return new Response(source, { headers: { "content-type": "application/typescript" } });

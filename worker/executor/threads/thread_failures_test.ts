@@ -250,7 +250,7 @@ Deno.test("ThreadExecutor refuses chdir in a task, and suggests alternatives", a
   await using harness = await Harness.start();
   const here = Deno.cwd();
   const outcome = await harness.fail(() => Deno.chdir("/"));
-  assertMatch(outcome.exceptionText, /^NotSupported\("Cannot change the current folder in a task/);
+  assertMatch(outcome.exceptionText, /^NotSupported\("Cannot change the working directory in a task/);
   assertEquals(Deno.cwd(), here);
 });
 
@@ -259,10 +259,10 @@ Deno.test("ThreadExecutor names the task that threw outside of its promise, if t
   await using harness = await Harness.start();
   await harness.run(() => void Promise.reject(new Error("unhandled")), [], { key: "stray" });
   await log.line(
-    /In thread 1, nobody caught what task "stray" threw outside of its promise: Error: unhandled/,
+    /Uncaught error in thread 1, thrown by task "stray" outside its promise: Error: unhandled/,
   );
   await harness.run(() => void setTimeout(() => Promise.reject(new Error("late")), 0), [], { key: "ended" });
-  await log.line(/nobody caught what task "ended" threw outside of its promise: Error: late/);
+  await log.line(/thrown by task "ended" outside its promise: Error: late/);
   const frames = log.lines.filter((line) => /^\s+at /.test(line));
   assert(frames.length > 0 && !frames.some((line) => line.includes("/worker/")), frames.join("\n"));
 });
@@ -301,7 +301,7 @@ Deno.test("ThreadExecutor blames no other task for what one threw outside of its
     harness.request(leave, [true, false], { key: "guilty" }),
     harness.request(leave, [false, true], { key: "innocent" }),
   ]);
-  assertMatch(await log.line(/Error: late/), /nobody caught what task "guilty" threw outside of its promise/);
+  assertMatch(await log.line(/Error: late/), /thrown by task "guilty" outside its promise/);
   await harness.outcome("innocent");
 });
 

@@ -195,7 +195,7 @@ Deno.test("ThreadExecutor notices that a task broke what its timers use, also if
     for (let i = 0; i < 30; i++) await harness.run(change, [false]);
     await harness.run(change, [true]);
     assertEquals(await harness.run((x: number) => x + 1, [1]), 2);
-    assertMatch(await log.line(new RegExp(`changed ${name}|begins no task`)), /changed/);
+    assertMatch(await log.line(new RegExp(`changed ${name}|starts no task`)), /changed/);
   }
 });
 
@@ -211,7 +211,7 @@ Deno.test("ThreadExecutor goes on after a timer that a task left behind blocks i
   const double = (xs: readonly number[]) => xs.map((x) => 2 * x);
   await harness.run(leave, [path]);
   let told: string | undefined;
-  const blocked = log.line(/begins no task/).then((line) => told = line);
+  const blocked = log.line(/starts no task/).then((line) => told = line);
   while (told === undefined) { // the first of them may run before the timer
     assertEquals(await harness.run(double, [[1, 2]]), [2, 4]);
   }

@@ -7,6 +7,7 @@
 
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
+import { PACKAGE } from "../../../../internal/modules/package_files.ts";
 
 /** Permissions of tasks in a process. */
 export interface GivenPermissions {
@@ -28,9 +29,7 @@ const CAUSES_MAX = 10;
 /**
  * This package's directory, if it is local. A task that needs one of its modules needs to read all of them.
  */
-const OWN = import.meta.url.startsWith("file:")
-  ? fileURLToPath(new URL("../../../..", import.meta.url)).replace(/(.)[/\\]$/, "$1")
-  : undefined;
+const OWN = PACKAGE.protocol === "file:" ? fileURLToPath(PACKAGE).replace(/(.)[/\\]$/, "$1") : undefined;
 
 /**
  * Rewrites permission errors in an error and its causes to name the flag or option that grants the

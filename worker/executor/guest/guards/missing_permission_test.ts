@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import { PACKAGE } from "../../../../internal/modules/package_files.ts";
 import { nameFolder, nameWorkerFlag } from "./missing_permission.ts";
 
 const missing = (what: string, flag: string) =>
@@ -23,7 +24,7 @@ Deno.test("nameWorkerFlag says which flag of the worker gives a task its permiss
 });
 
 Deno.test("nameWorkerFlag asks for the whole package directory if one of its modules can't be read", () => {
-  const root = new URL("../../../..", import.meta.url).pathname.replace(/\/$/, "");
+  const root = PACKAGE.pathname.replace(/\/$/, "");
   const error = missing(`read access to "${root}/client/worker_client.ts"`, "read");
   nameWorkerFlag(error, { text: "import,net", byClient: false });
   assertEquals(error.message.split(" ").at(-1), `import,net,read=${root}`);

@@ -6,6 +6,7 @@
 
 import { Session } from "node:inspector";
 import { setInterval } from "node:timers";
+import { PACKAGE } from "../../../../internal/modules/package_files.ts";
 import type { Profile } from "../../../../protocol/messages/types/profile.ts";
 import type { Sampling } from "../../executor.ts";
 
@@ -18,7 +19,7 @@ interface ProfileNode {
 }
 
 /** URL of this package, whose own frames are left out of profiles. */
-const OWN = new URL("../../../../", import.meta.url).href;
+const OWN = PACKAGE.href;
 
 /** Starts sampling this thread's stack. `report` gets a call tree after each cycle in which tasks ran. */
 export function sampleStacks({ interval, cycle }: Sampling, report: (stacks: Profile) => void): void {

@@ -7,6 +7,7 @@
 
 import { createHash } from "node:crypto";
 import { fileURLToPath } from "node:url";
+import { PACKAGE } from "../../../../internal/modules/package_files.ts";
 import { importModule } from "../../../../internal/modules/import_module.ts";
 import { isRecord } from "../../../../protocol/messages/types/common.ts";
 import {
@@ -88,11 +89,11 @@ export function loadFunction(
     throw new FunctionLoadError(
       `Cannot load a function of kind "${
         String(kind)
-      }": this version knows "source", "module" and "fused"; client and worker should be of one version`,
+      }": this version knows "source", "module" and "fused"; use the same version on client and worker`,
     );
   }
   if (typeof name !== "string" || typeof source !== "string") {
-    throw new FunctionLoadError(`Cannot load a function: "name" and "source" of its body must be texts`);
+    throw new FunctionLoadError(`Cannot load a function: "name" and "source" of its body must be strings`);
   }
   const digest = hash ?? createHash("sha256").update(body).digest("hex");
   const url = `task:${encodeURIComponent(name)}/${digest.slice(0, 16)}`;
@@ -102,7 +103,7 @@ export function loadFunction(
     : evaluate(name, source, [], CHECKS, url, names);
   if (typeof made !== "function") {
     throw new FunctionLoadError(
-      `Cannot load function "${name}": its source is no function, but ${typeof made}`,
+      `Cannot load function "${name}": its source evaluates to type ${typeof made}, not to a function`,
     );
   }
   const fn = made as TaskFunction;
@@ -130,10 +131,10 @@ function decodeBody(body: Uint8Array): Readonly<Record<string, unknown>> {
   try {
     fields = decodeMsgpack(body);
   } catch (cause) {
-    throw new FunctionLoadError("Cannot load a function: its body is no MessagePack", { cause });
+    throw new FunctionLoadError("Cannot load a function: its body is not valid MessagePack", { cause });
   }
   if (isRecord(fields)) return fields;
-  throw new FunctionLoadError("Cannot load a function: its body is no map");
+  throw new FunctionLoadError("Cannot load a function: its body is not a map");
 }
 
 /** See {@linkcode callImportedBy}. */
@@ -151,14 +152,14 @@ export function callImportedBy(later: typeof callLater): void {
 function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
   const { url, export: name, files, imports, scopes, texts, web } = body;
   if (typeof url !== "string" || typeof name !== "string") {
-    throw new FunctionLoadError(`Cannot load a function: "url" and "export" of its body must be texts`);
+    throw new FunctionLoadError(`Cannot load a function: "url" and "export" of its body must be strings`);
   }
   const hasVersions = isRecord(files) && isRecord(imports);
   if (web !== undefined && !(hasVersions && isWebPins(web))) {
     throw new FunctionLoadError(
       `Cannot load "${name}" of "${url}": "web" of its body must have the maps "remote", "redirects" and ` +
-        `"specifiers" and the list "roots", and come with "files" and "imports"; client and worker should be of ` +
-        "one version",
+        `"specifiers" and the list "roots", and come with "files" and "imports"; use the same version on ` +
+        "client and worker",
     );
   }
   const versions = hasVersions
@@ -248,11 +249,11 @@ function isClass(fn: unknown): fn is new (...args: unknown[]) => unknown {
  * URL of the client for use in tasks. The worker does not import client code statically: it is loaded when a
  * task first asks for it, as a task's own module would load it.
  */
-const CLIENT = import.meta.resolve("../../../../client/worker_client.ts");
+const CLIENT = new URL("client/worker_client.ts", PACKAGE).href;
 
 /** The permissions that a task process needs to load the client and reach the cluster. */
 const NEEDED = CLIENT.startsWith("file:")
-  ? `net,read=${fileURLToPath(new URL("../../../..", import.meta.url)).replace(/\/$/, "")}`
+  ? `net,read=${fileURLToPath(PACKAGE).replace(/\/$/, "")}`
   : `import=${new URL(CLIENT).host},net`;
 
 /**

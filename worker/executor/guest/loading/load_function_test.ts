@@ -33,17 +33,17 @@ Deno.test("loadFunction imports a module at the first call, and calls directly a
 
 Deno.test("loadFunction refuses damaged and unknown bodies", async (t) => {
   const refused: readonly (readonly [unknown, string])[] = [
-    [[1], "its body is no map"],
+    [[1], "its body is not a map"],
     [{ kind: "pickle" }, `Cannot load a function of kind "pickle"`],
-    [{ kind: "module", url: "data:," }, `"url" and "export" of its body must be texts`],
+    [{ kind: "module", url: "data:," }, `"url" and "export" of its body must be strings`],
     [
       { kind: "module", url: "data:,", export: "f", files: {}, imports: {}, web: {} },
       `"web" of its body must`,
     ],
-    [{ kind: "source", name: 1, source: "x" }, `"name" and "source" of its body must be texts`],
+    [{ kind: "source", name: 1, source: "x" }, `"name" and "source" of its body must be strings`],
     [{ kind: "source", name: "f", source: "nope(" }, `Cannot load function "f": SyntaxError`],
     [{ kind: "source", name: "f", source: "missing" }, `Cannot load function "f": ReferenceError`],
-    [{ kind: "source", name: "f", source: "1" }, "its source is no function, but number"],
+    [{ kind: "source", name: "f", source: "1" }, "its source evaluates to type number, not to a function"],
   ];
   for (const [body, reason] of refused) {
     await t.step(reason, () => {
@@ -52,6 +52,10 @@ Deno.test("loadFunction refuses damaged and unknown bodies", async (t) => {
     });
   }
   await t.step("no MessagePack", () => {
-    assertThrows(() => loadFunction(Uint8Array.of(0xc1)), FunctionLoadError, "its body is no MessagePack");
+    assertThrows(
+      () => loadFunction(Uint8Array.of(0xc1)),
+      FunctionLoadError,
+      "its body is not valid MessagePack",
+    );
   });
 });

@@ -169,7 +169,7 @@ function requiredFile(url: string, asker: string): VersionedFile | undefined {
 function checkContent({ url, content }: Known): void {
   if (content === "") {
     throw new Error(
-      `Module not found "${url}": the client has no such file; restore it or mend the import, and call ` +
+      `Module not found "${url}": the client has no such file; restore it or fix the import, and call ` +
         "remoteModule(…) again",
     );
   }
@@ -182,7 +182,7 @@ function checkContent({ url, content }: Known): void {
   const bytes = Deno.readFileSync(new URL(url));
   if (createHash("sha256").update(bytes).digest("hex") === content) return;
   throw new Error(
-    `"${url}" has another text here than the client saw: it was changed after remoteModule(…) was called, which ` +
-      `has to be called again; or this worker has another copy of it`,
+    `"${url}" differs on this worker from the file that the client read. If it changed after remoteModule(…) ` +
+      `was called, call that again; otherwise update this worker's copy`,
   );
 }

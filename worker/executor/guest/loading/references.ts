@@ -21,7 +21,9 @@ const keysByMap = new WeakMap<object, readonly unknown[]>();
 export function placeCarried(args: unknown[], [frame, places]: CarriedInputs): void {
   const values = deserializeFrame(frame);
   if (!Array.isArray(values) || values.length !== places.reduce((sum, [count]) => sum + count, 0)) {
-    throw new RangeError("Cannot put the results of tasks into the arguments: they don't fit their places");
+    throw new RangeError(
+      "Cannot put inlined inputs into the arguments: the numbers of values and paths differ",
+    );
   }
   fillPlaces(args, places, (index) => values[index]);
 }

@@ -99,8 +99,8 @@ function callers(): string[] | undefined {
 /** Throws when the caller is unknown, as a normal `require` could then return the wrong version. */
 function refuseUnknown(url: string): never {
   throw new Error(
-    `Cannot require "${url}": a task has frozen or replaced Error, whose stacks tell which job's ` +
-      "version of the file is meant; require it before that, or use import",
+    `Cannot require "${url}": a task has frozen or replaced Error, whose stack traces are needed to ` +
+      "select the version of the file; require the file before changing Error, or use import",
   );
 }
 
@@ -120,7 +120,7 @@ function loadVersion(path: string, { name }: VersionedFile, parent: Parent): unk
 function checkOnlyVersion(url: string, { name }: VersionedFile): void {
   if ((onlyVersions.get(url) ?? name) === name) return;
   throw new Error(
-    `Cannot require "${url}": an earlier job required another version of it, and an ES module or a native ` +
+    `Cannot require "${url}": an earlier task required another version of it, and an ES module or a native ` +
       "addon is required only once; restart the worker, or use import for an ES module",
   );
 }

@@ -36,7 +36,7 @@ export async function checkPackage(
   await fetchModule(exact); // Deno can resolve a package only after fetching it
   if (resolveHere(exact) === found) return;
   throw new Error(
-    `"${importer}" imports "${range}", which is "${found}" here, and "${exact}" in the deno.lock of the client's ` +
-      "program: restart the worker, as a module keeps the version that it got first, or write the exact one there",
+    `"${importer}" imports "${range}", which is "${found}" on this worker, but "${exact}" in the client's ` +
+      "deno.lock. A loaded module keeps its package versions: restart the worker, or import the exact version",
   );
 }

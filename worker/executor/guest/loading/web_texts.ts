@@ -12,7 +12,7 @@ import { isRecord } from "../../../../protocol/messages/types/common.ts";
 import { fetchModule } from "./fetch_module.ts";
 import { checkPackage, pinPackage } from "./web_packages.ts";
 
-/** What the client's lock file has; see `client/functions/web_modules.ts`. */
+/** The entries of the client's lock file; see `client/functions/web_modules.ts`. */
 export interface WebPins {
   /** SHA-256 of each module's source, by URL. */
   readonly remote: Readonly<Record<string, string>>;
@@ -175,7 +175,7 @@ async function checkImports(url: string, { remote, redirects, specifiers }: WebP
       const wanted = redirects[named] ?? (Object.hasOwn(remote, named) ? named : found);
       if (wanted !== found) {
         throw new Error(
-          `"${named}" leads to "${found}" here, and to "${wanted}" in the deno.lock of the client's program: start ` +
+          `"${named}" resolves to "${found}" on this worker, but to "${wanted}" in the client's deno.lock: start ` +
             `the worker with "deno run --reload=${named}", or run "deno cache --reload" for the program`,
         );
       }
@@ -196,7 +196,7 @@ function isAsLocked(url: string, { content, isBinary }: Text, remote: WebPins["r
 function checkText(url: string, text: Text, remote: WebPins["remote"]): void {
   if (isAsLocked(url, text, remote)) return;
   throw new Error(
-    `"${url}" has another text here than the deno.lock of the client's program says: start the worker with ` +
+    `"${url}" differs on this worker from the hash in the client's deno.lock: start the worker with ` +
       `"deno run --reload=${url}", or run "deno cache --reload" for the program; a version in the URL avoids this`,
   );
 }
