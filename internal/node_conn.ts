@@ -7,7 +7,7 @@
 import { connect, type Socket } from "node:net";
 
 /** The address of one end of a connection. */
-export interface SocketPlace {
+export interface SocketAddress {
   /** IP address. A host name is also accepted for connecting. */
   readonly hostname: string;
   /** Port. */
@@ -17,9 +17,9 @@ export interface SocketPlace {
 /** A TCP connection. */
 export interface TcpConn {
   /** Local address. */
-  readonly localAddr: SocketPlace;
+  readonly localAddr: SocketAddress;
   /** Remote address. */
-  readonly remoteAddr: SocketPlace;
+  readonly remoteAddr: SocketAddress;
   /** Reads into `buffer`. Returns the number of bytes read, or null at the end of the stream. */
   read(buffer: Uint8Array): Promise<number | null>;
   /** Writes some of `bytes`. Returns the number of bytes written. */
@@ -39,7 +39,7 @@ export interface TcpConn {
  *
  * @throws {Error} The error from `node:net`, or the signal's reason.
  */
-export async function connectNode(to: SocketPlace, signal?: AbortSignal): Promise<TcpConn> {
+export async function connectNode(to: SocketAddress, signal?: AbortSignal): Promise<TcpConn> {
   signal?.throwIfAborted();
   const socket = connect({ host: to.hostname, port: to.port, noDelay: true });
   const { promise, resolve, reject } = Promise.withResolvers<void>();
@@ -65,8 +65,8 @@ function firstOf(error: Error): unknown {
 
 /** A `node:net` connection. The socket is read only on demand, which gives back-pressure. */
 class NodeConn implements TcpConn {
-  readonly localAddr: SocketPlace;
-  readonly remoteAddr: SocketPlace;
+  readonly localAddr: SocketAddress;
+  readonly remoteAddr: SocketAddress;
   readonly #socket: Socket;
   /** Bytes that did not fit into the reader's buffer. */
   #rest: Uint8Array = new Uint8Array();

@@ -12,7 +12,7 @@ import process from "node:process";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { parentPort, Worker as NodeThread } from "node:worker_threads";
 import { codeOf, DistributedError, messageOf } from "./errors.ts";
-import { connectNode, type SocketPlace, type TcpConn } from "./node_conn.ts";
+import { connectNode, type SocketAddress, type TcpConn } from "./node_conn.ts";
 
 /** A runtime permission. */
 export type Permission =
@@ -32,7 +32,7 @@ export type Permission =
 export type Fault = "absent" | "denied" | "unpermitted" | "in use" | "no file" | "passing";
 
 /** File metadata, as from `stat`. */
-export interface FileFacts {
+export interface FileInfo {
   /** Whether it is a file. */
   readonly isFile: boolean;
   /** Whether it is a folder. */
@@ -104,7 +104,7 @@ export interface Runtime {
   /** Lists the names in a directory. */
   namesIn(folder: string): string[];
   /** Returns the metadata of a file. */
-  look(path: string): Promise<FileFacts>;
+  look(path: string): Promise<FileInfo>;
   /** Whether there is a folder at `path`. */
   isFolder(path: string): boolean;
   /**
@@ -113,7 +113,7 @@ export interface Runtime {
    */
   readonly compile?: (text: string) => string;
   /** Opens a TCP connection. `signal` aborts the attempt. */
-  connect(to: SocketPlace, signal?: AbortSignal): Promise<TcpConn>;
+  connect(to: SocketAddress, signal?: AbortSignal): Promise<TcpConn>;
   /** Whether threads are allowed. */
   mayStartThreads(): boolean;
   /** Starts a thread that runs a module. `onError` gets its uncaught error, and `onAnswer` its messages. */
@@ -270,11 +270,11 @@ const NODE: Runtime = {
   writeText: (path, text) => fs().promises.writeFile(path, text, { mode: 0o600 }),
   namesIn: (folder) => fs().readdirSync(folder),
   async look(path) {
-    const facts = await fs().promises.stat(path);
-    const { size, mtimeMs, ino, dev } = facts;
+    const stats = await fs().promises.stat(path);
+    const { size, mtimeMs, ino, dev } = stats;
     return {
-      isFile: facts.isFile(),
-      isDirectory: facts.isDirectory(),
+      isFile: stats.isFile(),
+      isDirectory: stats.isDirectory(),
       size,
       stamp: `${mtimeMs} ${size} ${ino} ${dev}`,
     };

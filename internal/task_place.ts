@@ -5,14 +5,14 @@
  * @module
  */
 
-import type { SocketPlace } from "./node_conn.ts";
+import type { SocketAddress } from "./node_conn.ts";
 
 /** A connection that the worker proxies for a task. Has the same shape as `ByteStream`. */
 export interface ByteLink {
   /** Local address of the worker's socket. */
-  readonly localAddr: SocketPlace;
+  readonly localAddr: SocketAddress;
   /** Address of the peer. */
-  readonly remoteAddr: SocketPlace;
+  readonly remoteAddr: SocketAddress;
   /** Total bytes of completed writes. Small writes complete before the worker has received them. */
   readonly sentBytes: number;
   /** Returns the next chunk, which is valid until the next call; `null` at the end of the stream. */

@@ -11,16 +11,16 @@ import { setImmediate } from "node:timers";
 import { lookAtSockets } from "./turns.ts";
 
 /** Time budget per event-loop turn, in milliseconds. Once it is spent, further requests are queued. */
-const SHARE_MS = 5;
+const BUDGET_MS = 5;
 /** Requests shorter than 0.5 ms are charged only while others are queued, as the accounting has overhead. */
-const CHARGED_MS = 0.5;
+const MIN_CHARGE_MS = 0.5;
 
 /** Credit in milliseconds that a new peer gets over the peers that are already queued. */
 const HEAD_START_MS = 100;
 
 interface Waiting {
   readonly peer: string;
-  readonly go: () => void;
+  readonly resume: () => void;
 }
 
 /** A fair queue of requests. The time used by each peer is reset whenever the queue is empty. */
@@ -31,7 +31,7 @@ export class FairTurns {
   /** Milliseconds that requests took in this turn of the event loop. */
   #spent = 0;
   /** Whether a callback is scheduled for the end of this event-loop turn. */
-  #isCounting = false;
+  #isResetScheduled = false;
 
   /**
    * Call this before handling a request. Returns a promise to await if the request has to queue.
@@ -39,37 +39,37 @@ export class FairTurns {
    * @param peer Name of the peer. Time is summed over all of its connections.
    */
   enter(peer: string): Promise<void> | undefined { // hot: per request
-    if (this.#waiting.length === 0 && this.#spent < SHARE_MS) return undefined;
+    if (this.#waiting.length === 0 && this.#spent < BUDGET_MS) return undefined;
     // A new peer starts just below the lowest usage. From zero, it would go first until it caught up.
-    if (!this.#used.has(peer)) this.#used.set(peer, Math.max(this.#least() - HEAD_START_MS, 0));
-    return new Promise((go) => this.#waiting.push({ peer, go }));
+    if (!this.#used.has(peer)) this.#used.set(peer, Math.max(this.#lowestUsage() - HEAD_START_MS, 0));
+    return new Promise((resume) => this.#waiting.push({ peer, resume }));
   }
 
   /** Charges time to a peer. Call this when a handler returns, or suspends at an `await`. */
   charge(peer: string, milliseconds: number): void { // hot: per request
-    if (milliseconds < CHARGED_MS && this.#waiting.length === 0) return;
+    if (milliseconds < MIN_CHARGE_MS && this.#waiting.length === 0) return;
     this.#spent += milliseconds;
     this.#used.set(peer, (this.#used.get(peer) ?? 0) + milliseconds);
-    this.#count();
+    this.#scheduleReset();
   }
 
   /** Returns the lowest usage among the queued peers, in milliseconds. */
-  #least(): number {
+  #lowestUsage(): number {
     let least = Infinity;
     for (const { peer } of this.#waiting) least = Math.min(least, this.#used.get(peer) ?? 0);
     return least === Infinity ? 0 : least;
   }
 
-  #count(): void {
-    if (this.#isCounting) return;
-    this.#isCounting = true;
-    setImmediate(() => this.#end());
+  #scheduleReset(): void {
+    if (this.#isResetScheduled) return;
+    this.#isResetScheduled = true;
+    setImmediate(() => this.#reset());
   }
 
   /** Resets the budget at the end of an event-loop turn, and admits the next request. */
-  #end(): void {
-    const wasLong = this.#spent >= SHARE_MS;
-    this.#isCounting = false;
+  #reset(): void {
+    const wasLong = this.#spent >= BUDGET_MS;
+    this.#isResetScheduled = false;
     this.#spent = 0;
     if (this.#waiting.length === 0) this.#used.clear();
     else if (wasLong) lookAtSockets(() => this.#next());
@@ -84,7 +84,7 @@ export class FairTurns {
     }
     const [next] = this.#waiting.splice(first, 1);
     if (next === undefined) return;
-    next.go();
-    this.#count(); // schedules the next queued request
+    next.resume();
+    this.#scheduleReset(); // schedules the next queued request
   }
 }

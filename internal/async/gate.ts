@@ -21,7 +21,7 @@ export class Gate {
   #inside = 0;
   #waiting = 0;
   /** Aborted waiters are removed lazily: when they reach the front, or when no live waiter is left. */
-  readonly #line = new Fifo<Waiter>();
+  readonly #queue = new Fifo<Waiter>();
 
   /** @param width Number of permits, which is the maximum concurrency. */
   constructor(width: number) {
@@ -60,12 +60,12 @@ export class Gate {
       settle: (error) => {
         waiter.settle = undefined;
         stop?.();
-        if (--this.#waiting === 0) this.#line.drop(this.#line.size);
+        if (--this.#waiting === 0) this.#queue.drop(this.#queue.size);
         if (error === undefined) resolve();
         else reject(error.reason);
       },
     };
-    this.#line.push(waiter);
+    this.#queue.push(waiter);
     this.#waiting++;
     return promise;
   }
@@ -84,12 +84,12 @@ export class Gate {
 
   /** Rejects all queued callers with `reason`. */
   turnAway(reason: unknown): void {
-    for (const waiter of this.#line) waiter.settle?.({ reason });
+    for (const waiter of this.#queue) waiter.settle?.({ reason });
   }
 
   #admit(): void {
     while (this.#waiting > 0 && this.#inside < this.#width) {
-      const waiter = this.#line.shift();
+      const waiter = this.#queue.shift();
       if (waiter?.settle === undefined) continue;
       this.#inside += waiter.weight;
       waiter.settle();

@@ -20,11 +20,11 @@ const PAUSE_TURNS = 64;
 /** Maximum length of a pause in milliseconds. V8's own work in each turn could otherwise prolong it. */
 const PAUSE_MS = 20;
 /** A 1 ms probe timer counts as on time if it fires within 3 ms. */
-const PUNCTUAL_MS = 3;
+const ON_TIME_MS = 3;
 /** Number of consecutive microtasks that it takes to reply to a small message. */
-const ANSWER_STEPS = 8;
+const REPLY_MICROTASKS = 8;
 /** Captured at load time, because user code can replace the global, which must not stall all connections. */
-const later = globalThis.setTimeout;
+const nativeSetTimeout = globalThis.setTimeout;
 
 /** Why a caller waits: to start new work (`"begin"`), or to continue long-running work (`"go on"`). */
 export type Intent = "begin" | "go on";
@@ -32,7 +32,7 @@ export type Intent = "begin" | "go on";
 /** One FIFO queue of paused callers per intent. The two queues are served alternately. */
 const waiting: Readonly<Record<Intent, (() => void)[]>> = { "begin": [], "go on": [] };
 /** Time slice of one queue, in milliseconds. */
-const LINE_MS = 5;
+const SLICE_MS = 5;
 /** The queue that was served last. */
 let served: Intent = "go on";
 /** When the time slice of that queue started. */
@@ -63,7 +63,7 @@ export function pauseIfBusy(intent: Intent, began = Infinity): Promise<void> | u
   }
   return new Promise((resolve) => {
     waiting[intent].push(resolve);
-    if (!isPausing) rest();
+    if (!isPausing) startPause();
   });
 }
 
@@ -78,19 +78,19 @@ function probe(now: number): void {
  * first.
  */
 async function setProbeTimer(): Promise<void> {
-  for (let i = 0; i < ANSWER_STEPS; i++) await undefined;
+  for (let i = 0; i < REPLY_MICROTASKS; i++) await undefined;
   const setAt = performance.now();
-  later(() => {
+  nativeSetTimeout(() => {
     const now = performance.now();
-    busyUntil = now - setAt > PUNCTUAL_MS ? now + BUSY_MS : now;
+    busyUntil = now - setAt > ON_TIME_MS ? now + BUSY_MS : now;
   }, 1);
 }
 
-function rest(): void {
+function startPause(): void {
   isPausing = true;
   lookAtSockets(() => {
     probe(performance.now());
-    nextTurn();
+    resumeNext();
   });
 }
 
@@ -109,15 +109,15 @@ function isNobodyWaiting(): boolean {
   return waiting.begin.length === 0 && waiting["go on"].length === 0;
 }
 
-function nextTurn(): void {
+function resumeNext(): void {
   const now = performance.now();
   const other = served === "begin" ? "go on" : "begin";
-  const isOver = waiting[served].length === 0 || now - servedSince >= LINE_MS;
+  const isOver = waiting[served].length === 0 || now - servedSince >= SLICE_MS;
   if (isOver && waiting[other].length > 0) [served, servedSince] = [other, now];
-  const goOn = waiting[served].shift();
-  isPausing = goOn !== undefined;
-  if (goOn === undefined) return;
-  goOn();
+  const resume = waiting[served].shift();
+  isPausing = resume !== undefined;
+  if (resume === undefined) return;
+  resume();
   // The resumed caller runs in a microtask, before this callback.
-  setImmediate(() => isNobodyWaiting() || performance.now() - since < BUSY_MS ? nextTurn() : rest());
+  setImmediate(() => isNobodyWaiting() || performance.now() - since < BUSY_MS ? resumeNext() : startPause());
 }

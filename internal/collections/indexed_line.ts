@@ -7,7 +7,7 @@
 import { assert } from "../assert.ts";
 
 /** Minimum array length at which the array is compacted once half of its elements are gaps. */
-const LONG = 64;
+const COMPACT_MIN = 64;
 
 /**
  * An insertion-ordered set with constant-time removal of any task. Unlike a `Set`, it never rehashes, which
@@ -18,7 +18,7 @@ const LONG = 64;
  */
 export abstract class IndexedLine<Task> implements Iterable<Task> {
   /** Removed tasks leave undefined gaps. The last element is never a gap. */
-  #places: (Task | undefined)[] = [];
+  #items: (Task | undefined)[] = [];
   /** Position that corresponds to array index 0. Earlier positions were dropped by compaction. */
   #start = 0;
   /** Index of the first task. */
@@ -37,17 +37,17 @@ export abstract class IndexedLine<Task> implements Iterable<Task> {
 
   /** The oldest task; undefined if the set is empty. */
   get first(): Task | undefined { // hot: per task
-    return this.#places[this.#first];
+    return this.#items[this.#first];
   }
 
   /** The newest task; undefined if the set is empty. */
   get last(): Task | undefined { // hot: per task
-    return this.#places.at(-1);
+    return this.#items.at(-1);
   }
 
   /** Returns the newest task that matches. */
   findLast(matches: (ts: Task) => boolean): Task | undefined {
-    return this.#places.findLast((ts) => ts !== undefined && matches(ts));
+    return this.#items.findLast((ts) => ts !== undefined && matches(ts));
   }
 
   /** Whether the task is in this set. */
@@ -57,14 +57,14 @@ export abstract class IndexedLine<Task> implements Iterable<Task> {
 
   #indexOf(ts: Task): number { // hot: per task
     const index = this.placeOf(ts) - this.#start;
-    return index >= 0 && index < this.#places.length && this.#places[index] === ts ? index : -1;
+    return index >= 0 && index < this.#items.length && this.#items[index] === ts ? index : -1;
   }
 
   /** Appends a task, which must not be in any set of this subclass. */
   add(ts: Task): void { // hot: per task
     assert(this.placeOf(ts) === -1, "A task is already in an ordered set");
-    this.setPlace(ts, this.#start + this.#places.length);
-    this.#places.push(ts);
+    this.setPlace(ts, this.#start + this.#items.length);
+    this.#items.push(ts);
     this.#size++;
   }
 
@@ -72,32 +72,32 @@ export abstract class IndexedLine<Task> implements Iterable<Task> {
   delete(ts: Task): boolean { // hot: per task
     const index = this.#indexOf(ts);
     if (index < 0) return false;
-    const places = this.#places;
-    places[index] = undefined;
+    const items = this.#items;
+    items[index] = undefined;
     this.setPlace(ts, -1);
     this.#size--;
-    while (places.length > 0 && places[places.length - 1] === undefined) places.pop();
-    while (this.#first < places.length && places[this.#first] === undefined) this.#first++;
-    if (places.length === 0) this.#first = this.#start = 0;
-    else if (places.length >= LONG && this.#size * 2 < places.length) this.#closeGaps();
+    while (items.length > 0 && items[items.length - 1] === undefined) items.pop();
+    while (this.#first < items.length && items[this.#first] === undefined) this.#first++;
+    if (items.length === 0) this.#first = this.#start = 0;
+    else if (items.length >= COMPACT_MIN && this.#size * 2 < items.length) this.#compact();
     return true;
   }
 
-  #closeGaps(): void {
-    if (this.#first * 2 >= this.#places.length) {
+  #compact(): void {
+    if (this.#first * 2 >= this.#items.length) {
       // Most tasks leave in FIFO order. Dropping the leading gaps keeps the other positions valid.
-      this.#places = this.#places.slice(this.#first);
+      this.#items = this.#items.slice(this.#first);
       this.#start += this.#first;
     } else {
-      this.#places = this.#places.filter((ts) => ts !== undefined);
-      this.#places.forEach((ts, i) => ts !== undefined && this.setPlace(ts, this.#start + i));
-      assert(this.#places.length === this.#size, "The size of an ordered set does not match its tasks");
+      this.#items = this.#items.filter((ts) => ts !== undefined);
+      this.#items.forEach((ts, i) => ts !== undefined && this.setPlace(ts, this.#start + i));
+      assert(this.#items.length === this.#size, "The size of an ordered set does not match its tasks");
     }
     this.#first = 0;
   }
 
   /** Iterates in insertion order. Tasks may be removed meanwhile; tasks added meanwhile may be skipped. */
   *[Symbol.iterator](): Generator<Task, void, undefined> {
-    for (const ts of this.#places) if (ts !== undefined && this.#indexOf(ts) >= 0) yield ts;
+    for (const ts of this.#items) if (ts !== undefined && this.#indexOf(ts) >= 0) yield ts;
   }
 }

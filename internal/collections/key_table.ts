@@ -34,13 +34,13 @@ const SHARED = -2;
 /** The hash of an empty slot. No key has it. */
 const EMPTY = 0;
 
-const LEAST_PLACES = 8;
+const MIN_CAPACITY = 8;
 /**
  * Tables never shrink below this capacity once they reach it, as the next graph will probably be as large.
  */
-const KEPT_PLACES = 2 ** 15;
+const RETAINED_CAPACITY = 2 ** 15;
 /** A larger table shrinks when less than 1/8 of its capacity is in use. */
-const PLACES_PER_VALUE = 8;
+const SHRINK_FACTOR = 8;
 
 function hashOf(key: string): number { // hot: per look-up
   const { length } = key;
@@ -75,15 +75,15 @@ export class KeyTable<K extends string, V extends object | number> implements Re
   #added = 0;
   #size = 0;
   /** Number of compactions so far. */
-  #moves = 0;
+  #compactions = 0;
 
   /** @param expected Initial capacity, in entries. */
   constructor(expected = 0) {
-    let places = LEAST_PLACES;
-    while (places < expected) places *= 2;
-    this.#hashes = new Int32Array(places);
-    this.#ranks = new Float64Array(places);
-    this.#slots = new Int32Array(4 * places);
+    let capacity = MIN_CAPACITY;
+    while (capacity < expected) capacity *= 2;
+    this.#hashes = new Int32Array(capacity);
+    this.#ranks = new Float64Array(capacity);
+    this.#slots = new Int32Array(4 * capacity);
   }
 
   /** Number of values. */
@@ -98,36 +98,36 @@ export class KeyTable<K extends string, V extends object | number> implements Re
 
   /** Returns the value of `key`, if it has one. */
   get(key: K): V | undefined { // hot: per task
-    const place = this.#size === 0 ? NONE : this.#find(key, hashOf(key));
-    return place === NONE ? undefined : this.#entries[2 * place + 1] as V;
+    const position = this.#size === 0 ? NONE : this.#find(key, hashOf(key));
+    return position === NONE ? undefined : this.#entries[2 * position + 1] as V;
   }
 
   /** Sets or replaces the value of `key`. */
   set(key: K, value: V): void { // hot: per task
     const hash = hashOf(key);
-    let place = this.#find(key, hash);
-    if (place === NONE) {
-      if (this.#used === this.#hashes.length) this.#closeGaps();
-      place = this.#used++;
-      this.#entries[2 * place] = key;
-      this.#hashes[place] = hash;
-      this.#ranks[place] = this.#added++;
+    let position = this.#find(key, hash);
+    if (position === NONE) {
+      if (this.#used === this.#hashes.length) this.#rebuild();
+      position = this.#used++;
+      this.#entries[2 * position] = key;
+      this.#hashes[position] = hash;
+      this.#ranks[position] = this.#added++;
       this.#size++;
-      this.#enter(place);
+      this.#index(position);
     }
-    this.#entries[2 * place + 1] = value;
+    this.#entries[2 * position + 1] = value;
   }
 
   /** Removes the value of `key`. Returns whether it had one. */
   delete(key: K): boolean { // hot: per task
     if (this.#size === 0) return false;
     const hash = hashOf(key);
-    const place = this.#find(key, hash);
-    if (place === NONE) return false;
+    const position = this.#find(key, hash);
+    if (position === NONE) return false;
     if (this.#collided.size > 0 && !this.#hasSlot(hash)) this.#collided.delete(key);
-    this.#entries[2 * place] = this.#entries[2 * place + 1] = undefined;
-    const places = this.#hashes.length;
-    if (--this.#size * PLACES_PER_VALUE < places && places > KEPT_PLACES) this.#closeGaps();
+    this.#entries[2 * position] = this.#entries[2 * position + 1] = undefined;
+    const capacity = this.#hashes.length;
+    if (--this.#size * SHRINK_FACTOR < capacity && capacity > RETAINED_CAPACITY) this.#rebuild();
     return true;
   }
 
@@ -135,7 +135,7 @@ export class KeyTable<K extends string, V extends object | number> implements Re
   clear(): void {
     this.#entries.fill(undefined);
     this.#size = 0;
-    this.#closeGaps();
+    this.#rebuild();
   }
 
   /** Returns the slot with this hash, or the empty slot for it; `NONE` if the probe limit is reached. */
@@ -155,10 +155,10 @@ export class KeyTable<K extends string, V extends object | number> implements Re
     const slot = this.#slotOf(hash);
     if (slot !== NONE) {
       if (this.#slots[slot] === EMPTY) return NONE;
-      const place = this.#slots[slot + 1] as number;
-      if (place !== SHARED) {
-        const found = this.#entries[2 * place];
-        return found !== undefined && found === key ? place : NONE;
+      const position = this.#slots[slot + 1] as number;
+      if (position !== SHARED) {
+        const found = this.#entries[2 * position];
+        return found !== undefined && found === key ? position : NONE;
       }
     }
     return this.#collided.get(key) ?? NONE;
@@ -171,61 +171,61 @@ export class KeyTable<K extends string, V extends object | number> implements Re
   }
 
   /** Adds the entry at a position to the index. */
-  #enter(place: number): void { // hot: per task
+  #index(position: number): void { // hot: per task
     const slots = this.#slots;
-    const hash = this.#hashes[place] as number;
+    const hash = this.#hashes[position] as number;
     const slot = this.#slotOf(hash);
-    if (slot === NONE) return this.#collide(place);
+    if (slot === NONE) return this.#collide(position);
     if (slots[slot] === hash) {
       const other = slots[slot + 1] as number;
-      if (other === SHARED) return this.#collide(place);
+      if (other === SHARED) return this.#collide(position);
       if (this.#entries[2 * other] !== undefined) {
         slots[slot + 1] = SHARED;
         this.#collide(other);
-        return this.#collide(place);
+        return this.#collide(position);
       }
     }
     slots[slot] = hash;
-    slots[slot + 1] = place;
+    slots[slot + 1] = position;
   }
 
-  #collide(place: number): void {
-    this.#collided.set(this.#entries[2 * place] as K, place);
+  #collide(position: number): void {
+    this.#collided.set(this.#entries[2 * position] as K, position);
   }
 
   /** Compacts the entries, resizes to at least twice their number, and rebuilds the index. */
-  #closeGaps(): void {
+  #rebuild(): void {
     if (this.#size < this.#used) this.#moveToFront();
-    let places = Math.min(this.#hashes.length, KEPT_PLACES);
-    while (places < 2 * this.#size) places *= 2;
-    if (places === this.#hashes.length) this.#slots.fill(EMPTY);
-    else this.#resize(places);
+    let capacity = Math.min(this.#hashes.length, RETAINED_CAPACITY);
+    while (capacity < 2 * this.#size) capacity *= 2;
+    if (capacity === this.#hashes.length) this.#slots.fill(EMPTY);
+    else this.#resize(capacity);
     this.#collided.clear();
-    for (let place = 0; place < this.#used; place++) this.#enter(place);
+    for (let position = 0; position < this.#used; position++) this.#index(position);
   }
 
   #moveToFront(): void {
     const [entries, hashes, ranks] = [this.#entries, this.#hashes, this.#ranks];
-    let place = 0;
+    let position = 0;
     for (let from = 0; from < this.#used; from++) {
       if (entries[2 * from] === undefined) continue;
-      entries[2 * place] = entries[2 * from];
-      entries[2 * place + 1] = entries[2 * from + 1];
-      hashes[place] = hashes[from] as number;
-      ranks[place++] = ranks[from] as number;
+      entries[2 * position] = entries[2 * from];
+      entries[2 * position + 1] = entries[2 * from + 1];
+      hashes[position] = hashes[from] as number;
+      ranks[position++] = ranks[from] as number;
     }
-    entries.fill(undefined, 2 * place, 2 * this.#used);
-    this.#used = place;
+    entries.fill(undefined, 2 * position, 2 * this.#used);
+    this.#used = position;
     this.#first = 0;
-    this.#moves++;
+    this.#compactions++;
   }
 
-  #resize(places: number): void {
-    const [hashes, ranks] = [new Int32Array(places), new Float64Array(places)];
+  #resize(capacity: number): void {
+    const [hashes, ranks] = [new Int32Array(capacity), new Float64Array(capacity)];
     hashes.set(this.#hashes.subarray(0, this.#used));
     ranks.set(this.#ranks.subarray(0, this.#used));
-    [this.#hashes, this.#ranks, this.#slots] = [hashes, ranks, new Int32Array(4 * places)];
-    if (this.#entries.length > 2 * places) this.#entries.length = 2 * places;
+    [this.#hashes, this.#ranks, this.#slots] = [hashes, ranks, new Int32Array(4 * capacity)];
+    if (this.#entries.length > 2 * capacity) this.#entries.length = 2 * capacity;
   }
 
   /**
@@ -233,17 +233,17 @@ export class KeyTable<K extends string, V extends object | number> implements Re
    */
   *#walk<T>(pick: (key: K, value: V) => T): Generator<T, undefined> {
     while (this.#first < this.#used && this.#entries[2 * this.#first] === undefined) this.#first++;
-    for (let place = this.#first; place < this.#used; place++) {
-      const key = this.#entries[2 * place];
+    for (let position = this.#first; position < this.#used; position++) {
+      const key = this.#entries[2 * position];
       if (key === undefined) continue;
-      const [rank, moves] = [this.#ranks[place] as number, this.#moves];
-      yield pick(key as K, this.#entries[2 * place + 1] as V);
-      if (moves !== this.#moves) place = this.#placeAfter(rank) - 1;
+      const [rank, compactions] = [this.#ranks[position] as number, this.#compactions];
+      yield pick(key as K, this.#entries[2 * position + 1] as V);
+      if (compactions !== this.#compactions) position = this.#positionAfter(rank) - 1;
     }
   }
 
   /** Returns the first position whose sequence number is greater than `rank`. */
-  #placeAfter(rank: number): number {
+  #positionAfter(rank: number): number {
     let [low, high] = [0, this.#used];
     while (low < high) {
       const middle = (low + high) >>> 1;

@@ -28,7 +28,7 @@ export interface StoryEntry<StateName extends string> {
 }
 
 /** A story entry with the recommendations that it made. */
-export interface ToldEntry<StateName extends string> extends StoryEntry<StateName> {
+export interface EntryWithRecommendations<StateName extends string> extends StoryEntry<StateName> {
   /** The recommendations that were applied: the target state by task key. */
   readonly recommendations: Readonly<Record<string, StateName>>;
 }
@@ -111,7 +111,7 @@ export class Story<StateName extends string> {
     this.#keys[index] = key;
     const numbers = this.#numbers;
     numbers[FIELDS * index + STATES] = start | recommended << 8 | finish << 16;
-    numbers[FIELDS * index + CAUSE] = this.#placeCause(event, stimulusId, time);
+    numbers[FIELDS * index + CAUSE] = this.#storeCause(event, stimulusId, time);
     numbers[FIELDS * index + BEFORE] = before;
     numbers[FIELDS * index + AFTER] = after;
     if (this.#news !== undefined) this.#news.push(this.#at(index));
@@ -121,7 +121,7 @@ export class Story<StateName extends string> {
    * Stores a cause and returns its index. The ring has room for one per entry, so no live cause is
    * overwritten.
    */
-  #placeCause(event: string, stimulusId: string, time: number): number { // hot: per transition
+  #storeCause(event: string, stimulusId: string, time: number): number { // hot: per transition
     let at = this.#cause;
     if (this.#times[at] === time && this.#stimuli[at] === stimulusId && this.#events[at] === event) return at;
     at = this.#cause = (at + 1) % this.#length;
@@ -150,8 +150,8 @@ export class Story<StateName extends string> {
    * from the top down, and each pushes its own above itself. So one pass can match each transition to the
    * entry that recommended it.
    */
-  told(keysOrStimuli?: ReadonlySet<string>): ToldEntry<StateName>[] {
-    const all: ToldEntry<StateName>[] = [];
+  told(keysOrStimuli?: ReadonlySet<string>): EntryWithRecommendations<StateName>[] {
+    const all: EntryWithRecommendations<StateName>[] = [];
     let open: Recommender<StateName>[] = [];
     let lastStimulus = "";
     for (let i = Math.max(this.#count - this.#length, 0); i < this.#count; i++) {
@@ -166,8 +166,8 @@ export class Story<StateName extends string> {
         if (last.found !== undefined) last.found[key] = this.#nameAt(index, 8);
         last.end = before;
       }
-      const isMeant = keysOrStimuli === undefined || keysOrStimuli.has(key) || keysOrStimuli.has(stimulus);
-      const found: Record<string, StateName> | undefined = isMeant ? Object.create(null) : undefined;
+      const isMatch = keysOrStimuli === undefined || keysOrStimuli.has(key) || keysOrStimuli.has(stimulus);
+      const found: Record<string, StateName> | undefined = isMatch ? Object.create(null) : undefined;
       if (found !== undefined) all.push({ ...this.#at(index), recommendations: found });
       if (after > before) open.push({ begin: before, end: after, found });
     }
@@ -179,9 +179,9 @@ export class Story<StateName extends string> {
     const found: StoryEntry<StateName>[] = [];
     for (let i = Math.max(first, this.#count - this.#length); i < this.#count; i++) {
       const index = i % this.#length;
-      const isMeant = keyOrStimulus === undefined || this.#keys[index] === keyOrStimulus ||
+      const isMatch = keyOrStimulus === undefined || this.#keys[index] === keyOrStimulus ||
         this.#stimuli[this.#numberAt(index, CAUSE)] === keyOrStimulus;
-      if (isMeant) found.push(this.#at(index));
+      if (isMatch) found.push(this.#at(index));
     }
     return found;
   }

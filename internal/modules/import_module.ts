@@ -7,7 +7,7 @@
 type Exports = Readonly<Record<string, unknown>>;
 
 /** Imports in progress, by URL. */
-const underWay = new Map<string, Promise<Exports>>();
+const inFlight = new Map<string, Promise<Exports>>();
 
 /**
  * Imports the module at `url` and returns its exports. If this package was itself loaded over HTTPS, Deno
@@ -16,14 +16,14 @@ const underWay = new Map<string, Promise<Exports>>();
  * @param type `"text"` to import the module's source as the default export.
  */
 export async function importModule(url: string, type?: "text"): Promise<Exports> {
-  const first = underWay.get(url);
+  const first = inFlight.get(url);
   if (first !== undefined) {
     // Until a module is loaded, each `import()` of it makes Deno walk its whole dependency graph.
     await first.catch(() => {}); // the retry below gives each caller its own error
     return await importNow(url, type);
   }
-  const importing = importNow(url, type).finally(() => underWay.delete(url));
-  underWay.set(url, importing);
+  const importing = importNow(url, type).finally(() => inFlight.delete(url));
+  inFlight.set(url, importing);
   return await importing;
 }
 

@@ -58,34 +58,33 @@ export const RECORD: Kind = {
   accepts: (value) => typeof value === "object" && value !== null && !Array.isArray(value),
 };
 
-/** A well-formed Unicode string of `least` to `most` characters. */
-export function text(least: number, most: number): Kind {
+/** A well-formed Unicode string of `min` to `max` characters. */
+export function text(min: number, max: number): Kind {
   return {
-    wanted: `a string of ${least} to ${most} characters`,
+    wanted: `a string of ${min} to ${max} characters`,
     accepts: (value) =>
-      typeof value === "string" && value.length >= least && value.length <= most && value.isWellFormed(),
+      typeof value === "string" && value.length >= min && value.length <= max && value.isWellFormed(),
   };
 }
 
-/** A list of `least` to `most` items. `what` names the items in the plural. */
-export function listOf(what: string, item: Kind, least: number, most: number): Kind {
+/** A list of `min` to `max` items. `what` names the items in the plural. */
+export function listOf(what: string, item: Kind, min: number, max: number): Kind {
   return {
-    wanted: `a list of ${least} to ${most} ${what}, each ${item.wanted}`,
+    wanted: `a list of ${min} to ${max} ${what}, each ${item.wanted}`,
     accepts: (value) =>
-      Array.isArray(value) && value.length >= least && value.length <= most &&
+      Array.isArray(value) && value.length >= min && value.length <= max &&
       Array.from(value).every((one) => item.accepts(one)),
     parts: item,
   };
 }
 
-/** A whole number between `least` and `most`. */
-export function whole(least: number, most: number = Number.MAX_SAFE_INTEGER): Kind {
+/** A whole number between `min` and `max`. */
+export function whole(min: number, max: number = Number.MAX_SAFE_INTEGER): Kind {
   return {
-    wanted: most === Number.MAX_SAFE_INTEGER
-      ? `a whole number of at least ${least}`
-      : `a whole number from ${least} to ${most}`,
-    accepts: (value) =>
-      Number.isSafeInteger(value) && (value as number) >= least && (value as number) <= most,
+    wanted: max === Number.MAX_SAFE_INTEGER
+      ? `a whole number of at least ${min}`
+      : `a whole number from ${min} to ${max}`,
+    accepts: (value) => Number.isSafeInteger(value) && (value as number) >= min && (value as number) <= max,
     isNumber: true,
   };
 }

@@ -5,20 +5,20 @@
  */
 
 /** Minimum length at which a name is matched as a prefix of a known name. */
-const BEGINNING = 4;
+const PREFIX_MIN = 4;
 
 /**
  * Returns the shortest of `names` that starts with `name`, or else the closest one that differs in at most a
  * third of the letters. Returns undefined if none is close.
  */
 export function nearest(name: string, names: readonly string[]): string | undefined {
-  const wanted = plain(name);
-  const longer = wanted.length < BEGINNING ? [] : names.filter((one) => plain(one).startsWith(wanted));
+  const wanted = normalized(name);
+  const longer = wanted.length < PREFIX_MIN ? [] : names.filter((one) => normalized(one).startsWith(wanted));
   if (longer.length > 0) return longer.reduce((best, one) => one.length < best.length ? one : best);
   let best: string | undefined;
   let bestDistance = Math.max(1, Math.floor(wanted.length / 3)) + 1;
   for (const candidate of names) {
-    const distance = editDistance(wanted, plain(candidate));
+    const distance = editDistance(wanted, normalized(candidate));
     if (distance < bestDistance) {
       best = candidate;
       bestDistance = distance;
@@ -28,7 +28,7 @@ export function nearest(name: string, names: readonly string[]): string | undefi
 }
 
 /** Ignores case and separators, so that Dask's `tls_ca_file` matches `tlsCaFile`. */
-function plain(name: string): string {
+function normalized(name: string): string {
   return name.replaceAll(/[-_]/g, "").toLowerCase();
 }
 

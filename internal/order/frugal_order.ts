@@ -16,9 +16,9 @@ const FAR_FEWER = 2;
 /** A task with more than 10 inputs is a collector. Its inputs are held in any order, and are often small. */
 const COLLECTOR_INPUTS = 10;
 /** A result with more than 4 dependents may be split by them, and so be far larger than their results. */
-const FEW_USERS = 4;
+const FEW_DEPENDENTS = 4;
 /** Number of tasks that are ordered between two yields to the event loop. */
-const TASKS_AT_ONCE = 10_000;
+const TASKS_PER_STEP = 10_000;
 
 /** Peak numbers of results in memory, if tasks run one at a time. */
 export interface HeldResults {
@@ -42,9 +42,9 @@ export function heldResults(inputs: Edges, order: Uint32Array): HeldResults {
  * Returns the peak number of results held. Walks backwards, so that the last use of a result is seen first.
  *
  * @param widest Ignore the inputs of tasks that have more inputs than this.
- * @param users Dependents of each task. If given, only results with more than `FEW_USERS` dependents count.
+ * @param dependents Dependents of each task. If given, only results with more than `FEW_DEPENDENTS` dependents count.
  */
-function peakOf(inputs: Edges, order: Uint32Array, widest: number, users?: Edges): number {
+function peakOf(inputs: Edges, order: Uint32Array, widest: number, dependents?: Edges): number {
   const isUsed = new Uint8Array(order.length);
   let held = 0;
   let peak = 0;
@@ -53,7 +53,9 @@ function peakOf(inputs: Edges, order: Uint32Array, widest: number, users?: Edges
     const count = inputs.count(task);
     for (let i = 0; i < count && count <= widest; i++) {
       const input = inputs.at(task, i);
-      if (isUsed[input] === 1 || (users !== undefined && users.count(input) <= FEW_USERS)) continue;
+      if (isUsed[input] === 1 || (dependents !== undefined && dependents.count(input) <= FEW_DEPENDENTS)) {
+        continue;
+      }
       isUsed[input] = 1;
       held++;
     }
@@ -80,13 +82,13 @@ export function* frugalOrder(
   const hidesMany = before.needed > COLLECTOR_INPUTS && before.passing > few;
   if (before.all <= Math.max(few, FAR_FEWER * before.needed) && !hidesMany) return submitted;
   yield;
-  const users = inputs.reversed(submitted);
-  const { order, ...held } = yield* bestWalk(inputs, users, submitted);
+  const dependents = inputs.reversed(submitted);
+  const { order, ...held } = yield* bestWalk(inputs, dependents, submitted);
   const isBetter = held.all * FAR_FEWER <= before.all ||
     (hidesMany && held.passing * FAR_FEWER <= before.passing && held.all <= before.all + FEW);
   if (!isBetter) return submitted;
   // A shuffle holds few pieces only by keeping all its inputs, and then rereads each for every output.
-  const widelyUsed = (tasks: Uint32Array) => peakOf(inputs, tasks, before.needed, users);
+  const widelyUsed = (tasks: Uint32Array) => peakOf(inputs, tasks, before.needed, dependents);
   return widelyUsed(order) > Math.max(FEW, FAR_FEWER * widelyUsed(submitted)) ? submitted : order;
 }
 
@@ -96,16 +98,20 @@ interface Candidate extends HeldResults {
 }
 
 /** Walks the graph with and without detours, and returns the better order. Neither wins on all graphs. */
-function* bestWalk(inputs: Edges, users: Edges, submitted: Uint32Array): Generator<undefined, Candidate> {
-  const winding = new Walk(inputs, users, submitted, true);
-  const first = yield* finish(winding, inputs);
-  if (!winding.tookDetour) return first;
-  const second = yield* finish(new Walk(inputs, users, submitted, false), inputs);
+function* bestWalk(
+  inputs: Edges,
+  dependents: Edges,
+  submitted: Uint32Array,
+): Generator<undefined, Candidate> {
+  const withDetours = new Walk(inputs, dependents, submitted, true);
+  const first = yield* finish(withDetours, inputs);
+  if (!withDetours.tookDetour) return first;
+  const second = yield* finish(new Walk(inputs, dependents, submitted, false), inputs);
   return first.all + first.passing < second.all + second.passing ? first : second;
 }
 
 function* finish(walk: Walk, inputs: Edges): Generator<undefined, Candidate> {
-  do yield; while (walk.advance(TASKS_AT_ONCE));
+  do yield; while (walk.advance(TASKS_PER_STEP));
   const order = walk.order();
   return { order, ...heldResults(inputs, order) };
 }

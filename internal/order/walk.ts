@@ -21,7 +21,7 @@ export class Walk {
   /** Whether the walk took a detour; see the constructor's `takesDetours`. */
   tookDetour = false;
   readonly #inputs: Edges;
-  readonly #users: Edges;
+  readonly #dependents: Edges;
   readonly #submitted: Uint32Array;
   readonly #takesDetours: boolean;
   /** The tasks ordered so far. */
@@ -38,10 +38,10 @@ export class Walk {
   readonly #componentOf: Uint32Array;
   /** For each task, the number of its inputs and of its dependents that are already ordered. */
   readonly #inputsDone: Uint32Array;
-  readonly #usersDone: Uint32Array;
+  readonly #dependentsDone: Uint32Array;
   /** For each task, the cursors of the searches for an unordered input and an unordered dependent. */
   readonly #inputAt: Uint32Array;
-  readonly #userAt: Uint32Array;
+  readonly #dependentAt: Uint32Array;
   /** Stack of tasks to order next, each after its missing inputs. */
   readonly #goals: number[] = [];
   /** Stack of results that may still have unordered dependents. */
@@ -52,24 +52,24 @@ export class Walk {
   readonly #shared: number[] = [];
 
   /**
-   * @param users The dependents of each task.
+   * @param dependents The dependents of each task.
    * @param submitted All tasks in submission order, which breaks ties.
    * @param takesDetours Whether to run all nearby dependents of a shared result before continuing to the
    * goal. Otherwise the result is held all the way to a distant goal.
    */
-  constructor(inputs: Edges, users: Edges, submitted: Uint32Array, takesDetours: boolean) {
+  constructor(inputs: Edges, dependents: Edges, submitted: Uint32Array, takesDetours: boolean) {
     const { length } = submitted;
     this.#inputs = inputs;
-    this.#users = users;
+    this.#dependents = dependents;
     this.#submitted = submitted;
     this.#takesDetours = takesDetours;
     this.#walked = new Uint32Array(length);
     this.#isDone = new Uint8Array(length);
     this.#componentOf = new Uint32Array(length);
     this.#inputsDone = new Uint32Array(length);
-    this.#usersDone = new Uint32Array(length);
+    this.#dependentsDone = new Uint32Array(length);
     this.#inputAt = new Uint32Array(length);
-    this.#userAt = new Uint32Array(length);
+    this.#dependentAt = new Uint32Array(length);
   }
 
   /** Orders up to `count` more tasks. Returns whether any are left. */
@@ -103,13 +103,13 @@ export class Walk {
     if (this.#shared.length > 0) return this.#planDetour(this.#shared.pop() as number);
     const goals = this.#goals;
     if (goals.length > 0) {
-      const lacking = this.#next(this.#inputs, this.#inputAt, goals.at(-1) as number);
-      if (lacking === NONE) this.#run(goals.pop() as number);
-      else goals.push(lacking);
+      const missing = this.#next(this.#inputs, this.#inputAt, goals.at(-1) as number);
+      if (missing === NONE) this.#run(goals.pop() as number);
+      else goals.push(missing);
     } else if (this.#results.length > 0) {
-      const user = this.#next(this.#users, this.#userAt, this.#results.at(-1) as number);
-      if (user === NONE) this.#results.pop();
-      else goals.push(user);
+      const dependent = this.#next(this.#dependents, this.#dependentAt, this.#results.at(-1) as number);
+      if (dependent === NONE) this.#results.pop();
+      else goals.push(dependent);
     } else {
       this.#component = this.#placed;
       goals.push(this.#submitted[this.#begun++] as number);
@@ -133,19 +133,21 @@ export class Walk {
     this.#componentOf[task] = this.#component;
     this.#results.push(task);
     const inputs = this.#inputs;
-    const users = this.#users;
+    const dependents = this.#dependents;
     for (let i = 0, count = inputs.count(task); i < count; i++) {
       const input = inputs.at(task, i);
-      (this.#usersDone[input] as number)++;
-      const last = this.#hasOneUserLeft(input) ? this.#next(users, this.#userAt, input) : NONE;
+      (this.#dependentsDone[input] as number)++;
+      const last = this.#hasOneDependentLeft(input) ? this.#next(dependents, this.#dependentAt, input) : NONE;
       if (last !== NONE && this.#isReady(last)) this.#free.push(last);
     }
-    const count = users.count(task);
+    const count = dependents.count(task);
     if (this.#takesDetours && count > 1 && count <= NEAR) this.#shared.push(task);
     for (let i = 0; i < count; i++) {
-      const user = users.at(task, i);
-      (this.#inputsDone[user] as number)++;
-      if (this.#isReady(user) && (users.count(user) === 0 || this.#freesInput(user))) this.#free.push(user);
+      const dependent = dependents.at(task, i);
+      (this.#inputsDone[dependent] as number)++;
+      if (this.#isReady(dependent) && (dependents.count(dependent) === 0 || this.#freesInput(dependent))) {
+        this.#free.push(dependent);
+      }
     }
   }
 
@@ -153,22 +155,22 @@ export class Walk {
     return this.#inputsDone[task] === this.#inputs.count(task);
   }
 
-  #hasOneUserLeft(task: number): boolean {
-    return this.#usersDone[task] === this.#users.count(task) - 1;
+  #hasOneDependentLeft(task: number): boolean {
+    return this.#dependentsDone[task] === this.#dependents.count(task) - 1;
   }
 
   #freesInput(task: number): boolean {
     for (let i = this.#inputs.count(task) - 1; i >= 0; i--) {
-      if (this.#hasOneUserLeft(this.#inputs.at(task, i))) return true;
+      if (this.#hasOneDependentLeft(this.#inputs.at(task, i))) return true;
     }
     return false;
   }
 
   #planDetour(shared: number): void {
-    const users = this.#users;
-    const count = users.count(shared);
-    for (let i = 0; i < count; i++) if (this.#effort(users.at(shared, i), NEAR) > NEAR) return;
-    for (let i = count - 1; i >= 0; i--) this.#goals.push(users.at(shared, i));
+    const dependents = this.#dependents;
+    const count = dependents.count(shared);
+    for (let i = 0; i < count; i++) if (this.#effort(dependents.at(shared, i), NEAR) > NEAR) return;
+    for (let i = count - 1; i >= 0; i--) this.#goals.push(dependents.at(shared, i));
     this.tookDetour = true;
   }
 

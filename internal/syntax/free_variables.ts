@@ -94,9 +94,9 @@ class Analysis {
   }
 
   /**
-   * Analyses a function. `gives` is whether its `this` is valid on a worker; arrow functions inherit that.
+   * Analyses a function. `hasThisValue` is whether its `this` is valid on a worker; arrow functions inherit that.
    */
-  function(node: SyntaxNode, outer: Scope | undefined, gives: boolean): void {
+  function(node: SyntaxNode, outer: Scope | undefined, hasThisValue: boolean): void {
     const isArrow = node.type === "ArrowFunctionExpression";
     let around = outer;
     if (node.type === "FunctionExpression" && asNode(node["id"]) !== undefined) {
@@ -104,7 +104,7 @@ class Analysis {
       declarePattern(asNode(node["id"]), around);
     }
     if (this.#onVariable !== undefined && around !== undefined) this.#child(node["id"], around);
-    const scope = new Scope(around, isArrow ? around?.hasThis ?? false : gives);
+    const scope = new Scope(around, isArrow ? around?.hasThis ?? false : hasThisValue);
     if (!isArrow) scope.names.add("arguments");
     const params = nodesOf(node["params"]);
     for (const param of params) declarePattern(param, scope);

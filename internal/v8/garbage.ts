@@ -17,36 +17,36 @@ import { systemClock } from "../async/clock.ts";
  * Cool-down after a synchronous GC, as a multiple of its duration (`ThrottledGC` in
  * distributed/utils_perf.py).
  */
-const REST = 20;
+const SYNC_COOL_DOWN = 20;
 /** Cool-down after an incremental GC, as a multiple of its duration. */
-const SHORT_REST = 4;
+const INCREMENTAL_COOL_DOWN = 4;
 /** Heaps below this size in bytes are collected synchronously. Deno then collects twice, in about 50 ms. */
-const SMALL = 16 * 2 ** 20;
+const SMALL_HEAP_BYTES = 16 * 2 ** 20;
 /** Heap size in bytes below which a paused worker collects synchronously. */
-const SMALL_WHEN_PAUSED = 3 * SMALL;
+const SMALL_HEAP_BYTES_PAUSED = 3 * SMALL_HEAP_BYTES;
 /**
  * Size of the trigger buffer, as a fraction of the heap limit. That usually starts a GC; if not, the size is
  * doubled.
  */
-const MUCH = 1 / 8;
+const TRIGGER_FRACTION = 1 / 8;
 /** The trigger buffer is at least 4 times the used heap, as V8 lets a heap grow that much between two GCs. */
 const GROWTH = 4;
 /** Milliseconds within which an incremental GC is expected to finish. */
-const PATIENCE_MS = 2000;
+const INCREMENTAL_TIMEOUT_MS = 2000;
 
 let collect: (() => void) | undefined;
 /** The last GC: its end time, its duration in milliseconds, and its cool-down factor. */
 let last = { ended: -Infinity, took: 0, times: 0 };
 /** The incremental GC in progress: its start time, the size of its trigger buffer, and its deadline. */
-let look: { readonly begun: number; readonly bytes: number; readonly until: number } | undefined;
+let incremental: { readonly startedAt: number; readonly bytes: number; readonly until: number } | undefined;
 
 /**
  * A sentinel that is dropped when an incremental GC starts; its finalizer signals the end. It is created in
  * advance, so that it is in the old generation by then, where minor GCs don't free it.
  */
-let witness = {};
+let sentinel = {};
 const registry = new FinalizationRegistry(() => {
-  if (look !== undefined) rest(look.begun, SHORT_REST);
+  if (incremental !== undefined) startCoolDown(incremental.startedAt, INCREMENTAL_COOL_DOWN);
 });
 
 const listeners = new Set<() => void>();
@@ -61,30 +61,35 @@ export function onCollected(act: () => void): () => void {
  * Returns the cool-down in milliseconds after a GC that took `took` ms. It is never shorter than the GC, so
  * at most half of the time is spent collecting.
  */
-export function restAfter(took: number, times: number, haste: number): number {
-  return took * Math.max(times / haste, 1);
+export function coolDownAfter(took: number, times: number, urgency: number): number {
+  return took * Math.max(times / urgency, 1);
 }
 
 /**
  * Triggers a GC in this thread, synchronous or incremental. Does nothing during the cool-down of the last
  * one.
  *
- * @param haste Divisor of the cool-down.
+ * @param urgency Divisor of the cool-down.
  */
-export function collectGarbage(haste = 1): void {
+export function collectGarbage(urgency = 1): void {
   const now = systemClock.now();
-  if (now < (look?.until ?? last.ended + restAfter(last.took, last.times, haste))) return;
+  if (now < (incremental?.until ?? last.ended + coolDownAfter(last.took, last.times, urgency))) return;
   const heap = getHeapStatistics();
-  const until = now + PATIENCE_MS;
-  if (look === undefined) {
-    if (heap.used_heap_size < SMALL) return collectAtOnce();
-    look = { begun: now, bytes: Math.max(heap.heap_size_limit * MUCH, heap.used_heap_size * GROWTH), until };
-    registry.register(witness, undefined);
-    witness = {};
-  } else if (look.bytes < heap.heap_size_limit) look = { begun: now, bytes: look.bytes * 2, until };
-  else return collectAtOnce();
+  const until = now + INCREMENTAL_TIMEOUT_MS;
+  if (incremental === undefined) {
+    if (heap.used_heap_size < SMALL_HEAP_BYTES) return collectAtOnce();
+    incremental = {
+      startedAt: now,
+      bytes: Math.max(heap.heap_size_limit * TRIGGER_FRACTION, heap.used_heap_size * GROWTH),
+      until,
+    };
+    registry.register(sentinel, undefined);
+    sentinel = {};
+  } else if (incremental.bytes < heap.heap_size_limit) {
+    incremental = { startedAt: now, bytes: incremental.bytes * 2, until };
+  } else return collectAtOnce();
   try {
-    new ArrayBuffer(look.bytes).transfer(0);
+    new ArrayBuffer(incremental.bytes).transfer(0);
   } catch { // the allocation failed, which made V8 run a synchronous GC
   }
 }
@@ -94,25 +99,25 @@ export function collectGarbage(haste = 1): void {
  * seconds.
  */
 export function collectIfQuick(): boolean {
-  if (getHeapStatistics().used_heap_size >= SMALL_WHEN_PAUSED) return false;
+  if (getHeapStatistics().used_heap_size >= SMALL_HEAP_BYTES_PAUSED) return false;
   collectAtOnce();
   return true;
 }
 
 /** Runs a synchronous GC, however long it takes. */
 export function collectAtOnce(): void {
-  const begun = systemClock.now();
+  const startedAt = systemClock.now();
   if (collect === undefined) {
     setFlagsFromString("--expose-gc"); // applies only to contexts created afterwards
     collect = runInNewContext("gc") as () => void;
   }
   collect();
-  rest(begun, REST);
+  startCoolDown(startedAt, SYNC_COOL_DOWN);
 }
 
-function rest(begun: number, times: number): void {
+function startCoolDown(startedAt: number, times: number): void {
   const ended = systemClock.now();
-  last = { ended, took: ended - begun, times };
-  look = undefined;
+  last = { ended, took: ended - startedAt, times };
+  incremental = undefined;
   for (const act of listeners) act();
 }

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { programCommand, runToEnd } from "../../tests/support/processes.ts";
-import { restAfter } from "./garbage.ts";
+import { coolDownAfter } from "./garbage.ts";
 
 Deno.test("collectGarbage starts a collection on its first call, even in a heap of 400 MiB", async () => {
   const program = `
@@ -21,6 +21,6 @@ Deno.test("collectGarbage starts a collection on its first call, even in a heap 
   assertEquals(await runToEnd({ command: programCommand(program) }), { code: 0, stdout: "", stderr: "" });
 });
 
-Deno.test("restAfter shortens the cool-down with haste, but never below the collection's duration", () => {
-  assertEquals([1, 4, 100].map((haste) => restAfter(200, 20, haste)), [4000, 1000, 200]);
+Deno.test("coolDownAfter shortens the cool-down with urgency, but never below the collection's duration", () => {
+  assertEquals([1, 4, 100].map((haste) => coolDownAfter(200, 20, haste)), [4000, 1000, 200]);
 });

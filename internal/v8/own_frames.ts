@@ -7,20 +7,22 @@
 import { PACKAGE } from "../modules/package_files.ts";
 
 /** Folders of the code that calls tasks. A stack trace is cut at the first frame in one of them. */
-const INSIDE: readonly string[] = ["worker/executor/guest/", "testing/"].map((folder) =>
+const CALLER_FOLDERS: readonly string[] = ["worker/executor/guest/", "testing/"].map((folder) =>
   new URL(folder, PACKAGE).href
 );
 /** Folders of this package's code that tasks may call. Their frames are filtered out. */
-const OWN: readonly string[] = ["internal/", "protocol/", "worker/"].map((folder) =>
+const OWN_FOLDERS: readonly string[] = ["internal/", "protocol/", "worker/"].map((folder) =>
   new URL(folder, PACKAGE).href
 );
 
 /** Removes this package's frames, and all frames below the call of the task. */
 export function withoutOwnFrames(stack: string): string {
   const lines = stack.split("\n");
-  const end = lines.findIndex((line) => isFrame(line) && INSIDE.some((folder) => line.includes(folder)));
+  const end = lines.findIndex((line) =>
+    isFrame(line) && CALLER_FOLDERS.some((folder) => line.includes(folder))
+  );
   return lines.slice(0, end < 0 ? lines.length : end)
-    .filter((line) => !isFrame(line) || !OWN.some((folder) => line.includes(folder)))
+    .filter((line) => !isFrame(line) || !OWN_FOLDERS.some((folder) => line.includes(folder)))
     .join("\n");
 }
 

@@ -16,9 +16,9 @@ const IDLE_BYTES = 32 * 2 ** 20;
 /**
  * Dropped bytes at which a thread triggers a GC between two tasks. Higher, as each GC delays the next task.
  */
-const BREAK_BYTES = 128 * 2 ** 20;
+const BETWEEN_TASKS_BYTES = 128 * 2 ** 20;
 /** A thread that drops fewer bytes between two calls of `freeIfIdle` counts as idle. */
-const LITTLE_BYTES = 2 ** 20;
+const IDLE_DROP_BYTES = 2 ** 20;
 /** Dropped bytes at which even a busy thread triggers a GC. */
 const BUSY_BYTES = 512 * 2 ** 20;
 
@@ -67,7 +67,7 @@ export function droppedBytes(): number {
  * @param isIdle Whether the thread has had nothing to do for a while.
  */
 export function freeDropped(isIdle: boolean): boolean {
-  if (dropped >= (isIdle ? IDLE_BYTES : BREAK_BYTES)) collectGarbage();
+  if (dropped >= (isIdle ? IDLE_BYTES : BETWEEN_TASKS_BYTES)) collectGarbage();
   return dropped >= IDLE_BYTES;
 }
 
@@ -87,7 +87,7 @@ export function makeRoom(isPaused = false): void {
  * call.
  */
 export function freeIfIdle(): void {
-  freeDropped(dropped - droppedBefore < LITTLE_BYTES);
+  freeDropped(dropped - droppedBefore < IDLE_DROP_BYTES);
   droppedBefore = dropped;
 }
 

@@ -31,7 +31,7 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
   /** Functions for which a crash of a thread or process was already logged. */
   readonly #blamed = new Set<FunctionHash>();
   /** Outcomes that will be reported in the next microtask. */
-  #soon: ExecutionOutcome[] = [];
+  #pending: ExecutionOutcome[] = [];
   #closing: Promise<void> | undefined = undefined;
 
   /** Creates an executor without requests. */
@@ -85,29 +85,29 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
   }
 
   /** Forgets the requests of these outcomes, and reports the outcomes to the worker. */
-  protected tell(outcomes: readonly ExecutionOutcome[]): void { // hot: per task
+  protected report(outcomes: readonly ExecutionOutcome[]): void { // hot: per task
     if (this.isClosing || outcomes.length === 0) return;
     for (let i = 0; i < outcomes.length; i++) this.entries.delete((outcomes[i] as ExecutionOutcome).key);
     this.#onOutcomes(outcomes);
   }
 
   /** Forgets a request now, and reports its outcome in the next microtask. */
-  protected tellSoon(outcome: ExecutionOutcome): void {
+  protected reportSoon(outcome: ExecutionOutcome): void {
     this.entries.delete(outcome.key);
-    if (this.#soon.length === 0) queueMicrotask(() => this.#tellSoon());
-    this.#soon.push(outcome);
+    if (this.#pending.length === 0) queueMicrotask(() => this.#flushPending());
+    this.#pending.push(outcome);
   }
 
-  #tellSoon(): void {
-    const outcomes = this.#soon;
-    this.#soon = [];
+  #flushPending(): void {
+    const outcomes = this.#pending;
+    this.#pending = [];
     // the entries are already deleted; a key may have a new one
     if (!this.isClosing) this.#onOutcomes(outcomes);
   }
 
   /** Reports a request as withdrawn, in the next microtask. */
-  protected giveBack({ request: { key, runId } }: Entry): void {
-    this.tellSoon({ kind: "withdrawn", key, runId });
+  protected reportWithdrawn({ request: { key, runId } }: Entry): void {
+    this.reportSoon({ kind: "withdrawn", key, runId });
   }
 
   /**

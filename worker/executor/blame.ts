@@ -14,12 +14,12 @@
 import type { ExecutionRequest } from "./executor.ts";
 
 /** Suspicion score at which a seceded task is blamed. Each unexplained crash adds 1. */
-const DOUBTS_MAX = 3;
+const SUSPICION_MAX = 3;
 /**
  * Score added by a crash with a likelier cause: another function is named, or a suspect was running. It is
  * not 0, because the seceded task may resubmit the crashing task on each run.
  */
-const SMALL_DOUBT = 0.25;
+const SMALL_SUSPICION = 0.25;
 
 /** The crash history of a request. */
 export interface Suspect {
@@ -30,7 +30,7 @@ export interface Suspect {
   /** Whether the task must run alone, because it is suspected of a crash. */
   isAlone: boolean;
   /** Suspicion score of a seceded task. */
-  doubts: number;
+  suspicion: number;
 }
 
 /** What is known about a crash. */
@@ -58,13 +58,13 @@ export function blame<T extends Suspect>(
   const alone = suspects.filter(({ isAlone }) => isAlone);
   for (const task of seceded) {
     const isOtherFunction = functionHash !== undefined && functionHash !== task.request.functionHash;
-    task.doubts += isOtherFunction || alone.length > 0 ? SMALL_DOUBT : 1;
+    task.suspicion += isOtherFunction || alone.length > 0 ? SMALL_SUSPICION : 1;
   }
-  const doubted = seceded.filter(({ doubts }) => doubts >= DOUBTS_MAX);
-  if (doubted.length > 0) return doubted;
+  const blamed = seceded.filter(({ suspicion }) => suspicion >= SUSPICION_MAX);
+  if (blamed.length > 0) return blamed;
   if (alone.length > 0 && seceded.length === 0) {
     // The culprit also caused the earlier crash that made it a suspect, so undo that crash's score.
-    for (const task of all) task.doubts = Math.max(task.doubts - 1, 0);
+    for (const task of all) task.suspicion = Math.max(task.suspicion - 1, 0);
     return alone;
   }
   if (begun.length === 1 && !mayBeOlder) return suspects;
@@ -73,7 +73,7 @@ export function blame<T extends Suspect>(
 }
 
 /** Returns the crash reason for a task's error. Adds a caveat if several actors shared the thread. */
-export function withDoubt(
+export function withActorCaveat(
   reason: string,
   { isIrreplaceable }: { readonly isIrreplaceable: boolean },
 ): string {

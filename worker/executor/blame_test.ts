@@ -3,7 +3,7 @@ import { blame, type Suspect } from "./blame.ts";
 import type { ExecutionRequest } from "./executor.ts";
 
 function task(hasSeceded = false): Suspect {
-  return { request: { functionHash: "own" } as ExecutionRequest, hasSeceded, isAlone: false, doubts: 0 };
+  return { request: { functionHash: "own" } as ExecutionRequest, hasSeceded, isAlone: false, suspicion: 0 };
 }
 
 const UNEXPLAINED = { functionHash: undefined, mayBeOlder: false };

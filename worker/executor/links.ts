@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { SocketPlace } from "../../internal/node_conn.ts";
+import type { SocketAddress } from "../../internal/node_conn.ts";
 import type { ExpectedPeer } from "../../internal/task_place.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 
@@ -27,9 +27,9 @@ export type LinkMessage =
     /** Id of the connection. */
     readonly id: number;
     /** Local address of the worker's socket. */
-    readonly local: SocketPlace;
+    readonly local: SocketAddress;
     /** Address of the peer. */
-    readonly remote: SocketPlace;
+    readonly remote: SocketAddress;
   }
   | {
     /** A chunk of data to or from the peer. */

@@ -44,8 +44,8 @@ export function logFromTask(
   request: ExecutionRequest | undefined,
   onConsole: ExecutorOptions["onConsole"],
 ): void {
-  const facts = request && { key: request.key, attempt: request.attempt ?? 1 };
-  const who = facts === undefined ? "a task that has ended" : `${facts.key} (attempt ${facts.attempt})`;
-  belowSpan(request?.traceparent, () => taskLogger[level](`${who}: ${text}`, facts));
+  const info = request && { key: request.key, attempt: request.attempt ?? 1 };
+  const who = info === undefined ? "a task that has ended" : `${info.key} (attempt ${info.attempt})`;
+  belowSpan(request?.traceparent, () => taskLogger[level](`${who}: ${text}`, info));
   if (request !== undefined) onConsole?.({ key: request.key, attempt: request.attempt ?? 1, level, text });
 }

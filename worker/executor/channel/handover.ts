@@ -42,7 +42,7 @@ export interface SlottedRequest {
   /**
    * Number of threads that may start, or may have started, the task. Only the first gets the spare buffers.
    */
-  readonly handovers?: number;
+  readonly sendCount?: number;
 }
 
 /** Packs tasks for one thread or process, and remembers which functions it has. */
@@ -96,7 +96,7 @@ export class TaskPacker<Large> {
       return index;
     };
     for (let i = 0; i < entries.length; i++) { // hot: per task
-      const { request, slot, body, isAlone = false, handovers } = entries[i] as SlottedRequest;
+      const { request, slot, body, isAlone = false, sendCount } = entries[i] as SlottedRequest;
       const { functionHash, args } = request;
       let fn = functions.lastIndexOf(functionHash);
       if (fn < 0) {
@@ -118,7 +118,7 @@ export class TaskPacker<Large> {
       ];
       const { attempt = 1, timeout = Infinity, traceparent, carried, after } = request;
       // An earlier run may still write to the spare buffers, or may have retained an input.
-      const spares = handovers === 1 ? request.spares : undefined;
+      const spares = sendCount === 1 ? request.spares : undefined;
       if (
         attempt > 1 || timeout < Infinity || isAlone || traceparent !== undefined || carried !== undefined ||
         after !== undefined || spares !== undefined

@@ -9,29 +9,29 @@ import type { MessagePort } from "node:worker_threads";
 import { listenTo, type PackedBytes } from "./packing.ts";
 
 /** Capacity of a mailbox in bytes: enough for the short tasks that are queued in a thread. */
-const ROOM = 128 * 1024;
+const CAPACITY = 128 * 1024;
 /** Bytes of a batch's header: three integers for the size of its frames, the size of its JSON, and its op. */
-const SIZES = 12;
+const BATCH_HEADER_BYTES = 12;
 /** The ops that a mailbox can carry. The header stores the index in this list. */
 const OPS = ["run", "outcomes", "calls"] as const;
 
 /** Indices of the counters in a mailbox's header. */
-const Cell = {
+const Counter = {
   /** Number of batches written. The receiver waits for this counter to change. */
-  left: 0,
+  writes: 0,
   /** Number of batches read. */
-  taken: 1,
+  reads: 1,
   /** Number of messages received through the port, in this direction. */
-  heard: 2,
+  received: 2,
   /** Number of messages sent through the port, in this direction. */
   posted: 3,
   /** Byte offset of the first unread batch. */
   first: 4,
 } as const;
-const HEAD = 4 * 5;
+const MAILBOX_HEADER_BYTES = 4 * 5;
 
 /** Size in bytes of a channel's shared memory: one mailbox per direction. */
-export const LINE_BYTES = 2 * (HEAD + ROOM);
+export const CHANNEL_BYTES = 2 * (MAILBOX_HEADER_BYTES + CAPACITY);
 
 // Captured at load time: tasks run in the same realm, and may replace globals.
 const { load, add, notify, waitAsync } = Atomics;
@@ -48,9 +48,9 @@ interface Batch {
 }
 
 /** The shared-memory queue for one direction of the channel. Both threads have an instance. */
-class Tray {
-  readonly cells: Int32Array<SharedArrayBuffer>;
-  readonly #room: Uint8Array<SharedArrayBuffer>;
+class Mailbox {
+  readonly counters: Int32Array<SharedArrayBuffer>;
+  readonly #data: Uint8Array<SharedArrayBuffer>;
   /** The same memory, viewed as 32-bit integers. */
   readonly #sizes: Int32Array<SharedArrayBuffer>;
   /** Byte offset at which the writer puts the next batch. */
@@ -58,55 +58,55 @@ class Tray {
   #scratch: Uint8Array<ArrayBuffer> | undefined = undefined;
 
   constructor(memory: SharedArrayBuffer, at: number) {
-    this.cells = new Int32Array(memory, at, HEAD / 4);
-    this.#room = new Uint8Array(memory, at + HEAD, ROOM);
-    this.#sizes = new Int32Array(memory, at + HEAD, ROOM / 4);
+    this.counters = new Int32Array(memory, at, MAILBOX_HEADER_BYTES / 4);
+    this.#data = new Uint8Array(memory, at + MAILBOX_HEADER_BYTES, CAPACITY);
+    this.#sizes = new Int32Array(memory, at + MAILBOX_HEADER_BYTES, CAPACITY / 4);
   }
 
   /** Whether all messages sent through the port have been received. */
   get isPortEmpty(): boolean {
-    return load(this.cells, Cell.heard) === load(this.cells, Cell.posted);
+    return load(this.counters, Counter.received) === load(this.counters, Counter.posted);
   }
 
   /** Number of unread batches. */
   get waiting(): number {
-    return load(this.cells, Cell.left) - load(this.cells, Cell.taken) | 0;
+    return load(this.counters, Counter.writes) - load(this.counters, Counter.reads) | 0;
   }
 
   /** Appends a batch. Returns false if it does not fit. */
-  leave({ text, bytes: { arena, buffers, headers } }: Batch, op: number): boolean { // hot: per batch
-    const { cells } = this;
-    if (this.waiting === 0) this.#end = cells[Cell.first] = 0;
+  write({ text, bytes: { arena, buffers, headers } }: Batch, op: number): boolean { // hot: per batch
+    const { counters } = this;
+    if (this.waiting === 0) this.#end = counters[Counter.first] = 0;
     const frames = arena.byteLength;
-    const at = this.#end + SIZES;
-    if (buffers.length > 0 || headers.length > 0 || at + frames + text.length > ROOM) return false;
-    this.#scratch ??= new Uint8Array(ROOM); // `encodeInto` can't write to shared memory
+    const at = this.#end + BATCH_HEADER_BYTES;
+    if (buffers.length > 0 || headers.length > 0 || at + frames + text.length > CAPACITY) return false;
+    this.#scratch ??= new Uint8Array(CAPACITY); // `encodeInto` can't write to shared memory
     const { read, written } = encodeInto(text, this.#scratch);
-    if (read < text.length || at + frames + written > ROOM) return false;
+    if (read < text.length || at + frames + written > CAPACITY) return false;
     this.#sizes[this.#end / 4] = frames;
     this.#sizes[this.#end / 4 + 1] = written;
     this.#sizes[this.#end / 4 + 2] = op;
-    this.#room.set(new Uint8Array(arena), at);
-    this.#room.set(this.#scratch.subarray(0, written), at + frames);
+    this.#data.set(new Uint8Array(arena), at);
+    this.#data.set(this.#scratch.subarray(0, written), at + frames);
     this.#end = aligned(at + frames + written);
-    add(cells, Cell.left, 1);
+    add(counters, Counter.writes, 1);
     return true;
   }
 
   /** Op of the first unread batch. */
   get nextOp(): string {
-    return OPS[this.#sizes[this.cells[Cell.first] as number / 4 + 2] as number] as string;
+    return OPS[this.#sizes[this.counters[Counter.first] as number / 4 + 2] as number] as string;
   }
 
   /** Removes and returns the first unread batch. */
   take(): Batch { // hot: per batch
-    const { cells, nextOp: op } = this;
-    const first = cells[Cell.first] as number;
+    const { counters, nextOp: op } = this;
+    const first = counters[Counter.first] as number;
     const frames = this.#sizes[first / 4] as number;
-    const end = first + SIZES + frames + (this.#sizes[first / 4 + 1] as number);
-    const copy = this.#room.slice(first + SIZES, end) as Uint8Array<ArrayBuffer>;
-    cells[Cell.first] = aligned(end);
-    add(cells, Cell.taken, 1); // once all batches are read, the writer may restart at offset 0
+    const end = first + BATCH_HEADER_BYTES + frames + (this.#sizes[first / 4 + 1] as number);
+    const copy = this.#data.slice(first + BATCH_HEADER_BYTES, end) as Uint8Array<ArrayBuffer>;
+    counters[Counter.first] = aligned(end);
+    add(counters, Counter.reads, 1); // once all batches are read, the writer may restart at offset 0
     const text = decode(copy.subarray(frames));
     return { op, text, bytes: { arena: copy.buffer, buffers: [], headers: [] } };
   }
@@ -124,27 +124,27 @@ function aligned(at: number): number {
 }
 
 /** Message handler. `isLast` is false if another batch with the same op follows immediately. */
-type OnMessage<Heard> = (message: Heard, isLast: boolean) => void;
+type OnMessage<Received> = (message: Received, isLast: boolean) => void;
 
 /** One end of the channel between the main thread and an executor thread. */
-export class Line<Sent extends { readonly op: string }, Heard extends { readonly op: string }> {
+export class ThreadChannel<Sent extends { readonly op: string }, Received extends { readonly op: string }> {
   readonly #port: MessagePort;
-  readonly #out: Tray;
-  readonly #in: Tray;
+  readonly #out: Mailbox;
+  readonly #in: Mailbox;
   readonly #postMessage: MessagePort["postMessage"];
-  #onMessage: OnMessage<Heard> = () => {};
+  #onMessage: OnMessage<Received> = () => {};
   #isClosed = false;
 
   /**
    * @param port This end of the channel.
-   * @param memory Shared by both ends; {@linkcode LINE_BYTES} long.
+   * @param memory Shared by both ends; {@linkcode CHANNEL_BYTES} long.
    * @param isMain Whether this is the main thread.
    */
   constructor(port: MessagePort, memory: SharedArrayBuffer, isMain: boolean) {
     this.#port = port;
     this.#postMessage = port.postMessage.bind(port);
-    const trays = [new Tray(memory, 0), new Tray(memory, LINE_BYTES / 2)] as const;
-    [this.#out, this.#in] = isMain ? trays : [trays[1], trays[0]];
+    const mailboxes = [new Mailbox(memory, 0), new Mailbox(memory, CHANNEL_BYTES / 2)] as const;
+    [this.#out, this.#in] = isMain ? mailboxes : [mailboxes[1], mailboxes[0]];
   }
 
   /** Sends a message. The buffers in `moved` may be transferred, and must not be used afterwards. */
@@ -152,29 +152,29 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
     // A batch in the mailbox must not overtake messages that are still in the port.
     const out = this.#out;
     const op = numberOf(message.op);
-    if (op >= 0 && out.isPortEmpty && out.leave(message as unknown as Batch, op)) {
-      notify(out.cells, Cell.left);
+    if (op >= 0 && out.isPortEmpty && out.write(message as unknown as Batch, op)) {
+      notify(out.counters, Counter.writes);
     } else {
-      add(out.cells, Cell.posted, 1);
+      add(out.counters, Counter.posted, 1);
       this.#postMessage(message, moved);
     }
   }
 
   /** Calls `onMessage` with each incoming message, in the order of sending. */
-  listen(onMessage: OnMessage<Heard>): void {
+  listen(onMessage: OnMessage<Received>): void {
     this.#onMessage = onMessage;
-    listenTo<Heard>(this.#port, (message) => {
+    listenTo<Received>(this.#port, (message) => {
       this.take(); // batches in the mailbox were sent earlier
-      add(this.#in.cells, Cell.heard, 1);
+      add(this.#in.counters, Counter.received, 1);
       onMessage(message, true);
     });
     void this.#watch();
   }
 
   async #watch(): Promise<void> {
-    const { cells } = this.#in;
+    const { counters } = this.#in;
     while (!this.#isClosed) {
-      const change = waitAsync(cells, Cell.left, load(cells, Cell.taken));
+      const change = waitAsync(counters, Counter.writes, load(counters, Counter.reads));
       if (change.async) await change.value;
       this.take();
     }
@@ -184,13 +184,13 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
   take(): void {
     for (let count = this.#in.waiting; count > 0; count--) {
       const batch = this.#in.take();
-      this.#onMessage(batch as unknown as Heard, count === 1 || this.#in.nextOp !== batch.op);
+      this.#onMessage(batch as unknown as Received, count === 1 || this.#in.nextOp !== batch.op);
     }
   }
 
   /** Stops watching the mailbox. */
   close(): void {
     this.#isClosed = true;
-    notify(this.#in.cells, Cell.left);
+    notify(this.#in.counters, Counter.writes);
   }
 }

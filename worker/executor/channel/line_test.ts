@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { MessageChannel } from "node:worker_threads";
-import { Line, LINE_BYTES } from "./line.ts";
+import { CHANNEL_BYTES, ThreadChannel } from "./line.ts";
 import { Packer, shared, type ThreadCommand, type ThreadReport, transferList } from "./packing.ts";
 
 const SEED = 20261220;
@@ -9,15 +9,15 @@ const SEED = 20261220;
 /** Both ends of a channel, and the number of messages that went through its port. */
 function makeLine() {
   const { port1, port2 } = new MessageChannel();
-  const memory = new SharedArrayBuffer(LINE_BYTES);
+  const memory = new SharedArrayBuffer(CHANNEL_BYTES);
   let posted = 0;
   const postMessage = port1.postMessage.bind(port1);
   port1.postMessage = (...given: Parameters<typeof postMessage>) => {
     posted++;
     postMessage(...given);
   };
-  const main = new Line<ThreadCommand, ThreadReport>(port1, memory, true);
-  const thread = new Line<ThreadReport, ThreadCommand>(port2, memory, false);
+  const main = new ThreadChannel<ThreadCommand, ThreadReport>(port1, memory, true);
+  const thread = new ThreadChannel<ThreadReport, ThreadCommand>(port2, memory, false);
   return {
     main,
     thread,
@@ -39,7 +39,10 @@ function batch(text: string, ...frames: Uint8Array[]): Extract<ThreadCommand, { 
 }
 
 /** Receives `count` messages. Returns the JSON of batches, and the slots of other messages. */
-function heard(line: Line<ThreadReport, ThreadCommand>, count: number): Promise<(string | number)[]> {
+function heard(
+  line: ThreadChannel<ThreadReport, ThreadCommand>,
+  count: number,
+): Promise<(string | number)[]> {
   if (count === 0) return Promise.resolve([]);
   const { promise, resolve } = Promise.withResolvers<(string | number)[]>();
   const all: (string | number)[] = [];
@@ -50,7 +53,7 @@ function heard(line: Line<ThreadReport, ThreadCommand>, count: number): Promise<
   return promise;
 }
 
-Deno.test("Line delivers a small batch through shared memory, not the port", async () => {
+Deno.test("ThreadChannel delivers a small batch through shared memory, not the port", async () => {
   await using line = makeLine();
   const { promise, resolve } = Promise.withResolvers<ThreadCommand>();
   line.thread.listen(resolve);
@@ -62,7 +65,7 @@ Deno.test("Line delivers a small batch through shared memory, not the port", asy
   assertEquals(command.op === "run" && [...new Uint8Array(command.bytes.arena, 0, 4)], [1, 2, 3, 4]);
 });
 
-Deno.test("Line keeps messages in order across shared memory and the port", async () => {
+Deno.test("ThreadChannel keeps messages in order across shared memory and the port", async () => {
   const message = fc.oneof(
     fc.constant("small" as const),
     fc.constant("more than the room" as const),
@@ -97,7 +100,7 @@ Deno.test("Line keeps messages in order across shared memory and the port", asyn
   );
 });
 
-Deno.test("Line queues several batches, marks the last one, and then reuses its memory", async () => {
+Deno.test("ThreadChannel queues several batches, marks the last one, and then reuses its memory", async () => {
   await using line = makeLine();
   const seen: unknown[] = [];
   line.thread.listen((command, isLast) => {
@@ -115,7 +118,7 @@ Deno.test("Line queues several batches, marks the last one, and then reuses its 
   assertEquals(line.posted(), 0);
 });
 
-Deno.test("Line delivers batches left by a thread that has exited", async () => {
+Deno.test("ThreadChannel delivers batches left by a thread that has exited", async () => {
   await using line = makeLine();
   const heard: string[] = [];
   line.main.listen((report) => heard.push(report.op));
@@ -124,7 +127,7 @@ Deno.test("Line delivers batches left by a thread that has exited", async () => 
   assertEquals(heard, ["outcomes"]);
 });
 
-Deno.test("Line marks the last of consecutive batches with the same op", async () => {
+Deno.test("ThreadChannel marks the last of consecutive batches with the same op", async () => {
   await using line = makeLine();
   const seen: string[] = [];
   let next = Promise.withResolvers<void>();

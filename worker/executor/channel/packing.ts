@@ -307,14 +307,14 @@ export interface ThreadData {
   slots?: SharedArrayBuffer;
   /** The thread's port for commands and reports. */
   port?: MessagePort;
-  /** Shared memory of the thread's `Line`. */
-  mail?: SharedArrayBuffer;
+  /** Shared memory of the thread's `ThreadChannel`. */
+  mailboxes?: SharedArrayBuffer;
   /** `processMemoryLimit` of the main thread. */
   processLimit?: Float64Array;
   /** Main module of the process. */
   program?: string;
   /** Settings for running tasks. A pre-started thread gets them in its first message instead. */
-  rules?: TaskRules;
+  settings?: TaskRules;
 }
 
 /** Calls `listener` with each message. `onmessage` has a third less latency than Node's `"message"` event. */

@@ -8,7 +8,7 @@
 import { SLOTS } from "./packing.ts";
 
 /** A request to stop a task, with its reason. */
-export const StopOrder = {
+export const StopRequest = {
   /** The task may continue. */
   none: 0,
   /** The task was cancelled. */
@@ -22,10 +22,10 @@ export const StopOrder = {
 /**
  * Flag in a stop request: the task has read its abort signal, so it gets a grace period to stop by itself.
  */
-export const PATIENT = 8;
+export const HAS_SIGNAL = 8;
 
 /** Index in `Slots.stops` of the stop request for slot 0. */
-export const FIRST_ORDER = 3;
+export const FIRST_REQUEST = 3;
 
 /** Sentinel for the number of tasks to stop: the whole thread must stop. */
 export const ALL = -1;
@@ -50,20 +50,20 @@ export class Slots {
    * - Index 0: the slot of the running task, {@linkcode NOBODY} or {@linkcode STOP}.
    * - Index 1: the number of tasks with a stop request, or {@linkcode ALL}.
    * - Index 2: nonzero if loops should give V8 a chance to check the heap.
-   * - From {@linkcode FIRST_ORDER}: the {@linkcode StopOrder} of each slot.
+   * - From {@linkcode FIRST_REQUEST}: the {@linkcode StopRequest} of each slot.
    */
   readonly stops: Int32Array;
 
   /** Allocates the shared memory, or attaches to the other thread's. */
-  constructor(memory: SharedArrayBuffer = new SharedArrayBuffer(16 * SLOTS + 4 * FIRST_ORDER)) {
+  constructor(memory: SharedArrayBuffer = new SharedArrayBuffer(16 * SLOTS + 4 * FIRST_REQUEST)) {
     this.memory = memory;
     this.states = new Int32Array(memory, 0, SLOTS);
     this.begins = new Float64Array(memory, 4 * SLOTS, SLOTS);
-    this.stops = new Int32Array(memory, 12 * SLOTS, FIRST_ORDER + SLOTS);
+    this.stops = new Int32Array(memory, 12 * SLOTS, FIRST_REQUEST + SLOTS);
   }
 
   /** Whether any task, or the whole thread, must stop. */
-  get hasOrders(): boolean { // hot: per task
+  get hasStopRequests(): boolean { // hot: per task
     return this.stops[1] !== 0;
   }
 
@@ -105,36 +105,36 @@ export class Slots {
   }
 
   /** Sets whether loops should make a function call, which is where V8 checks whether the heap is full. */
-  setPause(isWanted: boolean): void {
+  setHeapCheck(isWanted: boolean): void {
     Atomics.store(this.stops, 2, isWanted ? 1 : 0);
   }
 
-  /** The {@linkcode StopOrder} for the task in a slot. */
-  orderFor(slot: number): number {
-    return Atomics.load(this.stops, FIRST_ORDER + slot) & ~PATIENT;
+  /** The {@linkcode StopRequest} for the task in a slot. */
+  stopRequestFor(slot: number): number {
+    return Atomics.load(this.stops, FIRST_REQUEST + slot) & ~HAS_SIGNAL;
   }
 
   /** Clears the stop request that a slot's previous task left. */
-  clearOrder(slot: number): void { // hot: per task
-    Atomics.store(this.stops, FIRST_ORDER + slot, StopOrder.none);
+  clearStopRequest(slot: number): void { // hot: per task
+    Atomics.store(this.stops, FIRST_REQUEST + slot, StopRequest.none);
   }
 
   /**
    * Requests that the task in a slot stop. `processes/relay.ts` duplicates this, as it can't import modules.
    */
   order(slot: number, order: number): void {
-    Atomics.or(this.stops, FIRST_ORDER + slot, order);
+    Atomics.or(this.stops, FIRST_REQUEST + slot, order);
     if (this.isDue(slot)) Atomics.compareExchange(this.stops, 0, slot, STOP);
   }
 
   /** Records that the task in a slot has read its abort signal, and so gets a grace period. */
-  setPatient(slot: number): void {
-    Atomics.or(this.stops, FIRST_ORDER + slot, PATIENT);
+  setHasSignal(slot: number): void {
+    Atomics.or(this.stops, FIRST_REQUEST + slot, HAS_SIGNAL);
   }
 
   /** Whether the task in a slot, or the whole thread, has been asked to stop. */
-  isToEnd(slot: number): boolean { // hot: per task
-    return this.hasOrders && (this.isClosing || this.orderFor(slot) !== StopOrder.none);
+  mustStop(slot: number): boolean { // hot: per task
+    return this.hasStopRequests && (this.isClosing || this.stopRequestFor(slot) !== StopRequest.none);
   }
 
   /**
@@ -142,8 +142,8 @@ export class Slots {
    * signal.
    */
   isDue(slot: number): boolean {
-    const value = Atomics.load(this.stops, FIRST_ORDER + slot);
-    return (value & ~PATIENT) !== StopOrder.none &&
-      ((value & StopOrder.now) !== 0 || (value & PATIENT) === 0);
+    const value = Atomics.load(this.stops, FIRST_REQUEST + slot);
+    return (value & ~HAS_SIGNAL) !== StopRequest.none &&
+      ((value & StopRequest.now) !== 0 || (value & HAS_SIGNAL) === 0);
   }
 }

@@ -1,9 +1,9 @@
 import { assertEquals } from "@std/assert";
-import { ALL, NOBODY, Slots, STOP, StopOrder } from "./slots.ts";
+import { ALL, NOBODY, Slots, STOP, StopRequest } from "./slots.ts";
 
 function cancel(slots: Slots, slot: number): void {
   slots.setCount(1);
-  slots.order(slot, StopOrder.cancelled);
+  slots.order(slot, StopRequest.cancelled);
 }
 
 Deno.test("Slots stops a task's loops, whether the stop request comes before or after it starts", () => {

@@ -54,7 +54,7 @@ export interface TaskRules {
 }
 
 /** Derives the task settings from an executor's options, and fills in defaults. */
-export function rulesOf(options: ExecutorOptions): TaskRules {
+export function settingsOf(options: ExecutorOptions): TaskRules {
   const { memoryBytes = 0, nthreads } = options;
   return {
     worker: options.address ?? "" as Address,

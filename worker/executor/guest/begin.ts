@@ -13,14 +13,14 @@ import { cleanMessagesBy, tracebackText } from "../../../protocol/values/remote_
 import { cleanStacksBy } from "../../../protocol/values/structured_clone.ts";
 import { THREAD } from "./loading/actor.ts";
 import { Builtins } from "./guards/builtins.ts";
-import { noteThrowers } from "./guards/callbacks.ts";
+import { trackTimerErrors } from "./guards/callbacks.ts";
 import { captureConsole } from "./loading/console.ts";
 import { announceTasks } from "../current_task.ts";
 import { hostFusedRuns } from "./loading/fused_function.ts";
 import { CallSender } from "../channel/packed_calls.ts";
 import type { ThreadCommand, ThreadReport } from "../channel/packing.ts";
 import { cleanStack } from "./loading/positions.ts";
-import { LinkPauses } from "./link_pauses.ts";
+import { IoPauses } from "./link_pauses.ts";
 import { SharedInputs } from "./inputs/shared_inputs.ts";
 import type { Slots } from "../channel/slots.ts";
 import { hideChecks, withoutChecks } from "./loading/stop_checks.ts";
@@ -30,11 +30,11 @@ import { TaskLoop, type TaskLoopParts } from "./task_loop.ts";
 import type { TaskRules } from "../channel/task_rules.ts";
 
 /** What the hosting thread or process provides to the task loop. */
-export interface Surroundings<Large> extends Pick<TaskLoopParts<Large>, "sharesResults" | "processLimit"> {
+export interface TaskHost<Large> extends Pick<TaskLoopParts<Large>, "sharesResults" | "processLimit"> {
   /** The shared task table, through which tasks are withdrawn and stopped. */
   readonly slots: Slots;
   /** Settings for running tasks. */
-  readonly rules: TaskRules;
+  readonly settings: TaskRules;
   /** Sends a report to the executor. */
   readonly post: (report: ThreadReport<Large>) => void;
   /** Converts a large frame of a result for sending. */
@@ -79,8 +79,8 @@ function noteClient<Large>(loop: TaskLoop<Large>): ClientTask {
 }
 
 /** Starts the task loop in this thread. */
-export function beginTasks<Large>(surroundings: Surroundings<Large>): RunningTasks {
-  const { rules, post, large, largeArgument, exit, onAwait = () => {} } = surroundings;
+export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
+  const { settings, post, large, largeArgument, exit, onAwait = () => {} } = host;
   let isEnding = false;
   // The close request arrives both as a message and through the slots, as a task can block either one. Exit
   // listeners must run only once.
@@ -93,37 +93,37 @@ export function beginTasks<Large>(surroundings: Surroundings<Large>): RunningTas
       post({ op: "unusable", reason: "it failed to exit", functionHash: undefined });
     }
   };
-  setErrorLength(rules.errorLength);
+  setErrorLength(settings.errorLength);
   cleanStacksBy(cleanStack);
   cleanMessagesBy(withoutChecks);
-  if (rules.loopChecks) hideChecks();
+  if (settings.loopChecks) hideChecks();
   const builtins = new Builtins();
   const inputs = new SharedInputs(
-    rules,
+    settings,
     builtins,
     (text, slot) => post({ op: "log", level: "warning", text, slot }),
   );
-  const pauses = new LinkPauses();
+  const pauses = new IoPauses();
   const calls = new CallSender({ large: largeArgument ?? large, post });
   const { at: actorAt } = new TaskActors({
     send: (request, onPart) => calls.send(request, onPart),
     // actor calls are stopped like a client's waits
     stopOfCaller: () => loop.caller() && loop.noteClient().stopped,
   });
-  const parts = { ...surroundings, onAwait, pauses, inputs, actorAt, builtins };
+  const parts = { ...host, onAwait, pauses, inputs, actorAt, builtins };
   const loop: TaskLoop<Large> = new TaskLoop(parts);
-  hostFusedRuns(surroundings.slots, () => loop.caller());
+  hostFusedRuns(host.slots, () => loop.caller());
   announceTasks(() => loop.currentTask());
   const links = new TaskLinks((message) => post({ op: "link", message }), pauses);
   announcePlace({
-    scheduler: rules.scheduler,
+    scheduler: settings.scheduler,
     task: () => loop.caller(),
     open: (address, expect, first) => links.open(address, expect, first),
     noteClient: () => noteClient(loop),
   });
   captureConsole((level, text) => post({ op: "log", level, text, slot: loop.slot }));
 
-  const throwerOf = noteThrowers(loop.origin);
+  const throwerOf = trackTimerErrors(loop.origin);
   // An uncaught error from a timer or promise of a finished task is only logged, and affects neither the
   // thread nor other tasks. If the task is still running, it fails: its promise might never settle, and a
   // standalone program would exit here. User listeners for these events are ignored, as an earlier task may

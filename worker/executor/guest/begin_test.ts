@@ -1,16 +1,16 @@
 import { assertEquals } from "@std/assert";
 
-Deno.test("beginTasks exits its thread once, although both a message and the slots request it", async () => {
+Deno.test("startTaskLoop exits its thread once, although both a message and the slots request it", async () => {
   const beside = (name: string) => JSON.stringify(import.meta.resolve(name));
   // In a thread of its own, as it takes over the console and the listeners of errors.
   const source = `
-    import { beginTasks } from ${beside("./begin.ts")};
+    import { startTaskLoop } from ${beside("./begin.ts")};
     import { ALL, Slots } from ${beside("../channel/slots.ts")};
-    import { rulesOf } from ${beside("../channel/task_rules.ts")};
+    import { settingsOf } from ${beside("../channel/task_rules.ts")};
     const slots = new Slots();
     let exits = 0;
     const exit = () => exits++;
-    const { handle, end } = beginTasks({ slots, rules: rulesOf({}), post() {}, large() {}, exit });
+    const { handle, end } = startTaskLoop({ slots, settings: settingsOf({}), post() {}, large() {}, exit });
     slots.setCount(ALL);
     handle({ op: "close" });
     await slots.onClosing(end);

@@ -14,8 +14,8 @@ import { clearInterval, setInterval } from "node:timers";
 import { getHeapStatistics } from "node:v8";
 import { parentPort, workerData } from "node:worker_threads";
 import { noteDropped } from "../../../internal/v8/shared_memory.ts";
-import { beginTasks } from "./begin.ts";
-import { Line } from "../channel/line.ts";
+import { startTaskLoop } from "./begin.ts";
+import { ThreadChannel } from "../channel/line.ts";
 import { noteProgram } from "./loading/locked_ranges.ts";
 import {
   movedWith,
@@ -31,24 +31,24 @@ import type { TaskRules } from "../channel/task_rules.ts";
 const data = workerData as ThreadData | null;
 const port = data?.port;
 const memory = data?.slots;
-const mail = data?.mail;
+const mailboxes = data?.mailboxes;
 const processLimit = data?.processLimit;
-if (!data || port === undefined || memory === undefined || mail === undefined) {
+if (!data || port === undefined || memory === undefined || mailboxes === undefined) {
   throw new Error("This module can't be run directly: it is the entry point of a worker's executor threads");
 }
-const rules = data.rules ?? await new Promise<TaskRules>((resolve) => parentPort?.once("message", resolve));
+const settings = data.settings ?? await new Promise<TaskRules>((resolve) => parentPort?.once("message", resolve));
 noteProgram(data.program ?? "");
 delete data.program;
 delete data.port;
 delete data.slots;
-delete data.rules;
-delete data.mail;
+delete data.settings;
+delete data.mailboxes;
 delete data.processLimit;
 
-const line = new Line<ThreadReport, ThreadCommand>(port, mail, false);
+const channel = new ThreadChannel<ThreadReport, ThreadCommand>(port, mailboxes, false);
 const post = (report: ThreadReport): void => {
-  if (report.op === "outcomes") line.post(report, transferList(report.bytes));
-  else line.post(report, report.op === "link" ? movedWith(report.message) : []);
+  if (report.op === "outcomes") channel.post(report, transferList(report.bytes));
+  else channel.post(report, report.op === "link" ? movedWith(report.message) : []);
 };
 
 /** Milliseconds between checks for a heap overflow while asynchronous tasks are pending. */
@@ -84,7 +84,7 @@ function toShared(frame: Uint8Array): ArrayBufferLike {
 }
 
 /** An actor's result has only one reader, so it is transferred, not shared. That saves the reader a copy. */
-const large = rules.keepsState ? (frame: Uint8Array) => frame.slice().buffer : toShared;
+const large = settings.keepsState ? (frame: Uint8Array) => frame.slice().buffer : toShared;
 
 // Node's threads lack the global `self`, which modules written for Web Workers use.
 Object.defineProperty(globalThis, "self", { value: globalThis, writable: true, configurable: true });
@@ -128,7 +128,7 @@ const now = performance.now.bind(performance);
  * drops the request if a module being imported finishes first. The task would then continue as if it had not
  * exited.
  */
-function final<A extends unknown[], R>(end: (...args: A) => R): (...args: A) => R {
+function waitingForStop<A extends unknown[], R>(end: (...args: A) => R): (...args: A) => R {
   return (...args) => {
     const result = end(...args);
     for (const until = now() + END_MS; now() < until;);
@@ -136,25 +136,25 @@ function final<A extends unknown[], R>(end: (...args: A) => R): (...args: A) => 
   };
 }
 
-Deno.exit = final(Deno.exit);
-globalThis.close = final(close);
+Deno.exit = waitingForStop(Deno.exit);
+globalThis.close = waitingForStop(close);
 
 const slots = new Slots(memory);
-const { handle, end } = beginTasks({
+const { handle, end } = startTaskLoop({
   slots,
-  rules,
+  settings,
   processLimit,
   post,
-  sharesResults: !rules.keepsState,
+  sharesResults: !settings.keepsState,
   large,
   largeArgument: toShared,
   exit,
   onAwait,
 });
-line.listen(handle);
+channel.listen(handle);
 void slots.onClosing(end);
-if (rules.sampling !== undefined) {
+if (settings.sampling !== undefined) {
   const { sampleStacks } = await import("./guards/stack_sampler.ts"); // most threads never need the inspector
-  sampleStacks(rules.sampling, (stacks) => post({ op: "stacks", stacks }));
+  sampleStacks(settings.sampling, (stacks) => post({ op: "stacks", stacks }));
 }
 post({ op: "ready", timeOrigin: performance.timeOrigin });

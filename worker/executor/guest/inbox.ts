@@ -7,15 +7,15 @@
 
 import type { RunTasks } from "../channel/packing.ts";
 
-interface Letter {
+interface Node {
   readonly batch: RunTasks;
-  next: Letter | undefined;
+  next: Node | undefined;
 }
 
 /** A queue of batches. */
 export class Inbox {
-  #first: Letter | undefined = undefined;
-  #last: Letter | undefined = undefined;
+  #first: Node | undefined = undefined;
+  #last: Node | undefined = undefined;
 
   /** Whether no batch is queued. */
   get isEmpty(): boolean {
@@ -24,15 +24,15 @@ export class Inbox {
 
   /** Appends a batch. */
   add(batch: RunTasks): void { // hot: per batch
-    const letter: Letter = { batch, next: undefined };
-    if (this.#last === undefined) this.#first = letter;
-    else this.#last.next = letter;
-    this.#last = letter;
+    const node: Node = { batch, next: undefined };
+    if (this.#last === undefined) this.#first = node;
+    else this.#last.next = node;
+    this.#last = node;
   }
 
   /** Removes all batches, and passes each to `read` in order. */
   drain(read: (batch: RunTasks) => void): void { // hot: per batch
-    for (let letter = this.#first; letter !== undefined; letter = letter.next) read(letter.batch);
+    for (let node = this.#first; node !== undefined; node = node.next) read(node.batch);
     this.#first = this.#last = undefined;
   }
 }

@@ -20,7 +20,7 @@ const QUIET_MS = 20;
 const { min } = Math; // tasks may replace it
 
 /** Runs the I/O pauses of one thread. */
-export class LinkPauses {
+export class IoPauses {
   /** Number of messages on proxied connections so far, in both directions. */
   messages = 0;
 
@@ -28,13 +28,13 @@ export class LinkPauses {
    * Pauses after a task that blocked for `heldMs`. Calls `done` when the connections are quiet or time is up.
    */
   take(heldMs: number, done: () => void): void {
-    const look = (ms: number, left: number): void => {
+    const poll = (ms: number, left: number): void => {
       const before = this.messages;
       setTimeout(() => {
         if (left <= 0 || this.messages === before) done();
-        else look(min(QUIET_MS, left), left - QUIET_MS);
+        else poll(min(QUIET_MS, left), left - QUIET_MS);
       }, ms);
     };
-    look(FIRST_MS, min(heldMs * SHARE, PAUSE_MAX_MS));
+    poll(FIRST_MS, min(heldMs * SHARE, PAUSE_MAX_MS));
   }
 }

@@ -1,18 +1,18 @@
 import { assertEquals } from "@std/assert";
 import { Harness, success } from "../../../tests/support/executor_harness.ts";
 import { deserializeValue } from "../../../protocol/values/values.ts";
-import { LinkPauses } from "./link_pauses.ts";
+import { IoPauses } from "./link_pauses.ts";
 
 /** Returns the number of polls in a pause, if the first `busy` polls find messages. */
 async function looksOf(heldMs: number, busy: number): Promise<number> {
-  const pauses = new LinkPauses();
+  const pauses = new IoPauses();
   let reads = 0;
   Object.defineProperty(pauses, "messages", { get: () => Math.min(Math.ceil(reads++ / 2), busy) });
   await new Promise<void>((resolve) => pauses.take(heldMs, resolve));
   return Math.ceil(reads / 2);
 }
 
-Deno.test("LinkPauses last while messages arrive, for at most 5 % of the task's duration", async () => {
+Deno.test("IoPauses last while messages arrive, for at most 5 % of the task's duration", async () => {
   assertEquals(await looksOf(60_000, 0), 1);
   assertEquals(await looksOf(60_000, 3), 4);
   assertEquals(await looksOf(1000, Infinity), 4, "1 ms, then 20, 20 and 10");

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { SocketPlace } from "../../../internal/node_conn.ts";
+import type { SocketAddress } from "../../../internal/node_conn.ts";
 import type { ByteLink, ExpectedPeer } from "../../../internal/task_place.ts";
 import { freePiece, type LinkMessage, Receipts } from "../links.ts";
 
@@ -45,22 +45,22 @@ export class TaskLinks {
   }
 }
 
-const NOWHERE: SocketPlace = { hostname: "", port: 0 };
+const NO_ADDRESS: SocketAddress = { hostname: "", port: 0 };
 
 class TaskLink implements ByteLink {
   readonly id: number;
-  localAddr = NOWHERE;
-  remoteAddr = NOWHERE;
+  localAddr = NO_ADDRESS;
+  remoteAddr = NO_ADDRESS;
   sentBytes = 0;
   readonly #post: Post;
   readonly #forget: () => void;
   readonly #opened = Promise.withResolvers<void>();
   /** Chunks received and not read yet. They are few, as the worker waits for acknowledgements. */
-  readonly #pieces: ArrayBuffer[] = [];
-  readonly #receiptsToGive = new Receipts();
-  readonly #receiptsToGet = new Receipts();
+  readonly #chunks: ArrayBuffer[] = [];
+  readonly #acksToSend = new Receipts();
+  readonly #acksToReceive = new Receipts();
   /** The chunk that was read last. It is valid until the next read. */
-  #lent: ArrayBuffer | undefined = undefined;
+  #lastRead: ArrayBuffer | undefined = undefined;
   #reader: PromiseWithResolvers<Uint8Array | null> | undefined = undefined;
   /** Writes that wait for their acknowledgement, in order. */
   readonly #writes: { readonly size: number; readonly done: PromiseWithResolvers<void> }[] = [];
@@ -105,23 +105,23 @@ class TaskLink implements ByteLink {
   #receive(bytes: ArrayBuffer): void {
     const reader = this.#reader;
     if (reader === undefined) {
-      this.#pieces.push(bytes);
+      this.#chunks.push(bytes);
       return;
     }
     this.#reader = undefined;
     reader.resolve(this.#handOut(bytes));
   }
 
-  #handOut(piece: ArrayBuffer): Uint8Array {
-    if (this.#receiptsToGive.count(piece.byteLength)) this.#post({ kind: "taken", id: this.id });
-    return new Uint8Array(this.#lent = piece);
+  #handOut(chunk: ArrayBuffer): Uint8Array {
+    if (this.#acksToSend.count(chunk.byteLength)) this.#post({ kind: "taken", id: this.id });
+    return new Uint8Array(this.#lastRead = chunk);
   }
 
   read(): Promise<Uint8Array | null> {
-    if (this.#lent !== undefined) freePiece(this.#lent);
-    this.#lent = undefined;
-    const piece = this.#pieces.shift(); // buffered chunks stay readable after a failure
-    if (piece !== undefined) return Promise.resolve(this.#handOut(piece));
+    if (this.#lastRead !== undefined) freePiece(this.#lastRead);
+    this.#lastRead = undefined;
+    const chunk = this.#chunks.shift(); // buffered chunks stay readable after a failure
+    if (chunk !== undefined) return Promise.resolve(this.#handOut(chunk));
     if (this.#ended !== undefined) return Promise.reject(this.#ended);
     if (this.#isPeerDone) return Promise.resolve(null);
     this.#reader = Promise.withResolvers();
@@ -138,7 +138,7 @@ class TaskLink implements ByteLink {
       at += chunk.byteLength;
     }
     const done = Promise.withResolvers<void>();
-    if (this.#receiptsToGet.count(size)) this.#writes.push({ size, done });
+    if (this.#acksToReceive.count(size)) this.#writes.push({ size, done });
     else {
       this.sentBytes += size;
       done.resolve();
@@ -159,7 +159,7 @@ class TaskLink implements ByteLink {
 
   /** Closes the connection from this side. */
   #end(error: string | null): void {
-    this.#pieces.length = 0;
+    this.#chunks.length = 0;
     if (this.#ended !== undefined) return;
     this.#post({ kind: "end", id: this.id, error });
     this.#fail(new Error("The connection was closed locally"));

@@ -17,14 +17,14 @@ import { type Builtins, type Change, isArrayIterationIntact } from "./guards/bui
 import type { CurrentTask } from "../current_task.ts";
 import { isReschedule } from "../reschedule.ts";
 import { Inbox } from "./inbox.ts";
-import { type Batch, Job, JobFacts } from "./loading/job.ts";
-import { isLargeText, shareText } from "./inputs/large_texts.ts";
-import { LeftGarbage } from "./inputs/left_garbage.ts";
+import { type Batch, Job, TaskInfo } from "./loading/job.ts";
+import { isLargeString, shareString } from "./inputs/large_texts.ts";
+import { GcTrigger } from "./inputs/left_garbage.ts";
 import { callImportedBy } from "./loading/load_function.ts";
 import { LoadedFunctions } from "./loading/loaded_functions.ts";
-import { nameCure } from "./loading/missing_import.ts";
-import { nameWorkerFlag } from "./guards/missing_permission.ts";
-import { type LinkPauses, LONG_MS } from "./link_pauses.ts";
+import { explainImportError } from "./loading/missing_import.ts";
+import { explainPermissionError } from "./guards/missing_permission.ts";
+import { type IoPauses, LONG_MS } from "./link_pauses.ts";
 import { OutcomeBatch } from "./outcome_batch.ts";
 import {
   frameView,
@@ -38,7 +38,7 @@ import {
 } from "../channel/packing.ts";
 import { RunSpans } from "./run_spans.ts";
 import { Series } from "./series.ts";
-import { NOBODY, type Slots, STOP, StopOrder } from "../channel/slots.ts";
+import { NOBODY, type Slots, STOP, StopRequest } from "../channel/slots.ts";
 import { sparesOf } from "./inputs/spare_memory.ts";
 import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./loading/stop_checks.ts";
 import { type ArgumentParts, checkViewed, decodeArguments, functionOf } from "./inputs/task_arguments.ts";
@@ -72,7 +72,7 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
   /** The task table that is shared with the executor. */
   readonly slots: Slots;
   /** Settings for running tasks. */
-  readonly rules: TaskRules;
+  readonly settings: TaskRules;
   /** See `processMemoryLimit`. Default: none. */
   readonly processLimit?: ArrayLike<number> | undefined;
   /** Sends a report to the executor. */
@@ -84,7 +84,7 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
   /** Called when the loop starts or stops awaiting asynchronous tasks. */
   readonly onAwait: (isAwaiting: boolean) => void;
   /** Pauses the loop, so that the clients of seceded tasks can do I/O. */
-  readonly pauses: LinkPauses;
+  readonly pauses: IoPauses;
   /** Checks the built-ins. */
   readonly builtins: Builtins;
 }
@@ -99,12 +99,12 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
 export class TaskLoop<Large> {
   readonly #parts: TaskLoopParts<Large>;
   readonly #slots: Slots;
-  readonly #rules: TaskRules;
+  readonly #settings: TaskRules;
   readonly #checks: StopChecks;
   readonly #functions: LoadedFunctions;
   readonly #outcomes: OutcomeBatch<Large>;
   readonly #spans = RunSpans.open();
-  readonly #garbage: LeftGarbage;
+  readonly #garbage: GcTrigger;
   /** Set only in threads that keep state, as for actors. */
   readonly #series: Series | undefined;
   readonly #inbox = new Inbox();
@@ -128,14 +128,14 @@ export class TaskLoop<Large> {
   /** The task that ran last. */
   #previous: Pick<Job, "key" | "hash"> | undefined = undefined;
   /** Whether {@linkcode TaskLoop.#run} is running or scheduled. */
-  #isDue = false;
+  #isScheduled = false;
   /** Milliseconds for which the last task blocked seceded tasks, if at least `LONG_MS`; else 0. */
   #heldMs = 0;
   /**
    * A task that a stop check has just ended. Its other async branches are stopped until the next event-loop
    * turn.
    */
-  #swept: Job | undefined = undefined;
+  #justStopped: Job | undefined = undefined;
   #isUnusable = false;
   /** When the built-ins were last checked. */
   #inspectedAt = 0;
@@ -143,21 +143,23 @@ export class TaskLoop<Large> {
   #isInspected = true;
   #flushTimer: ReturnType<typeof setTimeout> | undefined = undefined;
   #inspectionTimer: ReturnType<typeof setTimeout> | undefined = undefined;
-  readonly #inputs = new UsedInputs(() => !this.#isDue && this.#awaited.size === 0 && this.#isInspected);
+  readonly #inputs = new UsedInputs(() =>
+    !this.#isScheduled && this.#awaited.size === 0 && this.#isInspected
+  );
 
   /** Creates an idle loop, and defines the globals of the stop checks. */
   constructor(parts: TaskLoopParts<Large>) {
     this.#parts = parts;
     this.#outcomes = new OutcomeBatch(parts.large);
     this.#slots = parts.slots;
-    this.#rules = parts.rules;
-    this.#garbage = new LeftGarbage(parts.rules, parts.processLimit);
-    this.#series = parts.rules.keepsState ? new Series() : undefined;
-    const { loopChecks, tasksPerThread } = parts.rules;
+    this.#settings = parts.settings;
+    this.#garbage = new GcTrigger(parts.settings, parts.processLimit);
+    this.#series = parts.settings.keepsState ? new Series() : undefined;
+    const { loopChecks, tasksPerThread } = parts.settings;
     const texts = tasksPerThread > 1 ? SHARED_CHECKS : CHECKS;
     this.#functions = new LoadedFunctions(loopChecks ? texts : undefined);
     const flag = parts.slots.stops;
-    this.#checks = { flag, error: () => this.#stopError(this.#checks.error), look: () => this.#look() };
+    this.#checks = { flag, error: () => this.#stopError(this.#checks.error), look: () => this.#checkStop() };
     announceChecks(this.#checks);
     callImportedBy(callLater);
   }
@@ -171,7 +173,7 @@ export class TaskLoop<Large> {
   currentTask(): CurrentTask | undefined {
     const job = this.caller();
     if (job === undefined) return undefined;
-    return job.facts ??= new JobFacts(job, this.#slots, this.#rules);
+    return job.info ??= new TaskInfo(job, this.#slots, this.#settings);
   }
 
   /** Aborts the signal of an asynchronous task that must stop. A synchronous task polls the slots instead. */
@@ -179,23 +181,23 @@ export class TaskLoop<Large> {
     for (const jobs of [this.#awaited, this.#seceded]) {
       for (const job of jobs) {
         if (job.slot !== slot) continue;
-        this.#inContext(job, () => job.facts?.heed());
-        this.#tellIfDue(job);
+        this.#inContext(job, () => job.info?.pollStop());
+        this.#notifyIfDue(job);
         // Wait for the grace period: stop checks interrupt the task's continuations only while it is awaited.
-        if (this.#rules.isIrreplaceable) {
-          setTimeout(() => this.failAwaited(job, undefined), this.#rules.grace);
+        if (this.#settings.isIrreplaceable) {
+          setTimeout(() => this.failAwaited(job, undefined), this.#settings.grace);
         }
       }
     }
   }
 
-  #tellIfDue(job: Job): void {
+  #notifyIfDue(job: Job): void {
     if (this.#slots.isDue(job.slot)) job.clientEnd?.stopped.resolve();
   }
 
   /** Exempts a task with a client from further stop checks; see {@linkcode Job.isStoppable}. */
   #spare(job: Job): void {
-    if (job.clientEnd === undefined || job.isEnded || this.#rules.isIrreplaceable) return;
+    if (job.clientEnd === undefined || job.isEnded || this.#settings.isIrreplaceable) return;
     job.clientEnd.isSpared = true;
     this.#noteRunner();
   }
@@ -214,7 +216,7 @@ export class TaskLoop<Large> {
     const job = this.caller();
     if (job === undefined) throw new DistributedError("NO_TASK", "The task that asks for a client has ended");
     job.clientEnd ??= { isSpared: false, stopped: Promise.withResolvers(), ended: Promise.withResolvers() };
-    this.#tellIfDue(job);
+    this.#notifyIfDue(job);
     const { stopped: { promise: stopped }, ended: { promise: ended } } = job.clientEnd;
     return { stopped, ended, spare: () => this.#spare(job), secede: () => this.#secede(job) };
   }
@@ -242,30 +244,30 @@ export class TaskLoop<Large> {
    */
   #stopError(check: () => unknown): Error {
     const job = this.caller();
-    const error = job?.stopError(this.#slots.orderFor(job.slot)) ??
+    const error = job?.stopError(this.#slots.stopRequestFor(job.slot)) ??
       new Error("Stopped a loop that a finished task left running, because its thread is needed");
     captureStackTrace(error, check); // start the trace at the user's loop
     if (job !== undefined) {
-      job.wasHit = true;
-      this.#tellIfDue(job);
+      job.wasInterrupted = true;
+      this.#notifyIfDue(job);
       this.#spare(job);
     }
     return error;
   }
 
   /** The slow path of a stop check: throws if the calling task, or the whole thread, must stop. */
-  #look(): void {
-    this.#slots.setPause(false);
+  #checkStop(): void {
+    this.#slots.setHeapCheck(false);
     const job = this.#current ?? this.origin();
-    const isMeant = job !== undefined &&
-      (job.isStoppable ? this.#slots.isDue(job.slot) : job === this.#swept);
-    if (isMeant || this.#slots.isClosing) throw this.#stopError(this.#checks.look);
+    const shouldStop = job !== undefined &&
+      (job.isStoppable ? this.#slots.isDue(job.slot) : job === this.#justStopped);
+    if (shouldStop || this.#slots.isClosing) throw this.#stopError(this.#checks.look);
   }
 
   /** Queues a batch of tasks. */
   handle(batch: RunTasks): void {
     this.#inbox.add(batch);
-    if (this.#awaited.size < this.#rules.tasksPerThread) this.#runSoon();
+    if (this.#awaited.size < this.#settings.tasksPerThread) this.#runSoon();
   }
 
   /** Reports the outcomes so far. */
@@ -302,26 +304,26 @@ export class TaskLoop<Large> {
    * thread if one happens in a message handler or a microtask.
    */
   #runSoon(): void {
-    if (this.#isDue) return;
-    this.#isDue = true;
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
     setImmediate(() => {
       try {
         this.#run();
       } catch (error) {
-        this.#giveUp(`internal error in the task loop: ${String(error)}`, undefined);
+        this.#markUnusable(`internal error in the task loop: ${String(error)}`, undefined);
       }
     });
   }
 
   #run(): void {
-    if (this.#swept !== undefined) this.#noteRunner();
-    this.#swept = undefined;
+    if (this.#justStopped !== undefined) this.#noteRunner();
+    this.#justStopped = undefined;
     this.#parts.inputs.noteOtherCode(); // user timers and promises may have run between turns
     this.#runQueue();
     if (this.#heldMs > 0) return this.#pause();
-    this.#isDue = false;
+    this.#isScheduled = false;
     if (this.#awaited.size > 0) this.#flushLater();
-    else this.#rest();
+    else this.#onIdle();
   }
 
   #noteHeld({ start }: Job): void {
@@ -334,7 +336,7 @@ export class TaskLoop<Large> {
     else this.flush();
     this.#parts.pauses.take(this.#heldMs, () => {
       this.#heldMs = 0;
-      this.#isDue = false;
+      this.#isScheduled = false;
       this.#runSoon();
     });
   }
@@ -354,7 +356,7 @@ export class TaskLoop<Large> {
         continue;
       }
       // Flush first: this task may block or crash the thread, and the earlier ones can't be rerun.
-      if (this.#rules.keepsState) this.flush();
+      if (this.#settings.keepsState) this.flush();
       this.#garbage.beforeTask(job.fn?.longest ?? 0);
       if (!this.#claim(job)) {
         this.#outcomes.empty(job.slot, OutcomeKind.skipped);
@@ -384,18 +386,18 @@ export class TaskLoop<Large> {
 
   /** Whether a task may start while the awaited tasks are in progress. */
   #canOverlap(job: Job): boolean {
-    return this.#awaited.size < this.#rules.tasksPerThread && !job.isAlone && !this.#isAlone;
+    return this.#awaited.size < this.#settings.tasksPerThread && !job.isAlone && !this.#isAlone;
   }
 
   /** Called when the queue is empty: flushes outcomes, and schedules idle work. */
-  #rest(): void {
+  #onIdle(): void {
     if (this.#previous !== undefined) { // keep only the key and hash, to release the task's inputs
       this.#previous = { key: this.#previous.key, hash: this.#previous.hash };
     }
     this.flush();
     this.#inspectionTimer ??= setTimeout(() => {
       this.#inspectionTimer = undefined;
-      if (this.#isDue || this.#awaited.size > 0) return;
+      if (this.#isScheduled || this.#awaited.size > 0) return;
       if (!this.#isInspected) this.#inspect(this.#previous);
       this.#inputs.rest();
     }, IDLE_INSPECTION_MS / 2);
@@ -404,7 +406,7 @@ export class TaskLoop<Large> {
   /** Flushes outcomes soon, while asynchronous tasks are in progress. */
   #flushLater(): void {
     if (this.#outcomes.size === 0) return;
-    if (this.#rules.keepsState) return this.flush(); // a timer may block the thread, and these can't be rerun
+    if (this.#settings.keepsState) return this.flush(); // a timer may block the thread, and these can't be rerun
     const { builtins } = this.#parts;
     // A running task may have patched built-ins temporarily. Leave them, and hold outcomes until it ends.
     this.#flushTimer ??= setTimeout(() => builtins.isIntact() && this.flush(), BATCH_MS);
@@ -434,8 +436,8 @@ export class TaskLoop<Large> {
     job.called = now();
     const { timeout } = job;
     if (timeout === Infinity) return this.#inContext(job, () => fn(...args));
-    const most = timeout + GRACE_SHARE * this.#rules.grace;
-    const onTimeout = () => job.stopError(StopOrder.timeout);
+    const most = timeout + GRACE_SHARE * this.#settings.grace;
+    const onTimeout = () => job.stopError(StopRequest.timeout);
     return this.#inContext(job, () => callWithin(most, () => fn(...args), onTimeout));
   }
 
@@ -458,7 +460,7 @@ export class TaskLoop<Large> {
       }
       this.#forgetAwaited(job);
     } catch (error) {
-      this.#giveUp(`internal error in the task loop: ${String(error)}`, undefined);
+      this.#markUnusable(`internal error in the task loop: ${String(error)}`, undefined);
     }
   }
 
@@ -466,16 +468,16 @@ export class TaskLoop<Large> {
     if (this.#awaited.delete(job)) {
       this.#isAlone = false;
       // The task may have blocked the thread after an `await`. Concurrent tasks are assumed to mostly wait.
-      if (this.#seceded.size > 0 && this.#rules.tasksPerThread === 1) this.#noteHeld(job);
+      if (this.#seceded.size > 0 && this.#settings.tasksPerThread === 1) this.#noteHeld(job);
     } else this.#seceded.delete(job);
     const isEmpty = this.#awaited.size + this.#seceded.size === 0;
     // Other async branches of a stopped task may loop in microtasks, and would starve the event loop.
-    if (job.wasHit) this.#swept = job;
-    if (job.wasHit && isEmpty) this.#slots.setRunner(STOP);
+    if (job.wasInterrupted) this.#justStopped = job;
+    if (job.wasInterrupted && isEmpty) this.#slots.setRunner(STOP);
     else this.#noteRunner();
     if (isEmpty) this.#parts.onAwait(false);
     // Flush if no further task will, or if the task can't be rerun and a timer may block the thread first.
-    if (this.#next === this.#queue.length || this.#rules.keepsState) this.flush();
+    if (this.#next === this.#queue.length || this.#settings.keepsState) this.flush();
     this.#runSoon();
   }
 
@@ -488,17 +490,17 @@ export class TaskLoop<Large> {
   }
 
   #succeed(job: Job, value: unknown): void {
-    if (this.#slots.isToEnd(job.slot)) return this.#stop(job, undefined);
-    if (this.#rules.validate) checkViewed(job);
+    if (this.#slots.mustStop(job.slot)) return this.#stop(job, undefined);
+    if (this.#settings.validate) checkViewed(job);
     this.#isInspected = false;
     const isDue = job.fn === undefined || job.fn.longest > INSPECTION_MS ||
       (job.start - this.#inspectedAt > INSPECTION_MS && this.#next < this.#queue.length);
     if ((isDue || !isArrayIterationIntact()) && this.#inspect(job)?.isRepaired === false) return;
     const ended = now();
     this.#garbage.beforeResult(job.called - job.start);
-    const isText = isLargeText(value) && this.#parts.sharesResults === true;
+    const isText = isLargeString(value) && this.#parts.sharesResults === true;
     const serialize = job.fn?.isForPython === true ? serializeWithoutColumns : serializeValue;
-    const result = isText ? shareText(value, sparesOf(job)) : serialize(value, "result");
+    const result = isText ? shareString(value, sparesOf(job)) : serialize(value, "result");
     const stop = now();
     job.fn?.ran(stop - job.start);
     this.#outcomes.success(job, ended, stop, typenameOf(value), result);
@@ -508,14 +510,14 @@ export class TaskLoop<Large> {
   }
 
   #fail(job: Job, error: unknown): void {
-    if (this.#slots.isToEnd(job.slot)) return this.#stop(job, error);
+    if (this.#slots.mustStop(job.slot)) return this.#stop(job, error);
     if (this.#inspect(job)?.isRepaired === false) return;
     const stop = now();
     job.fn?.ran(stop - job.start);
     if (isReschedule(error)) this.#outcomes.empty(job.slot, OutcomeKind.rescheduled);
     else {
-      nameWorkerFlag(error, this.#rules.permissions);
-      nameCure(error);
+      explainPermissionError(error, this.#settings.permissions);
+      explainImportError(error);
       this.#outcomes.failure(job.slot, job.start, stop, error);
     }
     this.#end(job, error);
@@ -526,13 +528,13 @@ export class TaskLoop<Large> {
    * only because its thread is closing gets no outcome, and runs again elsewhere.
    */
   #stop(job: Job, error: unknown): void {
-    const order = this.#slots.orderFor(job.slot);
-    if (order === StopOrder.none) return this.#end(job);
+    const order = this.#slots.stopRequestFor(job.slot);
+    if (order === StopRequest.none) return this.#end(job);
     if (this.#inspect(job)?.isRepaired === false) return;
     const reason = job.stopError(order);
     // Skip the cause for cancelled tasks: nobody sees it, and thousands may have to stop within the grace
     // period.
-    const isSeen = (order & StopOrder.timeout) !== 0;
+    const isSeen = (order & StopRequest.timeout) !== 0;
     if (isSeen && error !== undefined && error !== reason) reason.cause ??= error;
     this.#outcomes.failure(job.slot, job.start, now(), reason);
     this.#end(job, reason);
@@ -557,12 +559,12 @@ export class TaskLoop<Large> {
     const change = this.#parts.builtins.repair();
     if (change === undefined) return undefined;
     const who = job === undefined ? "A task" : `Task "${job.key}"`;
-    this.#giveUp(`${who} changed ${change.name}`, job?.hash);
+    this.#markUnusable(`${who} changed ${change.name}`, job?.hash);
     return change;
   }
 
   /** Marks the thread as unusable, and reports that to the main thread after the last outcome. */
-  #giveUp(reason: string, functionHash: FunctionHash | undefined): void {
+  #markUnusable(reason: string, functionHash: FunctionHash | undefined): void {
     if (this.#isUnusable) return;
     this.#isUnusable = true;
     // Deferred, so that the running task's outcome is reported first.

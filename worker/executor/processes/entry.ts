@@ -10,15 +10,15 @@
  */
 
 import process from "node:process";
-import { beginTasks } from "../guest/begin.ts";
+import { startTaskLoop } from "../guest/begin.ts";
 import { Slots } from "../channel/slots.ts";
 import { KeptFrames } from "./kept_frames.ts";
 import type { EntryArguments } from "./launch.ts";
-import { commandFrom, reportParcel } from "./messages.ts";
-import { writeParcel } from "./parcel.ts";
-import { PipedGarbage } from "./piped_garbage.ts";
+import { commandFrom, encodeReport } from "./messages.ts";
+import { writeIpcMessage } from "./parcel.ts";
+import { PipedInputGc } from "./piped_garbage.ts";
 import { startRelay } from "./relay.ts";
-import { giveUp } from "./start_permissions.ts";
+import { revokeStartPermissions } from "./start_permissions.ts";
 
 const { stdin, stdout, stderr } = Deno;
 const writeSync = stdout.writeSync.bind(stdout);
@@ -41,19 +41,19 @@ if (Deno.build.os !== "windows") {
   Deno.addSignalListener("SIGHUP", () => {});
 }
 
-const { rules, memoryBytes, ...forStart } = JSON.parse(Deno.args[0] ?? "") as EntryArguments;
-giveUp(forStart);
+const { settings, memoryBytes, ...forStart } = JSON.parse(Deno.args[0] ?? "") as EntryArguments;
+revokeStartPermissions(forStart);
 const slots = new Slots();
 const frames = new KeptFrames();
-const garbage = new PipedGarbage(memoryBytes);
+const garbage = new PipedInputGc(memoryBytes);
 const lock = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-const post = (report: Parameters<typeof reportParcel>[0]): void => {
-  writeParcel(writeSync, lock, reportParcel(report));
+const post = (report: Parameters<typeof encodeReport>[0]): void => {
+  writeIpcMessage(writeSync, lock, encodeReport(report));
   if (report.op === "outcomes") garbage.afterTasks();
 };
 
 const exit = process.exit.bind(process, 0);
-const { handle } = beginTasks({ slots, rules, post, large: (frame) => frame, exit });
+const { handle } = startTaskLoop({ slots, settings, post, large: (frame) => frame, exit });
 startRelay({ states: slots.states, stops: slots.stops, lock, memoryBytes }, (data) => {
   // Report readiness only once the relay runs, or the worker would count its start-up as a task's run time.
   if (data === "reading") return post({ op: "ready", timeOrigin: performance.timeOrigin });

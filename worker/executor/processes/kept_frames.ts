@@ -17,23 +17,23 @@ const PIPED_TIMES = 3;
 /**
  * Maximum cache size as a fraction of the memory limit: for one process, and for all processes of a worker.
  */
-const PART_OF_ONE = 1 / 16;
-const PART_OF_ALL = 1 / 4;
+const FRACTION_PER_PROCESS = 1 / 16;
+const FRACTION_PER_WORKER = 1 / 4;
 /**
  * Cache size per process without a memory limit. The cap for all processes never reduces a cache below this.
  */
-const USUAL_BYTES = 256 * 2 ** 20;
+const DEFAULT_BYTES = 256 * 2 ** 20;
 /**
  * Number of polls after which an unused frame is dropped. No frame is evicted for another, as it may be
  * needed next.
  */
-const UNUSED_LOOKS = 10;
+const UNUSED_POLLS = 10;
 
 /** Placeholder for a frame that the process has cached. */
 const NOT_PIPED = new Uint8Array(0);
 
 /** The cache instructions that accompany a batch of tasks. */
-export interface Keeping {
+export interface CacheUpdate {
   /** For each large frame of the batch, its cache id; 0 if it is not cached. */
   readonly numbers: readonly number[];
   /** Cache ids of the frames to drop first. */
@@ -48,7 +48,7 @@ interface Piped {
   readonly bytes: number;
   times: number;
   number: number;
-  unusedLooks: number;
+  unusedPolls: number;
 }
 
 /**
@@ -56,8 +56,11 @@ interface Piped {
  * none.
  */
 export function keptBytesOf(memoryBytes: number, processes: number): number {
-  if (memoryBytes === 0) return USUAL_BYTES;
-  return Math.min(memoryBytes * PART_OF_ONE, Math.max(memoryBytes * PART_OF_ALL / processes, USUAL_BYTES));
+  if (memoryBytes === 0) return DEFAULT_BYTES;
+  return Math.min(
+    memoryBytes * FRACTION_PER_PROCESS,
+    Math.max(memoryBytes * FRACTION_PER_WORKER / processes, DEFAULT_BYTES),
+  );
 }
 
 /** The worker's side: tracks which frames one process has cached. */
@@ -81,13 +84,13 @@ export class PipedFrames {
   /**
    * Replaces a batch's cached frames by placeholders. Returns the frames to pipe, and the cache instructions.
    */
-  pipe(frames: readonly Uint8Array[]): [piped: readonly Uint8Array[], keeping?: Keeping] { // hot: per batch
+  pipe(frames: readonly Uint8Array[]): [piped: readonly Uint8Array[], keeping?: CacheUpdate] { // hot: per batch
     if (frames.length === 0 && !this.hasDropped) return [frames];
     const numbers: number[] = [];
     const piped = frames.map((frame) => {
-      const known = this.#piped.get(frame) ?? { bytes: frame.length, times: 0, number: 0, unusedLooks: 0 };
+      const known = this.#piped.get(frame) ?? { bytes: frame.length, times: 0, number: 0, unusedPolls: 0 };
       this.#piped.set(frame, known);
-      known.unusedLooks = 0;
+      known.unusedPolls = 0;
       const isThere = known.number > 0;
       if (!isThere && ++known.times >= PIPED_TIMES && known.bytes <= this.#room) {
         known.number = ++this.#lastNumber;
@@ -101,9 +104,9 @@ export class PipedFrames {
   }
 
   /** Called periodically: drops frames that no task has used for a while. */
-  look(): void {
+  poll(): void {
     for (const known of this.#kept) {
-      if (++known.unusedLooks < UNUSED_LOOKS) continue;
+      if (++known.unusedPolls < UNUSED_POLLS) continue;
       this.#kept.delete(known);
       this.#dropped.push(known.number);
       this.#room += known.bytes;
@@ -117,7 +120,7 @@ export class KeptFrames {
   readonly #kept = new Map<number, SharedArrayBuffer>();
 
   /** Applies the cache instructions, and returns the batch's large frames with placeholders filled in. */
-  complete(piped: readonly ArrayBuffer[], { numbers, dropped }: Keeping): ArrayBufferLike[] {
+  complete(piped: readonly ArrayBuffer[], { numbers, dropped }: CacheUpdate): ArrayBufferLike[] {
     for (const number of dropped) {
       noteDropped(this.#kept.get(number)?.byteLength ?? 0);
       this.#kept.delete(number);

@@ -16,8 +16,8 @@ function ends() {
     for (const buffer of arrived) if (buffer instanceof ArrayBuffer) new Uint8Array(buffer).fill(0); // a task's
     return piped.reduce((bytes, { length }) => bytes + length, 0);
   };
-  const look = (times: number) => Array.from({ length: times }, () => worker.look());
-  return { worker, send, look };
+  const poll = (times: number) => Array.from({ length: times }, () => worker.poll());
+  return { worker, send, poll };
 }
 
 Deno.test("keptBytesOf grows with the memory limit, which all processes share", () => {
@@ -37,21 +37,21 @@ Deno.test("PipedFrames pipes a frame three times, and those that don't fit each 
 });
 
 Deno.test("PipedFrames drops a frame that no task takes, which makes room for others", () => {
-  const { worker, send, look } = ends();
+  const { worker, send, poll } = ends();
   const [a, b] = [new Uint8Array(100).fill(1), new Uint8Array(100).fill(2)];
   assertEquals(send(a, a, a, a), 300);
   for (const _ of [1, 2]) {
-    look(9);
+    poll(9);
     assertEquals([worker.hasDropped, send(a)], [false, 0]);
   }
-  look(10);
+  poll(10);
   assertEquals([worker.hasDropped, send(b, b, b, b), worker.hasDropped, send(a)], [true, 300, false, 100]);
 });
 
 Deno.test("ProcessExecutor pipes a widely used input only a few times, and no task changes it for others", async () => {
   await using harness = await Harness.startProcesses({ permissions: {} });
   const size = 2 ** 23;
-  const operand = serializeValue(new Uint8Array(size).fill(7));
+  const input = serializeValue(new Uint8Array(size).fill(7));
   const ofModule = (fn: AnyFunction) =>
     remoteModule<{ fn: AnyFunction }>(`data:text/javascript,export const fn = ${encodeURIComponent(`${fn}`)}`)
       .fn;
@@ -64,14 +64,14 @@ Deno.test("ProcessExecutor pipes a widely used input only a few times, and no ta
   const { write } = WritableStreamDefaultWriter.prototype;
   let piped = 0;
   WritableStreamDefaultWriter.prototype.write = function (bytes) {
-    if (bytes.buffer === operand.frames[0]?.buffer) piped += bytes.length / size;
+    if (bytes.buffer === input.frames[0]?.buffer) piped += bytes.length / size;
     return write.call(this, bytes);
   };
   try {
     const all = [...uses, ...uses, ...uses.map(ofModule), ...uses];
     for (const fn of all) {
       const request = harness.request(fn, [null], { references: [["x", 0]] });
-      harness.executor.execute([{ ...request, dependencies: [["x" as Key, operand]] }]);
+      harness.executor.execute([{ ...request, dependencies: [["x" as Key, input]] }]);
       const result = deserializeValue(success(await harness.outcome(request.key)).result);
       assertEquals(result instanceof Uint8Array ? result.at(-1) : result, 7);
     }

@@ -29,7 +29,7 @@ import { flagsWithoutNpm, mayUseNpm } from "./without_npm.ts";
  */
 export interface EntryArguments extends StartPermissions {
   /** Settings for running tasks. */
-  readonly rules: TaskRules;
+  readonly settings: TaskRules;
   /** Memory limit of the process in bytes; 0 for none. */
   readonly memoryBytes: number;
 }
@@ -78,16 +78,16 @@ const IMPORT_HOSTS = [
  * @param byClient Whether a client, not the worker, chose these permissions.
  */
 export function launch(
-  { command, entry, heapMib, rules: common, memoryBytes }: ProcessOptions,
+  { command, entry, heapMib, settings: common, memoryBytes }: ProcessOptions,
   permissions: Permissions,
   byClient: boolean,
 ): Launched {
   const { protocol, host } = new URL(entry);
   const ownHost = permissions.import === undefined && /^https?:$/.test(protocol) ? host : undefined;
-  const rules = { ...common, permissions: { text: permissionsText(permissions), byClient } };
+  const settings = { ...common, permissions: { text: permissionsText(permissions), byClient } };
   const { read = [] } = permissions;
   const ownFolder = read === true ? undefined : unreadableFolder(read);
-  const told: EntryArguments = { rules, memoryBytes, ownHost, ownFolder };
+  const entryArguments: EntryArguments = { settings, memoryBytes, ownHost, ownFolder };
   const process = new Deno.Command(command, {
     args: [
       ...["run", "--quiet", "--no-prompt", "--no-lock"],
@@ -99,7 +99,7 @@ export function launch(
       ...permissionFlags(permissions, ownHost),
       ...ownFolder === undefined ? [] : [`--allow-read=${ownFolder}`],
       read === true ? entry : sandboxEntry(entry),
-      JSON.stringify(told),
+      JSON.stringify(entryArguments),
     ],
     stdin: "piped",
     stdout: "piped",

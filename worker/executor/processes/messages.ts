@@ -18,8 +18,8 @@ import {
   type ThreadReport,
 } from "../channel/packing.ts";
 import type { LinkMessage } from "../links.ts";
-import type { Keeping, KeptFrames, PipedFrames } from "./kept_frames.ts";
-import { type Parcel, parcel, ParcelKind, recordOf } from "./parcel.ts";
+import type { CacheUpdate, KeptFrames, PipedFrames } from "./kept_frames.ts";
+import { encodeIpcMessage, IpcKind, type IpcMessage, recordOf } from "./parcel.ts";
 
 /** A large frame, which is written to the pipe without copying. */
 export type Frame = Uint8Array;
@@ -52,13 +52,13 @@ export type ProcessReport =
   };
 
 /** Encodes a batch of tasks. */
-export function runParcel(
+export function encodeRun(
   { text, bytes }: RunTasks<Frame>,
   slots: readonly number[],
   frames: PipedFrames,
 ): Uint8Array[] {
   const [piped, keeping = null] = frames.pipe(bytes.buffers);
-  return parcel(ParcelKind.tasks, { op: "run", text, headers: bytes.headers, keeping }, [
+  return encodeIpcMessage(IpcKind.tasks, { op: "run", text, headers: bytes.headers, keeping }, [
     new Float64Array(slots).buffer,
     bytes.arena,
     ...piped,
@@ -66,17 +66,17 @@ export function runParcel(
 }
 
 /** Encodes one part of the reply to actor calls. */
-export function answerParcel(
+export function encodeCallReply(
   { op, text, bytes: { arena, buffers, headers } }: PackedCalls<Frame>,
 ): Uint8Array[] {
-  return parcel(ParcelKind.tasks, { op, text, headers, keeping: null }, [NO_SLOTS, arena, ...buffers]);
+  return encodeIpcMessage(IpcKind.tasks, { op, text, headers, keeping: null }, [NO_SLOTS, arena, ...buffers]);
 }
 
 /** Encodes any other command. */
-export function commandParcel(command: Exclude<ThreadCommand, { op: "run" | "calls" }>): Uint8Array[] {
-  if (command.op !== "link") return parcel(ParcelKind.tasks, command, []);
+export function encodeCommand(command: Exclude<ThreadCommand, { op: "run" | "calls" }>): Uint8Array[] {
+  if (command.op !== "link") return encodeIpcMessage(IpcKind.tasks, command, []);
   const { record, buffers } = linkParts(command.message);
-  return parcel(ParcelKind.tasks, record, [NO_SLOTS, ...buffers]);
+  return encodeIpcMessage(IpcKind.tasks, record, [NO_SLOTS, ...buffers]);
 }
 
 /** Splits a proxied connection's message into its fields and its data buffer. */
@@ -86,22 +86,27 @@ function linkParts(message: LinkMessage): { record: Record<string, unknown>; buf
 }
 
 /** Encodes a withdrawal of tasks that have not started. `isLate` includes finished but unreported tasks. */
-export function withdrawParcel(slots: readonly number[], isLate: boolean): Uint8Array[] {
-  return parcel(ParcelKind.withdraw, {}, [new Float64Array([Number(isLate), ...slots]).buffer]);
+export function encodeWithdraw(slots: readonly number[], isLate: boolean): Uint8Array[] {
+  return encodeIpcMessage(IpcKind.withdraw, {}, [new Float64Array([Number(isLate), ...slots]).buffer]);
 }
 
 /**
  * Encodes a stop request for the task in `slot` (-1 for none). `count` is the total number of tasks to stop.
  */
-export function stopParcel(slot: number, order: number, count: number): Uint8Array[] {
-  return parcel(ParcelKind.stop, {}, [new Float64Array([slot, order, count]).buffer]);
+export function encodeStop(slot: number, order: number, count: number): Uint8Array[] {
+  return encodeIpcMessage(IpcKind.stop, {}, [new Float64Array([slot, order, count]).buffer]);
 }
 
 /** Decodes a command from the relay, which has already removed the buffer of slots. */
-export function commandFrom(given: Parcel, frames: KeptFrames): ThreadCommand {
+export function commandFrom(given: IpcMessage, frames: KeptFrames): ThreadCommand {
   const record = recordOf(given) as unknown as
     | Exclude<ThreadCommand, { op: "run" | "calls" }>
-    | { op: "run" | "calls"; text: string; headers: readonly SerializedHeader[]; keeping: Keeping | null };
+    | {
+      op: "run" | "calls";
+      text: string;
+      headers: readonly SerializedHeader[];
+      keeping: CacheUpdate | null;
+    };
   if (record.op === "link") {
     const [bytes] = given.buffers;
     return bytes === undefined
@@ -116,16 +121,18 @@ export function commandFrom(given: Parcel, frames: KeptFrames): ThreadCommand {
 }
 
 /** Encodes a report for the worker. */
-export function reportParcel(
+export function encodeReport(
   report: ThreadReport<Frame>,
 ): Uint8Array[] {
   if (report.op === "link") {
     const { record, buffers } = linkParts(report.message);
-    return parcel(ParcelKind.tasks, record, buffers);
+    return encodeIpcMessage(IpcKind.tasks, record, buffers);
   }
-  if (report.op !== "outcomes" && report.op !== "calls") return parcel(ParcelKind.tasks, { ...report }, []);
+  if (report.op !== "outcomes" && report.op !== "calls") {
+    return encodeIpcMessage(IpcKind.tasks, { ...report }, []);
+  }
   const { op, text, bytes: { arena, buffers, headers } } = report;
-  return parcel(ParcelKind.tasks, { op, text, headers }, [arena, ...buffers]);
+  return encodeIpcMessage(IpcKind.tasks, { op, text, headers }, [arena, ...buffers]);
 }
 
 /**
@@ -133,20 +140,20 @@ export function reportParcel(
  *
  * @throws If the report is invalid. Tasks run in the same process, and can forge reports.
  */
-export function reportFrom(given: Parcel): ProcessReport {
+export function reportFrom(given: IpcMessage): ProcessReport {
   const numbers = () => [...new Float64Array(given.buffers[0] ?? [])];
   switch (given.kind) {
-    case ParcelKind.withdraw:
+    case IpcKind.withdraw:
       return { op: "withdrawn", slots: numbers() };
-    case ParcelKind.tooLarge: {
+    case IpcKind.tooLarge: {
       const [bytes = 0, slot = -1] = numbers();
       return { op: "too-large", bytes, slot };
     }
-    case ParcelKind.usage: {
+    case IpcKind.usage: {
       const [memory = 0, cpuSeconds = 0] = numbers();
       return { op: "usage", usage: { memory, cpuSeconds } };
     }
-    case ParcelKind.tasks:
+    case IpcKind.tasks:
       return taskReport(recordOf(given), given.buffers);
     default:
       throw new TypeError(`Invalid IPC message: unknown kind ${given.kind}`);

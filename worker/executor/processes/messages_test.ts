@@ -5,22 +5,22 @@ import { Packer, type ThreadReport } from "../channel/packing.ts";
 import { KeptFrames, PipedFrames } from "./kept_frames.ts";
 import {
   commandFrom,
-  commandParcel,
+  encodeCommand,
+  encodeReport,
+  encodeRun,
   type Frame,
   outcomesFrom,
   reportFrom,
-  reportParcel,
-  runParcel,
 } from "./messages.ts";
-import { type Parcel, parcel, ParcelKind, ParcelReader, recordOf } from "./parcel.ts";
+import { encodeIpcMessage, IpcKind, type IpcMessage, IpcReader, recordOf } from "./parcel.ts";
 
 const SEED = 20261220;
 
 /** Reads `bytes` in chunks of these sizes, which are used again and again. */
-function readerOf(bytes: Uint8Array, sizes: readonly number[]): ParcelReader {
+function readerOf(bytes: Uint8Array, sizes: readonly number[]): IpcReader {
   let at = 0;
   let reads = 0;
-  return new ParcelReader((view) => {
+  return new IpcReader((view) => {
     const count = Math.min(sizes[reads++ % sizes.length] as number, view.byteLength, bytes.byteLength - at);
     if (count === 0) return Promise.resolve(undefined);
     view.set(bytes.subarray(at, at += count));
@@ -34,7 +34,7 @@ async function joined(pieces: readonly Uint8Array[]): Promise<Uint8Array> {
 }
 
 /** Reads back a single encoded message. */
-async function sent(pieces: readonly Uint8Array[]): Promise<Parcel> {
+async function sent(pieces: readonly Uint8Array[]): Promise<IpcMessage> {
   const reader = readerOf(await joined(pieces), [65_536]);
   const given = await reader.next();
   assert(given !== undefined);
@@ -45,7 +45,7 @@ async function sent(pieces: readonly Uint8Array[]): Promise<Parcel> {
 /** A string long enough to break the worker's connection to its scheduler. */
 const LONG = "x".repeat(17 * 2 ** 20);
 
-Deno.test("ParcelReader reads a message back, however the stream is chunked", async () => {
+Deno.test("IpcReader reads a message back, however the stream is chunked", async () => {
   const buffers = fc.array(
     fc.oneof(
       fc.uint8Array({ maxLength: 50 }),
@@ -58,7 +58,7 @@ Deno.test("ParcelReader reads a message back, however the stream is chunked", as
       fc.array(fc.record({ kind: fc.nat(9), text: fc.string(), buffers }), { maxLength: 4 }),
       fc.array(fc.integer({ min: 1, max: 100_000 }), { minLength: 1, maxLength: 5 }),
       async (given, sizes) => {
-        const pieces = given.flatMap(({ kind, text, buffers }) => parcel(kind, { text }, buffers));
+        const pieces = given.flatMap(({ kind, text, buffers }) => encodeIpcMessage(kind, { text }, buffers));
         const reader = readerOf(await joined(pieces), [...sizes, 70_000]);
         for (const { kind, text, buffers } of given) {
           const read = await reader.next();
@@ -73,13 +73,13 @@ Deno.test("ParcelReader reads a message back, however the stream is chunked", as
   );
 });
 
-Deno.test("commandFrom gives the task loop what runParcel was given, after the relay took the slots", async () => {
+Deno.test("commandFrom gives the task loop what encodeRun was given, after the relay took the slots", async () => {
   const packer = new Packer<Frame>((frame) => frame);
   packer.frame(new Uint8Array([1, 2]));
   packer.frame(new Uint8Array(70_000).fill(3));
   packer.payload(serializeValue(new Float64Array(1)), []);
   const bytes = packer.take();
-  const given = await sent(runParcel({ op: "run", text: "[]", bytes }, [7, 8], new PipedFrames(0)));
+  const given = await sent(encodeRun({ op: "run", text: "[]", bytes }, [7, 8], new PipedFrames(0)));
   assertEquals([...new Float64Array(given.buffers[0] ?? [])], [7, 8]);
   const command = commandFrom({ ...given, buffers: given.buffers.slice(1) }, new KeptFrames());
   assertEquals(command, {
@@ -95,7 +95,7 @@ Deno.test("commandFrom attaches the data buffer to a proxied connection's messag
       { kind: "taken", id: 4 },
     ] as const
   ) {
-    const given = await sent(commandParcel({ op: "link", message }));
+    const given = await sent(encodeCommand({ op: "link", message }));
     assertEquals(commandFrom({ ...given, buffers: given.buffers.slice(1) }, new KeptFrames()), {
       op: "link",
       message,
@@ -115,7 +115,7 @@ Deno.test("reportFrom accepts valid reports, and rejects anything that a task ma
     { op: "link", message: { kind: "taken", id: 1 } },
     { op: "link", message: { kind: "end", id: 1, error: null } },
   ];
-  for (const report of reports) assertEquals(reportFrom(await sent(reportParcel(report))), report);
+  for (const report of reports) assertEquals(reportFrom(await sent(encodeReport(report))), report);
   const wrong: readonly Readonly<Record<string, unknown>>[] = [
     ...[{}, { op: "run" }, { op: "ready" }, { op: "stray", text: 1 }, { op: "log", text: "a", slot: 0 }],
     ...[{ op: "log", level: "fatal", text: "a", slot: 0 }, { op: "outcomes", text: "[]" }],
@@ -125,10 +125,10 @@ Deno.test("reportFrom accepts valid reports, and rejects anything that a task ma
     ...[{ op: "stray", text: LONG }, { op: "log", level: "info", text: LONG, slot: 0 }],
   ];
   for (const record of wrong) {
-    const given = await sent(parcel(ParcelKind.tasks, record, []));
+    const given = await sent(encodeIpcMessage(IpcKind.tasks, record, []));
     assertThrows(() => reportFrom(given), TypeError, undefined, JSON.stringify(record));
   }
-  const unknown = await sent(parcel(99, {}, []));
+  const unknown = await sent(encodeIpcMessage(99, {}, []));
   assertThrows(() => reportFrom(unknown), TypeError);
 });
 
@@ -155,7 +155,7 @@ Deno.test("outcomesFrom refuses rows that would fail later", () => {
 Deno.test("reportFrom accepts actor calls only if their frames are present", async () => {
   const bytes = { arena: new ArrayBuffer(10), buffers: [], headers: [] };
   const parcelOf = (request: unknown) =>
-    sent(reportParcel({ op: "calls", text: JSON.stringify(request), bytes }));
+    sent(encodeReport({ op: "calls", text: JSON.stringify(request), bytes }));
   assertEquals(reportFrom(await parcelOf([1, "w", "a", [[-1, 0, 10]]])).op, "calls");
   const wrongRows = [
     [[-1, 0, 10], [-1, 0, 10]],

@@ -2,7 +2,7 @@
  * The framing of IPC messages between a worker and its task processes. A message is a MessagePack map,
  * followed by opaque buffers that are not copied on the way.
  *
- * {@linkcode ParcelReader} and {@linkcode writeParcel} are also sent as source to a thread that can't import
+ * {@linkcode IpcReader} and {@linkcode writeIpcMessage} are also sent as source to a thread that can't import
  * modules (`relay.ts`), so they may use only JavaScript built-ins.
  *
  * @module
@@ -11,7 +11,7 @@
 import { decodeMsgpack, encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
 
 /** Types of IPC messages. */
-export const ParcelKind = {
+export const IpcKind = {
   /** A command for the task loop, or a report from it. */
   tasks: 0,
   /** To the relay: the slots of tasks to withdraw. From the relay: the slots that were withdrawn. */
@@ -25,8 +25,8 @@ export const ParcelKind = {
 } as const;
 
 /** A received IPC message. */
-export interface Parcel {
-  /** A {@linkcode ParcelKind}. */
+export interface IpcMessage {
+  /** A {@linkcode IpcKind}. */
   readonly kind: number;
   /** The encoded MessagePack map; see {@linkcode recordOf}. */
   readonly text: Uint8Array<ArrayBuffer>;
@@ -38,7 +38,7 @@ export interface Parcel {
 const JOINED_BYTES = 64 * 1024;
 
 /** Encodes a message as a few chunks to write in order. Large buffers are not copied. */
-export function parcel(
+export function encodeIpcMessage(
   kind: number,
   record: Readonly<Record<string, unknown>>,
   buffers: readonly (ArrayBuffer | Uint8Array)[],
@@ -73,7 +73,7 @@ function joined(pieces: readonly Uint8Array[]): Uint8Array {
 }
 
 /** Decodes the MessagePack map of a message. */
-export function recordOf({ text }: Pick<Parcel, "text">): Readonly<Record<string, unknown>> {
+export function recordOf({ text }: Pick<IpcMessage, "text">): Readonly<Record<string, unknown>> {
   const record = decodeMsgpack(text);
   if (typeof record === "object" && record !== null) return record as Readonly<Record<string, unknown>>;
   throw new TypeError("Invalid IPC message: expected a map");
@@ -89,7 +89,7 @@ export type ReadInto = (
 ) => Promise<Uint8Array<ArrayBuffer> | undefined>;
 
 /** Reads IPC messages from a stream. Large buffers are read directly into their final memory. */
-export class ParcelReader {
+export class IpcReader {
   readonly #read: ReadInto;
   /** Bytes that were read ahead, and not consumed yet. */
   #rest = new Uint8Array(0);
@@ -101,7 +101,7 @@ export class ParcelReader {
   }
 
   /** Returns the next message; undefined at the end of the stream. */
-  async next(): Promise<Parcel | undefined> {
+  async next(): Promise<IpcMessage | undefined> {
     const count = await this.#take(8);
     if (count === undefined) return undefined;
     const head = await this.#take(8 * (new Float64Array(count.buffer)[0] ?? 0));
@@ -151,7 +151,7 @@ export class ParcelReader {
 /**
  * Writes a message synchronously. Two threads share the pipe, so `lock` is a mutex, which is 1 while held.
  */
-export function writeParcel(
+export function writeIpcMessage(
   write: (bytes: Uint8Array) => number,
   lock: Int32Array<SharedArrayBuffer>,
   pieces: readonly Uint8Array[],

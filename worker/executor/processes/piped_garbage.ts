@@ -7,13 +7,13 @@
 
 import { setImmediate } from "node:timers";
 import { collectGarbage, collectIfQuick } from "../../../internal/v8/garbage.ts";
-import type { Parcel } from "./parcel.ts";
+import type { IpcMessage } from "./parcel.ts";
 
 /** Fraction of the memory limit that the inputs of earlier tasks may take. */
 const MEMORY_PART = 1 / 4;
 
 /** Counts the bytes piped since the last collection. */
-export class PipedGarbage {
+export class PipedInputGc {
   readonly #most: number;
   #bytes = 0;
 
@@ -23,7 +23,7 @@ export class PipedGarbage {
   }
 
   /** Counts the buffers of a received message. */
-  add({ buffers }: Parcel): void { // hot: per batch
+  add({ buffers }: IpcMessage): void { // hot: per batch
     for (let i = 0; i < buffers.length; i++) this.#bytes += (buffers[i] as ArrayBuffer).byteLength;
   }
 

@@ -5,12 +5,12 @@
  */
 
 import type { Launched } from "./launch.ts";
-import { type Parcel, ParcelReader } from "./parcel.ts";
+import { type IpcMessage, IpcReader } from "./parcel.ts";
 
 /** Number of trailing stderr characters that are kept to explain a crash. */
-const LAST_WORDS = 4096;
+const STDERR_TAIL_LENGTH = 4096;
 /** Maximum milliseconds to keep reading the pipes after the process has exited. */
-const LAST_WORDS_MS = 500;
+const DRAIN_MS = 500;
 /** Large chunks are written in slices of this size in bytes, so that the reader's progress is visible. */
 const SLICE_BYTES = 4 * 2 ** 20;
 /** A process that reads no slice for 5 s counts as stuck, as after SIGSTOP. */
@@ -19,7 +19,7 @@ const STUCK_MS = 5000;
 /** Callbacks of {@linkcode Pipes}. */
 export interface PipeListener {
   /** Validates a message, and returns a function that handles it. If validation throws, reading stops. */
-  read(parcel: Parcel): () => void;
+  read(message: IpcMessage): () => void;
   /** Called if stdout has a malformed message, or `read` threw. */
   onUnreadable(error: unknown): void;
   /** The process wrote to its stderr. */
@@ -31,7 +31,7 @@ export class Pipes {
   /** Settles when the process has exited, and its output has been read. */
   readonly ended: Promise<Deno.CommandStatus>;
   /** The tail of the process's stderr. */
-  lastWords = "";
+  stderrTail = "";
   readonly #stdin: WritableStreamDefaultWriter<Uint8Array>;
   readonly #listener: PipeListener;
   /** Number of slices that wait for room in the pipe. */
@@ -74,21 +74,21 @@ export class Pipes {
   async #watch(child: Launched): Promise<Deno.CommandStatus> {
     const stdout = child.stdout.getReader({ mode: "byob" });
     const stderr = child.stderr.getReader();
-    const reads = Promise.all([this.#readParcels(stdout), this.#readText(stderr)]);
+    const reads = Promise.all([this.#readMessages(stdout), this.#readText(stderr)]);
     const status = await child.status;
     // Subprocesses of a task may hold the pipes open.
     const timer = setTimeout(() => {
       stdout.cancel().catch(() => {});
       stderr.cancel().catch(() => {});
-    }, LAST_WORDS_MS);
+    }, DRAIN_MS);
     await reads;
     clearTimeout(timer);
     this.#stdin.close().catch(() => {});
     return status;
   }
 
-  async #readParcels(stream: ReadableStreamBYOBReader): Promise<void> {
-    const reader = new ParcelReader(async (view) => {
+  async #readMessages(stream: ReadableStreamBYOBReader): Promise<void> {
+    const reader = new IpcReader(async (view) => {
       const { value, done } = await stream.read(view);
       return done ? undefined : value;
     });
@@ -109,7 +109,9 @@ export class Pipes {
   async #readText(stream: ReadableStreamDefaultReader<Uint8Array>): Promise<void> {
     const decoder = new TextDecoder();
     for (let { value } = await stream.read(); value !== undefined; { value } = await stream.read()) {
-      this.lastWords = (this.lastWords + decoder.decode(value, { stream: true })).slice(-LAST_WORDS);
+      this.stderrTail = (this.stderrTail + decoder.decode(value, { stream: true })).slice(
+        -STDERR_TAIL_LENGTH,
+      );
       this.#listener.onText(value);
     }
   }

@@ -13,7 +13,7 @@ const ADDRESSABLE = 2 ** 47;
  * Returns the most bytes a process can use: `limit` if nonzero, else the machine's memory, if it may be
  * queried.
  */
-export function mostMemory(limit: number): number {
+export function maxMemory(limit: number): number {
   if (limit > 0) return limit;
   const { state } = Deno.permissions.querySync({ name: "sys", kind: "systemMemoryInfo" });
   return state === "granted" ? Deno.systemMemoryInfo().total : ADDRESSABLE;
@@ -22,10 +22,10 @@ export function mostMemory(limit: number): number {
 /**
  * Returns the reported usage `given`, with each impossible figure replaced by its value in `before`.
  *
- * @param most See {@linkcode mostMemory}.
+ * @param most See {@linkcode maxMemory}.
  * @param seconds Seconds since the process started.
  */
-export function possibleUsage(
+export function plausibleUsage(
   given: ProcessUsage,
   before: ProcessUsage,
   most: number,

@@ -16,7 +16,7 @@ import {
   permissionsText,
 } from "../../../protocol/messages/types/permissions.ts";
 import { BaseExecutor } from "../base_executor.ts";
-import { blame, secededLast, withDoubt } from "../blame.ts";
+import { blame, secededLast, withActorCaveat } from "../blame.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -26,7 +26,7 @@ import type {
   StopReason,
 } from "../executor.ts";
 import { SLOTS } from "../channel/packing.ts";
-import { heapMibOf, rulesOf } from "../channel/task_rules.ts";
+import { heapMibOf, settingsOf } from "../channel/task_rules.ts";
 import { logFromTask } from "../reports.ts";
 import { timeoutError } from "../stop_errors.ts";
 import type {} from "./entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
@@ -43,10 +43,10 @@ const ENTRY = new URL("worker/executor/processes/entry.ts", PACKAGE).href;
 /** Number of consecutive start-up failures after which the waiting tasks fail. */
 const START_FAILURES_MAX = 3;
 /** Milliseconds between polls for tasks that are queued behind a long one. */
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
 /** A process that dies without a reason within 1 s of getting a task may have been dead already. */
-const DOUBT_SECONDS = 1;
+const ALREADY_DEAD_SECONDS = 1;
 
 /** The process that ran a task ended before the task did, or could not start. */
 export class ProcessEndedError extends Error {
@@ -117,7 +117,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       keptBytes: keptBytesOf(options.memoryBytes ?? 0, this.nthreads),
       serveLinks: options.serveLinks,
       callActor: options.callActor,
-      rules: rulesOf(options),
+      settings: settingsOf(options),
     };
     this.#spares = new SpareProcesses(this.nthreads, this.#options.memoryBytes);
     this.#listener = {
@@ -136,9 +136,9 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     this.#usual = this.#default = { name: permissionsText(permissions), permissions, byClient: false };
     for (let i = 1; i <= this.nthreads; i++) this.#processes.push(this.#startProcess(i, this.#default));
     this.#timer = setInterval(() => {
-      this.#lookForWaiting();
+      this.#pollProcesses();
       for (const process of this.#spares.takeSurplus(performance.now())) this.#dismiss(process);
-    }, LOOK_MS);
+    }, POLL_MS);
   }
 
   /**
@@ -174,7 +174,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   get usage(): ProcessUsage {
     let memory = 0;
     let cpuSeconds = this.#endedSeconds;
-    for (const { usage } of this.#living) {
+    for (const { usage } of this.#active) {
       memory += usage.memory;
       cpuSeconds += usage.cpuSeconds;
     }
@@ -195,7 +195,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       const entry = new Entry(request, this.functionBody(request.functionHash), sandbox);
       this.entries.set(request.key, entry);
       if (excess === undefined) this.#enqueue(entry);
-      else this.tellSoon(this.#failure(entry, 0, notAllowed(request.key, excess, this.#default)));
+      else this.reportSoon(this.#failure(entry, 0, notAllowed(request.key, excess, this.#default)));
     }
     this.#feed();
   }
@@ -210,7 +210,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       if (process === undefined) {
         const waiting = this.#queues.get(entry.sandbox);
         if (waiting !== undefined) waiting.splice(waiting.indexOf(entry), 1);
-        this.giveBack(entry);
+        this.reportWithdrawn(entry);
       } else {
         entry.isWithdrawn = true;
         begun.set(process, [...begun.get(process) ?? [], entry]);
@@ -248,7 +248,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
 
   /** See {@linkcode BaseExecutor.forget}. */
   protected override forget(hashes: readonly FunctionHash[]): void {
-    for (const process of this.#living) process.forget(hashes);
+    for (const process of this.#active) process.forget(hashes);
   }
 
   /** See {@linkcode Executor.collectGarbage}. */
@@ -262,12 +262,12 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     this.#queues.clear();
     this.#started.promise.catch(() => {}); // avoid an unhandled rejection if nobody is waiting
     this.#started.reject(new ProcessEndedError("Cannot start an executor: it was closed"));
-    for (const process of this.#living) process.finish();
-    await Promise.all([...this.#living, ...this.#leaving].map((process) => process.ended));
+    for (const process of this.#active) process.finish();
+    await Promise.all([...this.#active, ...this.#leaving].map((process) => process.ended));
   }
 
   /** All processes that may have or get tasks. */
-  get #living(): readonly TaskProcess[] {
+  get #active(): readonly TaskProcess[] {
     return [...this.#processes, ...this.#aside, ...this.#spares];
   }
 
@@ -276,7 +276,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
    * process.
    */
   #sandboxOf(permissions: Permissions): Sandbox {
-    const known = [this.#default, ...this.#queues.keys(), ...this.#living.map(({ sandbox }) => sandbox)];
+    const known = [this.#default, ...this.#queues.keys(), ...this.#active.map(({ sandbox }) => sandbox)];
     return known.find((sandbox) => areSame(sandbox.permissions, permissions)) ??
       { name: permissionsText(permissions), permissions, byClient: true };
   }
@@ -296,17 +296,17 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   /** Hands waiting requests to idle processes. */
   #feed(): void {
     for (const [sandbox, waiting] of [...this.#queues]) {
-      this.#hand(sandbox, waiting);
+      this.#dispatch(sandbox, waiting);
       // A process that rejoins the pool can take requests at once.
-      if (waiting.length > 0 && this.#makeRoom(sandbox, waiting.length)) this.#hand(sandbox, waiting);
+      if (waiting.length > 0 && this.#makeRoom(sandbox, waiting.length)) this.#dispatch(sandbox, waiting);
       this.#queues.delete(sandbox);
       if (waiting.length > 0) this.#queues.set(sandbox, waiting); // re-inserted last, for round-robin order
     }
   }
 
   /** Moves requests from `waiting` to the processes that have capacity. */
-  #hand(sandbox: Sandbox, waiting: Entry[]): void {
-    const { tasksPerThread } = this.#options.rules;
+  #dispatch(sandbox: Sandbox, waiting: Entry[]): void {
+    const { tasksPerThread } = this.#options.settings;
     const free = this.#processes.filter((process) =>
       process.sandbox === sandbox && process.canTake(tasksPerThread)
     );
@@ -331,9 +331,9 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   #makeRoom(sandbox: Sandbox, count: number): boolean {
     const coming = this.#processes.filter((one) => one.sandbox === sandbox && !one.isReady).length;
     if (count <= coming) return false;
-    const useless = this.#processes.filter((one) => one.isResting && !this.#suits(one, sandbox));
-    for (const process of useless.slice(0, count - coming)) this.#exchange(process, sandbox);
-    return useless.length > 0;
+    const replaceable = this.#processes.filter((one) => one.isResting && !this.#suits(one, sandbox));
+    for (const process of replaceable.slice(0, count - coming)) this.#exchange(process, sandbox);
+    return replaceable.length > 0;
   }
 
   /**
@@ -406,25 +406,25 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     } else if (process.isIdle && process.taskCount >= this.#tasksPerProcess) {
       this.#exchange(process, process.sandbox); // start the replacement before a task needs it
     }
-    this.tell(outcomes);
+    this.report(outcomes);
     this.#feed();
   }
 
   #onTakenBack(entries: readonly Entry[]): void {
     if (this.isClosing) return;
     for (const entry of entries.toReversed()) {
-      if (entry.isWithdrawn) this.giveBack(entry);
+      if (entry.isWithdrawn) this.reportWithdrawn(entry);
       else this.#enqueue(entry, true);
     }
     this.#feed();
   }
 
   /** Polls all processes: takes back requests stuck behind a long task, and kills unresponsive processes. */
-  #lookForWaiting(): void {
-    for (const process of this.#living) {
+  #pollProcesses(): void {
+    for (const process of this.#active) {
       process.releaseWaiting();
-      process.endIfDeaf();
-      process.tidy();
+      process.killIfUnresponsive();
+      process.syncForgotten();
     }
   }
 
@@ -433,8 +433,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     const reason = describeEnd(end, this.#options);
     const failures = this.#endEntries(process, reason, end);
     this.#endedSeconds += process.usage.cpuSeconds;
-    const unstarted = this.#forgetDisplaced(process) ? [] : this.#succeed(process, reason, end);
-    this.tell([...failures, ...unstarted]);
+    const unstarted = this.#forgetDisplaced(process) ? [] : this.#replace(process, reason, end);
+    this.report([...failures, ...unstarted]);
     this.#feed();
   }
 
@@ -442,7 +442,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
    * Replaces a process that has exited. After repeated start-up failures, returns failures for the queued
    * tasks.
    */
-  #succeed(process: TaskProcess, reason: string, { wasReady }: ProcessEnd): ExecutionOutcome[] {
+  #replace(process: TaskProcess, reason: string, { wasReady }: ProcessEnd): ExecutionOutcome[] {
     const { number, sandbox } = process;
     this.#processes.splice(this.#processes.indexOf(process), 1);
     if (wasReady) this.#readyCount--;
@@ -465,13 +465,13 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     for (const entry of secededLast(entries).reverse()) {
       const { request: { key, timeout = Infinity }, stopReason } = entry;
       if (stopReason === "cancelled") {
-        this.giveBack(entry);
+        this.reportWithdrawn(entry);
       } else if (stopReason === "timeout") {
         failures.push(this.#failure(entry, process.number, timeoutError(key, timeout)));
       } else if (guilty.has(entry)) {
-        failures.push(this.#failure(entry, process.number, withDoubt(reason, this.#options.rules)));
+        failures.push(this.#failure(entry, process.number, withActorCaveat(reason, this.#options.settings)));
       } else if (entry.isWithdrawn) {
-        this.giveBack(entry);
+        this.reportWithdrawn(entry);
       } else {
         this.#enqueue(entry, true);
       }
@@ -489,7 +489,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     if (end.culprit !== undefined) return [end.culprit];
     if (entries.some((entry) => entry.stopReason !== undefined)) return []; // killed to stop that task
     // A task that was sent only just now may have found its process already dead.
-    const mayBeOlder = end.isLeftOver || (entries[0]?.seconds ?? 0) <= DOUBT_SECONDS;
+    const mayBeOlder = end.isLeftOver || (entries[0]?.seconds ?? 0) <= ALREADY_DEAD_SECONDS;
     return blame(entries, { functionHash: end.functionHash, mayBeOlder }, this.entries.values());
   }
 
@@ -530,16 +530,16 @@ function describeEnd(end: ProcessEnd, { heapMib, memoryBytes }: ProcessOptions):
     return `its process used ${used} of memory, and may use ${most}: raise the memory limit of the worker, or let ` +
       `the task hold less data at a time`;
   }
-  if (/out of memory|heap limit/i.test(end.lastWords)) {
+  if (/out of memory|heap limit/i.test(end.stderrTail)) {
     return `its process ran out of memory: "distributed.worker.thread-heap" is ${heapMib} MiB. Hold less data at ` +
       `a time, use typed arrays, which are outside the heap, or raise the limit with --thread-heap`;
   }
-  if (!end.wasReady) return `its process could not start: ${end.lastWords.trim() || `code ${end.code}`}`;
+  if (!end.wasReady) return `its process could not start: ${end.stderrTail.trim() || `code ${end.code}`}`;
   if (end.signal === "SIGKILL") {
     return `its process was killed (SIGKILL): perhaps the machine ran out of memory, or somebody killed it`;
   }
   if (end.signal !== null) return `its process was ended by ${end.signal}`;
-  const unstable = /Unstable API '([^']+)'/.exec(end.lastWords)?.[1]; // Deno exits instead of throwing
+  const unstable = /Unstable API '([^']+)'/.exec(end.stderrTail)?.[1]; // Deno exits instead of throwing
   if (unstable !== undefined) {
     return `its process ended: Deno lets no task use "${unstable}", which is unstable`;
   }

@@ -12,41 +12,41 @@
 import { parentPort } from "node:worker_threads";
 import { moduleUrl } from "../../../internal/modules/import_module.ts";
 import { SlotState } from "../channel/packing.ts";
-import { FIRST_ORDER, PATIENT, type Slots, STOP, StopOrder } from "../channel/slots.ts";
-import { type Parcel, ParcelKind, ParcelReader, writeParcel } from "./parcel.ts";
+import { FIRST_REQUEST, HAS_SIGNAL, type Slots, STOP, StopRequest } from "../channel/slots.ts";
+import { IpcKind, type IpcMessage, IpcReader, writeIpcMessage } from "./parcel.ts";
 
 /** The relay's start-up message from the task thread. */
 export interface RelayStart extends Pick<Slots, "states" | "stops"> {
-  /** See {@linkcode writeParcel}. */
+  /** See {@linkcode writeIpcMessage}. */
   readonly lock: Int32Array<SharedArrayBuffer>;
   /** Bytes of memory that the process may use; 0 for no limit. */
   readonly memoryBytes: number;
 }
 
 /** The constants that the relay uses. */
-const PARTS = { ParcelKind, SlotState, StopOrder, PATIENT, FIRST_ORDER, STOP };
+const PARTS = { IpcKind, SlotState, StopRequest, HAS_SIGNAL, FIRST_REQUEST, STOP };
 /** Milliseconds between polls of the process's memory and CPU usage. */
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
 type Parts = typeof PARTS & {
-  readonly Reader: typeof ParcelReader;
-  readonly write: typeof writeParcel;
-  readonly lookMs: number;
+  readonly Reader: typeof IpcReader;
+  readonly write: typeof writeIpcMessage;
+  readonly pollMs: number;
 };
 
 /**
  * Starts the relay of this process. `take` gets `"reading"` once it is ready, and then messages for the task
  * loop.
  */
-export function startRelay(start: RelayStart, take: (data: Parcel | "reading") => void): void {
+export function startRelay(start: RelayStart, take: (data: IpcMessage | "reading") => void): void {
   const port = parentPort === null ? newThread() : toMainThread();
-  port.onmessage = ({ data }: MessageEvent<Parcel | "reading">) => take(data);
+  port.onmessage = ({ data }: MessageEvent<IpcMessage | "reading">) => take(data);
   port.postMessage(start);
 }
 
 /** Makes this thread the relay, for the port that {@linkcode startRelay} has sent it. */
 export function becomeRelay(port: MessagePort): void {
-  relay({ ...PARTS, Reader: ParcelReader, write: writeParcel, lookMs: LOOK_MS }, port);
+  relay({ ...PARTS, Reader: IpcReader, write: writeIpcMessage, pollMs: POLL_MS }, port);
 }
 
 /** Opens a private channel to the main thread, as tasks can reach `parentPort`. */
@@ -59,14 +59,14 @@ function toMainThread(): MessagePort {
 function newThread(): Worker {
   const parts = `{ ...${
     JSON.stringify(PARTS)
-  }, Reader: ${ParcelReader}, write: ${writeParcel}, lookMs: ${LOOK_MS} }`;
+  }, Reader: ${IpcReader}, write: ${writeIpcMessage}, pollMs: ${POLL_MS} }`;
   const source = `(${relay})(${parts}, globalThis);`;
   return new Worker(moduleUrl(source), { type: "module" });
 }
 
 /** The relay's main function. It is sent as source, so it may use only its arguments and globals. */
 function relay(
-  { ParcelKind, SlotState, StopOrder, PATIENT, FIRST_ORDER, STOP, Reader, write, lookMs }: Parts,
+  { IpcKind, SlotState, StopRequest, HAS_SIGNAL, FIRST_REQUEST, STOP, Reader, write, pollMs }: Parts,
   tasks: Pick<MessagePort, "postMessage" | "onmessage">,
 ): void {
   const { stdin, stdout, pid, memoryUsage } = Deno;
@@ -82,21 +82,21 @@ function relay(
       const pieces = [new Uint8Array(head.buffer), new Uint8Array([0x80]), new Uint8Array(body.buffer)];
       write((bytes) => stdout.writeSync(bytes), lock, pieces);
     };
-    let [toldSeconds, toldBytes] = [0, 0];
+    let [sentSeconds, sentBytes] = [0, 0];
     setInterval(() => {
       const { rss } = memoryUsage();
       if (memoryBytes > 0 && rss > memoryBytes) {
         const slot = states.indexOf(SlotState.begun);
-        send(ParcelKind.tooLarge, [rss, slot === states.lastIndexOf(SlotState.begun) ? slot : -1]);
+        send(IpcKind.tooLarge, [rss, slot === states.lastIndexOf(SlotState.begun) ? slot : -1]);
         end();
       }
       const { user, system } = process.cpuUsage();
       const seconds = (user + system) / 1e6;
       // An idle process sends no reports.
-      if (seconds < toldSeconds + 0.1 && Math.abs(rss - toldBytes) < 4e6) return;
-      [toldSeconds, toldBytes] = [seconds, rss];
-      send(ParcelKind.usage, [rss, seconds]);
-    }, lookMs);
+      if (seconds < sentSeconds + 0.1 && Math.abs(rss - sentBytes) < 4e6) return;
+      [sentSeconds, sentBytes] = [seconds, rss];
+      send(IpcKind.usage, [rss, seconds]);
+    }, pollMs);
     let reads = 0;
     const reader = new Reader(async (view, isLarge) => {
       // `read` goes through another thread for each 64 KiB, so prefer `readSync`, but let the timer run
@@ -106,30 +106,30 @@ function relay(
     });
     tasks.postMessage("reading");
     for (;;) {
-      const parcel = await reader.next();
-      if (parcel === undefined) return end(); // the worker has exited, or closed stdin to stop this process
-      const [first, ...buffers] = parcel.buffers;
+      const message = await reader.next();
+      if (message === undefined) return end(); // the worker has exited, or closed stdin to stop this process
+      const [first, ...buffers] = message.buffers;
       const numbers = [...new Float64Array(first ?? [])];
-      if (parcel.kind === ParcelKind.withdraw) {
+      if (message.kind === IpcKind.withdraw) {
         const [isLate, ...wanted] = numbers;
         const { queued, finished, withdrawn } = SlotState;
         const takeBack = (slot: number) => {
           const state = Atomics.compareExchange(states, slot, queued, withdrawn);
           return state === queued || (isLate === 1 && state === finished);
         };
-        send(parcel.kind, wanted.filter(takeBack));
-      } else if (parcel.kind === ParcelKind.stop) {
+        send(message.kind, wanted.filter(takeBack));
+      } else if (message.kind === IpcKind.stop) {
         const [slot = -1, order = 0, count = 0] = numbers;
-        // as in `Slots`; `StopOrder.now` is not needed, as the process is killed
+        // as in `Slots`; `StopRequest.now` is not needed, as the process is killed
         Atomics.store(stops, 1, count);
-        const isDue = slot >= 0 && (Atomics.or(stops, FIRST_ORDER + slot, order) & PATIENT) === 0;
+        const isDue = slot >= 0 && (Atomics.or(stops, FIRST_REQUEST + slot, order) & HAS_SIGNAL) === 0;
         if (isDue) Atomics.compareExchange(stops, 0, slot, STOP);
       } else {
         for (const slot of numbers) { // from here on, these tasks can be withdrawn
-          Atomics.store(stops, FIRST_ORDER + slot, StopOrder.none);
+          Atomics.store(stops, FIRST_REQUEST + slot, StopRequest.none);
           Atomics.store(states, slot, SlotState.queued);
         }
-        const { kind, text } = parcel;
+        const { kind, text } = message;
         tasks.postMessage({ kind, text, buffers }, [text.buffer, ...buffers]);
       }
     }

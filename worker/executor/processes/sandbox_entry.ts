@@ -9,7 +9,7 @@
 import { once } from "node:events";
 import { SHARE_ENV, Worker } from "node:worker_threads";
 import { threadUrl } from "../../../internal/modules/import_module.ts";
-import { giveUp, type StartPermissions } from "./start_permissions.ts";
+import { revokeStartPermissions, type StartPermissions } from "./start_permissions.ts";
 
 const thread = new Worker(threadUrl(new URL("entry.ts", import.meta.url)), { env: SHARE_ENV });
 thread.on("exit", Deno.exit);
@@ -17,5 +17,5 @@ thread.on("exit", Deno.exit);
 const [[port], { becomeRelay }] = await Promise.all([once(thread, "message"), import("./relay.ts")]);
 // Revoke before the first task arrives: Deno checks some imports of a thread against its parent's
 // permissions.
-giveUp(JSON.parse(Deno.args[0] ?? "") as StartPermissions);
+revokeStartPermissions(JSON.parse(Deno.args[0] ?? "") as StartPermissions);
 becomeRelay(port);

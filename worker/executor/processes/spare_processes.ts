@@ -17,7 +17,7 @@ const KEPT_MS = 30_000;
 const BUSY_SECONDS = 0.5;
 
 /** The record of a spare process. */
-interface Stay {
+interface Spare {
   readonly since: number;
   /** CPU seconds reported when the process became spare. May not yet include its start-up and last tasks. */
   readonly reportedSeconds: number;
@@ -28,7 +28,7 @@ interface Stay {
 /** The spare processes of an executor. Times are in milliseconds. */
 export class SpareProcesses<Process extends { readonly usage: ProcessUsage }> {
   /** The spare processes, oldest first. */
-  readonly #stays = new Map<Process, Stay>();
+  readonly #spares = new Map<Process, Spare>();
   readonly #countMax: number;
   readonly #bytesMax: number;
 
@@ -40,12 +40,12 @@ export class SpareProcesses<Process extends { readonly usage: ProcessUsage }> {
 
   /** Adds a spare process. */
   add(process: Process, now: number): void {
-    this.#stays.set(process, { since: now, reportedSeconds: process.usage.cpuSeconds });
+    this.#spares.set(process, { since: now, reportedSeconds: process.usage.cpuSeconds });
   }
 
   /** Removes a process. Returns whether it was a spare. */
   delete(process: Process): boolean {
-    return this.#stays.delete(process);
+    return this.#spares.delete(process);
   }
 
   /**
@@ -55,16 +55,16 @@ export class SpareProcesses<Process extends { readonly usage: ProcessUsage }> {
   takeSurplus(now: number): Process[] {
     const surplus: Process[] = [];
     let [count, bytes] = [0, 0];
-    for (const [process, stay] of [...this.#stays].reverse()) {
+    for (const [process, spare] of [...this.#spares].reverse()) {
       const { memory, cpuSeconds } = process.usage;
-      if (cpuSeconds > stay.reportedSeconds) stay.idleFromSeconds ??= cpuSeconds;
-      const isBusy = cpuSeconds >= (stay.idleFromSeconds ?? Infinity) + BUSY_SECONDS;
-      const isFit = now - stay.since < KEPT_MS && !isBusy;
+      if (cpuSeconds > spare.reportedSeconds) spare.idleFromSeconds ??= cpuSeconds;
+      const isBusy = cpuSeconds >= (spare.idleFromSeconds ?? Infinity) + BUSY_SECONDS;
+      const isFit = now - spare.since < KEPT_MS && !isBusy;
       if (isFit && count < this.#countMax && bytes + memory <= this.#bytesMax) {
         count++;
         bytes += memory;
       } else {
-        this.#stays.delete(process);
+        this.#spares.delete(process);
         surplus.push(process);
       }
     }
@@ -73,6 +73,6 @@ export class SpareProcesses<Process extends { readonly usage: ProcessUsage }> {
 
   /** Iterates over the spare processes, oldest first. */
   [Symbol.iterator](): Iterator<Process> {
-    return this.#stays.keys();
+    return this.#spares.keys();
   }
 }

@@ -13,7 +13,7 @@ export interface StartPermissions {
 }
 
 /** Revokes the start-up permissions for this thread, and for threads that it starts. */
-export function giveUp({ ownHost: host, ownFolder: path }: StartPermissions): void {
+export function revokeStartPermissions({ ownHost: host, ownFolder: path }: StartPermissions): void {
   if (host !== undefined) Deno.permissions.revokeSync({ name: "import", host } as Deno.PermissionDescriptor);
   if (path !== undefined) Deno.permissions.revokeSync({ name: "read", path });
 }

@@ -14,33 +14,33 @@ import { isRegistered } from "../../../runtime/telemetry/api.ts";
 import { TaskPacker, unpackOutcome } from "../channel/handover.ts";
 import { CallServer } from "../channel/packed_calls.ts";
 import { OutcomeKind, type PackedBytes, SLOTS, type ThreadCommand } from "../channel/packing.ts";
-import { StopOrder } from "../channel/slots.ts";
+import { StopRequest } from "../channel/slots.ts";
 import { PipedFrames } from "./kept_frames.ts";
 import { launch, type Launched, type ProcessOptions } from "./launch.ts";
 import {
-  answerParcel,
-  commandParcel,
+  encodeCallReply,
+  encodeCommand,
+  encodeRun,
+  encodeStop,
+  encodeWithdraw,
   type Frame,
   outcomesFrom,
   type ProcessReport,
   reportFrom,
-  runParcel,
-  stopParcel,
-  withdrawParcel,
 } from "./messages.ts";
 import { Pipes } from "./pipes.ts";
-import { mostMemory, possibleUsage } from "./possible_usage.ts";
+import { maxMemory, plausibleUsage } from "./possible_usage.ts";
 
 const NO_BODY = new Uint8Array(0);
 /** Polls without progress after which finished tasks with unreported outcomes are taken back and rerun. */
-const PATIENCE = 10;
+const RERUN_POLLS = 10;
 /** Number of polls after which a blocked process that starts no task is killed. */
-const DEAF_LOOKS = 50;
+const UNRESPONSIVE_POLLS = 50;
 /**
  * Number of polls after which a process that is still starting is killed. Task time-outs don't cover
  * start-up.
  */
-const START_LOOKS = 1200;
+const START_POLLS = 1200;
 /**
  * Milliseconds to wait for a withdrawal's reply before killing. It takes microseconds unless the process is
  * stopped.
@@ -84,9 +84,9 @@ export class Entry {
    * Back-off factor for how long the request may wait at the head of a process's queue. It doubles each time
    * the request is taken back from there, as the process may just be slow every time.
    */
-  patience = 1;
+  backOff = 1;
   /** Suspicion score for crash attribution; see `blame.ts`. */
-  doubts = 0;
+  suspicion = 0;
 
   /** Creates the record of an unassigned request. */
   constructor(request: ExecutionRequest, body: Uint8Array | undefined, sandbox: Sandbox) {
@@ -125,7 +125,7 @@ export interface ProcessEnd {
   /** Whether the process had finished starting. */
   readonly wasReady: boolean;
   /** The tail of the process's stderr. */
-  readonly lastWords: string;
+  readonly stderrTail: string;
 }
 
 /** Callbacks of a process. */
@@ -165,9 +165,9 @@ export class TaskProcess {
   /**
    * Slots of withdrawn requests that the task loop has not skipped yet, and which can't be reused until then.
    */
-  readonly #passing = new Set<number>();
+  readonly #unskipped = new Set<number>();
   /** Requests that the task loop reported as skipped before the relay thread confirmed their withdrawal. */
-  readonly #passed = new Set<Entry>();
+  readonly #skippedEarly = new Set<Entry>();
   /**
    * The requests of each unanswered withdrawal. By the time of the reply, a slot may hold another request.
    */
@@ -193,7 +193,7 @@ export class TaskProcess {
   /** Entries that were asked to stop. */
   readonly #stopped = new Set<Entry>();
   readonly #startedAt = performance.now();
-  readonly #mostMemory: number;
+  readonly #maxMemory: number;
   /** The process's last reported resource usage. */
   usage: ProcessUsage = { memory: 0, cpuSeconds: 0 };
   /** Total number of requests sent to the process. */
@@ -209,11 +209,11 @@ export class TaskProcess {
   /** Whether the task loop is blocked: it has not yet skipped the requests that were taken back. */
   #isBlocked = false;
   /** Number of consecutive polls without progress. */
-  #silentLooks = 0;
+  #silentPolls = 0;
   /** Number of consecutive polls at which the process had no requests, but was still blocked. */
-  #deafLooks = 0;
+  #unresponsivePolls = 0;
   /** Number of polls before the process was ready. */
-  #startLooks = 0;
+  #startPolls = 0;
   /** Kills the process if it does not answer a final withdrawal, or exit, in time. */
   #endTimer: ReturnType<typeof setTimeout> | undefined = undefined;
 
@@ -224,13 +224,13 @@ export class TaskProcess {
     this.#listener = listener;
     this.#serveLinks = options.serveLinks;
     this.#calls = new CallServer(
-      { large: (frame) => frame, post: (part) => this.#pipes.write(answerParcel(part)) },
+      { large: (frame) => frame, post: (part) => this.#pipes.write(encodeCallReply(part)) },
       options.callActor,
       sandbox.permissions,
     );
-    this.#keepsState = options.rules.keepsState;
-    this.#tasksPerThread = options.rules.tasksPerThread;
-    this.#mostMemory = mostMemory(options.memoryBytes);
+    this.#keepsState = options.settings.keepsState;
+    this.#tasksPerThread = options.settings.tasksPerThread;
+    this.#maxMemory = maxMemory(options.memoryBytes);
     this.#frames = new PipedFrames(options.keptBytes);
     this.#child = launch(options, sandbox.permissions, sandbox.byClient);
     this.#pipes = new Pipes(this.#child, {
@@ -295,7 +295,7 @@ export class TaskProcess {
     const now = performance.now();
     if (this.#entries.size === 0) this.#progressAt = now;
     // A seceded task may be blocking the process. If so, the next poll takes these requests back.
-    if (this.#seceded.size > 0) this.#silentLooks = 0;
+    if (this.#seceded.size > 0) this.#silentPolls = 0;
     const slots: number[] = [];
     for (let i = 0; i < entries.length; i++) { // hot: per task
       const entry = entries[i] as Entry;
@@ -308,7 +308,7 @@ export class TaskProcess {
       slots.push(entry.slot);
     }
     this.#piping++;
-    const pieces = runParcel(this.#packer.pack(entries), slots, this.#frames);
+    const pieces = encodeRun(this.#packer.pack(entries), slots, this.#frames);
     this.#pipes.write(pieces, () => this.#onPiped(entries));
   }
 
@@ -348,8 +348,8 @@ export class TaskProcess {
   stop(entry: Entry, reason: StopReason): void {
     entry.stopReason = reason;
     this.#stopped.add(entry);
-    this.#pipes.write(stopParcel(entry.slot, StopOrder[reason], this.#stopped.size));
-    this.#tell({ op: "interrupt", slot: entry.slot });
+    this.#pipes.write(encodeStop(entry.slot, StopRequest[reason], this.#stopped.size));
+    this.#send({ op: "interrupt", slot: entry.slot });
   }
 
   /**
@@ -359,12 +359,12 @@ export class TaskProcess {
   takeBack(entries: Iterable<Entry>, isLate = false): void {
     const asked = new Set(entries);
     this.#asked.push(asked);
-    this.#pipes.write(withdrawParcel(Array.from(asked, ({ slot }) => slot), isLate));
+    this.#pipes.write(encodeWithdraw(Array.from(asked, ({ slot }) => slot), isLate));
   }
 
   /**
    * Called periodically: takes back queued requests if no task has finished since the last call. After
-   * `PATIENCE` such calls, also takes back finished tasks whose outcomes are stuck behind a long task, if
+   * `RERUN_POLLS` such calls, also takes back finished tasks whose outcomes are stuck behind a long task, if
    * they can be rerun.
    */
   releaseWaiting(): void {
@@ -373,11 +373,11 @@ export class TaskProcess {
     if (!this.#isReady || this.#piping > 0 || this.taskCount === 1) return;
     const isSilent = this.#entries.size > 0 && this.#progressAt === this.#seenAt;
     this.#seenAt = this.#progressAt;
-    this.#silentLooks = isSilent ? this.#silentLooks + 1 : 0;
-    const looks = this.#silentLooks / (this.#next?.patience ?? 1);
-    const isFirst = looks === 1 && this.#entries.size > 1;
-    if (!isFirst && looks !== PATIENCE) return;
-    this.takeBack(this.#entries.values(), looks === PATIENCE && !this.#keepsState);
+    this.#silentPolls = isSilent ? this.#silentPolls + 1 : 0;
+    const polls = this.#silentPolls / (this.#next?.backOff ?? 1);
+    const isFirst = polls === 1 && this.#entries.size > 1;
+    if (!isFirst && polls !== RERUN_POLLS) return;
+    this.takeBack(this.#entries.values(), polls === RERUN_POLLS && !this.#keepsState);
   }
 
   /** The oldest request that has not seceded. */
@@ -389,10 +389,10 @@ export class TaskProcess {
    * Called periodically: kills the process if it hangs at start-up, or if it stays blocked although it has no
    * requests, which means that code left running by a task is blocking it.
    */
-  endIfDeaf(): void {
-    if (!this.#isReady && ++this.#startLooks === START_LOOKS) this.kill("its process hung during start-up");
-    this.#deafLooks = this.isIdle && this.#isBlocked ? this.#deafLooks + 1 : 0;
-    if (this.#deafLooks !== DEAF_LOOKS) return;
+  killIfUnresponsive(): void {
+    if (!this.#isReady && ++this.#startPolls === START_POLLS) this.kill("its process hung during start-up");
+    this.#unresponsivePolls = this.isIdle && this.#isBlocked ? this.#unresponsivePolls + 1 : 0;
+    if (this.#unresponsivePolls !== UNRESPONSIVE_POLLS) return;
     this.kill("it started no task, perhaps because of a timer that a task left behind");
   }
 
@@ -404,16 +404,16 @@ export class TaskProcess {
   /**
    * Called periodically: notifies an idle process of forgotten functions and frames, as the next batch would.
    */
-  tidy(): void {
+  syncForgotten(): void {
     // Don't age cached frames during a long task, as the next task may need them.
-    if (this.#silentLooks === 0 && this.#piping === 0 && !this.#isBlocked) this.#frames.look();
+    if (this.#silentPolls === 0 && this.#piping === 0 && !this.#isBlocked) this.#frames.poll();
     const hasNews = this.#packer.hasForgotten || this.#frames.hasDropped;
-    if (this.isIdle && hasNews) this.#pipes.write(runParcel(this.#packer.pack([]), [], this.#frames));
+    if (this.isIdle && hasNews) this.#pipes.write(encodeRun(this.#packer.pack([]), [], this.#frames));
   }
 
   /** Triggers garbage collection in the process. */
   collectGarbage(): void {
-    this.#tell({ op: "collect-garbage" });
+    this.#send({ op: "collect-garbage" });
   }
 
   /**
@@ -430,7 +430,7 @@ export class TaskProcess {
   /** Stops a process whose tasks nobody waits for. Kills it at once, unless it may have spans to export. */
   finish(): void {
     if (!isRegistered() || this.#isEnded || !this.#isReady) return this.kill();
-    this.#tell({ op: "close" });
+    this.#send({ op: "close" });
     clearTimeout(this.#endTimer);
     this.#endTimer = setTimeout(() => this.kill(), EXPORT_MS);
   }
@@ -459,8 +459,8 @@ export class TaskProcess {
     return entries;
   }
 
-  #tell(command: Exclude<ThreadCommand, { op: "run" | "calls" }>): void {
-    this.#pipes.write(commandParcel(command));
+  #send(command: Exclude<ThreadCommand, { op: "run" | "calls" }>): void {
+    this.#pipes.write(encodeCommand(command));
   }
 
   async #watch(): Promise<void> {
@@ -478,7 +478,7 @@ export class TaskProcess {
       culprit: this.#culprit,
       isLeftOver: this.#isLeftOver,
       wasReady: this.#isReady,
-      lastWords: this.#pipes.lastWords,
+      stderrTail: this.#pipes.stderrTail,
     });
   }
 
@@ -499,7 +499,7 @@ export class TaskProcess {
       }
       case "usage": {
         const seconds = (performance.now() - this.#startedAt) / 1000;
-        this.usage = possibleUsage(report.usage, this.usage, this.#mostMemory, seconds);
+        this.usage = plausibleUsage(report.usage, this.usage, this.#maxMemory, seconds);
         return () => {};
       }
       case "log":
@@ -547,7 +547,7 @@ export class TaskProcess {
 
   /** Passes a message to the proxy for the connections of tasks' clients. */
   #onLink(message: LinkMessage): void {
-    const answer = (given: LinkMessage) => this.#tell({ op: "link", message: given });
+    const answer = (given: LinkMessage) => this.#send({ op: "link", message: given });
     this.#links ??= this.#serveLinks?.(answer, this.sandbox.permissions);
     if (this.#links !== undefined) return this.#links.handle(message);
     if (message.kind === "open") answer({ kind: "end", id: message.id, error: NO_LINKS });
@@ -563,9 +563,9 @@ export class TaskProcess {
       const slot = row[0];
       const entry = this.#entries.get(slot);
       if (entry === undefined) {
-        if (this.#passing.delete(slot)) this.#freeSlots.push(slot); // the request was taken back
+        if (this.#unskipped.delete(slot)) this.#freeSlots.push(slot); // the request was taken back
       } else if (row[1] === OutcomeKind.skipped) {
-        this.#passed.add(entry);
+        this.#skippedEarly.add(entry);
       } else {
         const { request } = entry;
         outcomes.push(
@@ -587,7 +587,7 @@ export class TaskProcess {
     entry.process = undefined;
     this.#progressAt = performance.now();
     if (entry.stopReason === undefined || !this.#stopped.delete(entry)) return;
-    this.#pipes.write(stopParcel(-1, StopOrder.none, this.#stopped.size));
+    this.#pipes.write(encodeStop(-1, StopRequest.none, this.#stopped.size));
   }
 
   /**
@@ -601,14 +601,14 @@ export class TaskProcess {
     for (const slot of slots) {
       const entry = this.#entries.get(slot);
       if (entry === undefined || asked?.has(entry) !== true) continue;
-      if (this.#passed.delete(entry)) {
+      if (this.#skippedEarly.delete(entry)) {
         this.#freeSlots.push(slot);
       } else {
-        this.#passing.add(slot);
+        this.#unskipped.add(slot);
         this.#isBlocked = true;
       }
       this.#forget(entry);
-      if (entry === next) entry.patience *= 2;
+      if (entry === next) entry.backOff *= 2;
       released.push(entry);
     }
     return released;

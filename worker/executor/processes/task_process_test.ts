@@ -3,9 +3,9 @@ import type { FunctionHash, Key } from "../../../protocol/messages/types/common.
 import { serializeArguments } from "../../../protocol/values/values.ts";
 import { OutcomeBatch } from "../guest/outcome_batch.ts";
 import { OutcomeKind, SLOTS } from "../channel/packing.ts";
-import { rulesOf } from "../channel/task_rules.ts";
-import { reportParcel, withdrawParcel } from "./messages.ts";
-import { parcel, ParcelKind } from "./parcel.ts";
+import { settingsOf } from "../channel/task_rules.ts";
+import { encodeReport, encodeWithdraw } from "./messages.ts";
+import { encodeIpcMessage, IpcKind } from "./parcel.ts";
 import { Entry, TaskProcess } from "./task_process.ts";
 
 const SANDBOX = { name: "none", permissions: {}, byClient: false };
@@ -27,14 +27,14 @@ async function startPlayed(keepsState = false, isReady = true) {
   };
   let heard = () => {};
   const ignore = () => {};
-  const rules = rulesOf({ nthreads: 1, onOutcomes: ignore, keepsState });
+  const settings = settingsOf({ nthreads: 1, onOutcomes: ignore, keepsState });
   const options = {
     command: "deno",
     entry: import.meta.url,
     heapMib: 64,
     memoryBytes: 0,
     keptBytes: 0,
-    rules,
+    settings,
   };
   const { spawn } = Deno.Command.prototype;
   Deno.Command.prototype.spawn = () => child as unknown as Deno.ChildProcess;
@@ -73,18 +73,18 @@ async function startPlayed(keepsState = false, isReady = true) {
     await closed.promise;
     return written;
   };
-  if (isReady) await report(reportParcel({ op: "ready", timeOrigin: 0 }));
+  if (isReady) await report(encodeReport({ op: "ready", timeOrigin: 0 }));
   return { process, pipe, run, look, report, takenBack, end };
 }
 
 function row({ slot }: Entry, kind: "skipped" | "rescheduled"): Uint8Array[] {
   const batch = new OutcomeBatch((frame) => frame);
   batch.empty(slot, OutcomeKind[kind]);
-  return reportParcel(batch.take());
+  return encodeReport(batch.take());
 }
 
 function withdrawn({ slot }: Entry): Uint8Array[] {
-  return parcel(ParcelKind.withdraw, {}, [Float64Array.of(slot).buffer]);
+  return encodeIpcMessage(IpcKind.withdraw, {}, [Float64Array.of(slot).buffer]);
 }
 
 for (const first of ["withdrawn", "skipped"]) {
@@ -115,7 +115,7 @@ Deno.test("TaskProcess takes back finished requests only if they can be rerun", 
     await report(row(run("first"), "rescheduled"));
     const { slot } = run("a");
     await look();
-    assertEquals((await end()).slice(2), withdrawParcel([slot], !keepsState));
+    assertEquals((await end()).slice(2), encodeWithdraw([slot], !keepsState));
   }
 });
 
@@ -163,7 +163,7 @@ Deno.test("TaskProcess counts no time for a task while the process starts", asyn
   await look();
   assertEquals(process.runningFor(entry), undefined);
   const before = performance.now();
-  await report(reportParcel({ op: "ready", timeOrigin: 0 }));
+  await report(encodeReport({ op: "ready", timeOrigin: 0 }));
   assertEquals([typeof process.runningFor(entry), entry.since >= before], ["number", true]);
   await end();
 });

@@ -69,7 +69,7 @@ export class AbandonedThreads {
   }
 
   /** Asks an unresponsive thread, which starts none of its tasks, to exit. */
-  addDeaf(thread: ExecutorThread): void {
+  addUnresponsive(thread: ExecutorThread): void {
     logger.warning(
       `Thread ${thread.number} starts no task, perhaps because of a timer that a task left behind: replacing it`,
     );

@@ -32,12 +32,12 @@ export class Entry {
   /** Whether the task seceded in its latest run. Stays set after the thread exits, for crash attribution. */
   hasSeceded = false;
   /** Suspicion score for crash attribution; see `blame.ts`. */
-  doubts = 0;
+  suspicion = 0;
   /**
    * Number of threads that the request was sent to, excluding those from which it was withdrawn before
    * starting.
    */
-  handovers = 0;
+  sendCount = 0;
 
   /** Creates the record of an unassigned request. */
   constructor(request: ExecutionRequest, body: Uint8Array | undefined) {

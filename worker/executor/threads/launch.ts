@@ -12,7 +12,7 @@ import { mayLoadPackage, PACKAGE } from "../../../internal/modules/package_files
 import { processMemoryLimit } from "../../../internal/process_limit.ts";
 import { runtime } from "../../../internal/runtime.ts";
 import type {} from "../guest/entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
-import { LINE_BYTES } from "../channel/line.ts";
+import { CHANNEL_BYTES } from "../channel/line.ts";
 import type { ThreadData } from "../channel/packing.ts";
 import { Slots } from "../channel/slots.ts";
 import { heapMibOf, type TaskRules } from "../channel/task_rules.ts";
@@ -26,8 +26,8 @@ export interface LaunchedThread {
   readonly worker: Worker;
   /** The main thread's port to the thread. */
   readonly port: MessagePort;
-  /** Shared memory of the thread's `Line`. */
-  readonly mail: SharedArrayBuffer;
+  /** Shared memory of the thread's `ThreadChannel`. */
+  readonly mailboxes: SharedArrayBuffer;
   /** The thread's shared task table. */
   readonly slots: Slots;
   /** Limit of its JavaScript heap in MiB. */
@@ -40,13 +40,13 @@ export interface LaunchedThread {
 const waiting = new Set<LaunchedThread>();
 
 /** Returns a thread that runs tasks with these settings: a matching pre-started thread, or else a new one. */
-export function launchThread(entry: string, heapMib: number, rules: TaskRules): LaunchedThread {
+export function launchThread(entry: string, heapMib: number, settings: TaskRules): LaunchedThread {
   const [thread] = waiting;
   if (thread === undefined || entry !== ENTRY || thread.heapMib !== heapMib) {
-    return start(entry, heapMib, rules);
+    return start(entry, heapMib, settings);
   }
   waiting.delete(thread);
-  thread.worker.postMessage(rules);
+  thread.worker.postMessage(settings);
   return thread;
 }
 
@@ -70,18 +70,18 @@ async function endWaiting(): Promise<void> {
   await Promise.all(unused.map(({ worker }) => worker.terminate()));
 }
 
-function start(entry: string, heapMib: number, rules: TaskRules | undefined): LaunchedThread {
+function start(entry: string, heapMib: number, settings: TaskRules | undefined): LaunchedThread {
   const startedAt = performance.now();
   const { port1, port2 } = new MessageChannel();
   const slots = new Slots();
-  const mail = new SharedArrayBuffer(LINE_BYTES);
+  const mailboxes = new SharedArrayBuffer(CHANNEL_BYTES);
   const workerData: ThreadData = {
     slots: slots.memory,
     port: port2,
-    mail,
+    mailboxes,
     processLimit: processMemoryLimit,
     program: runtime.mainModule,
-    ...rules !== undefined && { rules },
+    ...settings !== undefined && { settings },
   };
   const worker = new Worker(threadUrl(entry), {
     workerData,
@@ -89,5 +89,5 @@ function start(entry: string, heapMib: number, rules: TaskRules | undefined): La
     env: SHARE_ENV, // copying the environment would make Deno prompt for permission
     resourceLimits: { maxOldGenerationSizeMb: heapMib },
   });
-  return { worker, port: port1, mail, slots, heapMib, startedAt };
+  return { worker, port: port1, mailboxes, slots, heapMib, startedAt };
 }

@@ -12,21 +12,21 @@ const ROOT = PACKAGE.href;
  * A task. Returns whether a few retained lines keep all lines in memory, for its input and for a value it
  * decodes.
  */
-async function keepsAll(operand: string[], root: string): Promise<boolean[]> {
+async function keepsAll(input: string[], root: string): Promise<boolean[]> {
   const values = await import(`${root}protocol/values/values.ts`);
   const { collectAtOnce } = await import(`${root}internal/v8/garbage.ts`);
   const heap = () => (collectAtOnce(), Deno.memoryUsage().heapUsed);
-  const fetched: string[] = values.deserializeValue(values.serializeValue(operand)); // as its client would
-  return [operand, fetched].map((lines) => {
+  const fetched: string[] = values.deserializeValue(values.serializeValue(input)); // as its client would
+  return [input, fetched].map((lines) => {
     const before = heap();
     for (let i = 0; i < lines.length; i++) if (i % 20 > 0) lines[i] = "";
     return before - heap() < 10e6;
   });
 }
 
-function run(harness: Harness, operand: Serialized) {
+function run(harness: Harness, input: Serialized) {
   const request = harness.request(keepsAll, [null, ROOT], { references: [["x", 0]] });
-  harness.executor.execute([{ ...request, dependencies: [["x" as Key, operand]] }]);
+  harness.executor.execute([{ ...request, dependencies: [["x" as Key, input]] }]);
   return harness.outcome(request.key);
 }
 

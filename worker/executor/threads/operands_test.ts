@@ -18,7 +18,7 @@ import {
 import { copied } from "../../../tests/support/counted_copies.ts";
 import { type AnyFunction, failure, Harness, success } from "../../../tests/support/executor_harness.ts";
 import type { ExecutionRequest } from "../executor.ts";
-import { shareText } from "../guest/inputs/large_texts.ts";
+import { shareString } from "../guest/inputs/large_texts.ts";
 import { shared } from "../channel/packing.ts";
 
 const SIZE = 1 << 20;
@@ -28,15 +28,15 @@ function stored(size = SIZE): Serialized {
   return bytesPayload(sharedMemory(size).fill(65));
 }
 
-function requestFor(harness: Harness, fn: AnyFunction, operand: Serialized): ExecutionRequest {
+function requestFor(harness: Harness, fn: AnyFunction, input: Serialized): ExecutionRequest {
   return {
     ...harness.request(fn, [null], { references: [["x", 0]] }),
-    dependencies: [["x" as Key, operand]],
+    dependencies: [["x" as Key, input]],
   };
 }
 
-async function apply(harness: Harness, fn: AnyFunction, operand: Serialized): Promise<unknown> {
-  const request = requestFor(harness, fn, operand);
+async function apply(harness: Harness, fn: AnyFunction, input: Serialized): Promise<unknown> {
+  const request = requestFor(harness, fn, input);
   harness.executor.execute([request]);
   return deserializeValue(success(await harness.outcome(request.key)).result);
 }
@@ -48,12 +48,12 @@ function ofModule(fn: AnyFunction | string, declarations = ""): AnyFunction {
 }
 
 /** Returns a function that counts how often a task copies its operand. */
-function countCopies(harness: Harness): (fn: AnyFunction, operand?: Serialized) => Promise<number> {
+function countCopies(harness: Harness): (fn: AnyFunction, input?: Serialized) => Promise<number> {
   const inThread = () =>
     harness.run(() => (globalThis as unknown as { copiedForTest: typeof copied }).copiedForTest.bytes);
-  return async (fn, operand = stored()) => {
+  return async (fn, input = stored()) => {
     const before = copied.bytes + Number(await inThread());
-    await apply(harness, fn, operand);
+    await apply(harness, fn, input);
     return (copied.bytes + Number(await inThread()) - before) / SIZE;
   };
 }
@@ -83,9 +83,9 @@ Deno.test("A thread ignores the read-only analysis of earlier client versions", 
     functionHash,
     encodeMsgpack({ kind: "source", name: "f", source, ...verdicts }),
   );
-  const operand = stored();
+  const input = stored();
   for (let i = 0; i < 3; i++) {
-    const request = { ...requestFor(harness, () => {}, operand), functionHash };
+    const request = { ...requestFor(harness, () => {}, input), functionHash };
     harness.executor.execute([request]);
     assertEquals(deserializeValue(success(await harness.outcome(request.key)).result), 66);
   }
@@ -125,7 +125,7 @@ Deno.test("Tasks get the right medium inputs even when those overflow the batch'
 
 Deno.test("A task can use an input like any other array", async (t) => {
   await using harness = await Harness.start();
-  const operand = stored();
+  const input = stored();
   const uses: Readonly<Record<string, AnyFunction>> = {
     "crypto.subtle.digest": async (x: Uint8Array<ArrayBuffer>) =>
       (await crypto.subtle.digest("SHA-256", x)).byteLength === 32,
@@ -181,10 +181,10 @@ Deno.test("A task can use an input like any other array", async (t) => {
   for (const [name, use] of Object.entries(uses)) {
     for (const [form, fn] of Object.entries({ "": use, " in a module": ofModule(use) })) {
       await t.step(`${name}${form}`, async () => {
-        const result = await apply(harness, fn, operand);
+        const result = await apply(harness, fn, input);
         assertEquals(result instanceof Uint8Array ? result.length === SIZE : result, true);
         assertEquals(
-          operand.frames[0]?.findIndex((byte) => byte !== 65),
+          input.frames[0]?.findIndex((byte) => byte !== 65),
           -1,
           "the stored value is as it was",
         );
@@ -195,11 +195,11 @@ Deno.test("A task can use an input like any other array", async (t) => {
 
 Deno.test("With validation, a task that modifies a read-only input fails", async () => {
   await using harness = await Harness.start({ validate: true });
-  const operand = stored();
-  assertEquals(await apply(harness, (x: Uint8Array) => x.length, operand), SIZE);
+  const input = stored();
+  assertEquals(await apply(harness, (x: Uint8Array) => x.length, input), SIZE);
   const source = "(x) => x.fill(1).length"; // a client would not say that it only reads
   const body = encodeMsgpack({ kind: "source", name: "f", source, shares: "memory" });
-  const request = requestFor(harness, (x: Uint8Array) => x.length, operand);
+  const request = requestFor(harness, (x: Uint8Array) => x.length, input);
   harness.executor.addFunction("wrong" as FunctionHash, body);
   harness.executor.execute([{ ...request, functionHash: "wrong" as FunctionHash }]);
   assertStringIncludes(
@@ -217,8 +217,8 @@ Deno.test("Tasks of one batch that change the same list each get it as it was st
     return text;
   };
   for (const list of [[1, 2], numbers, [numbers], [...numbers, [1]]]) {
-    const operand = serializeValue(list);
-    const requests = [1, 2, 3].map(() => requestFor(harness, spoil, operand));
+    const input = serializeValue(list);
+    const requests = [1, 2, 3].map(() => requestFor(harness, spoil, input));
     harness.executor.execute(requests);
     for (const { key } of requests) {
       assertEquals(deserializeValue(success(await harness.outcome(key)).result), JSON.stringify(list));
@@ -241,8 +241,8 @@ Deno.test("Tasks that change nothing share an operand, and never see what others
   await using harness = await Harness.start();
   const rows = Array.from({ length: 20_000 }, (_, id) => ({ id }));
   for (const table of [rows, rows.slice(0, 2000), [...rows, { id: 0, day: new Date(0) }]]) {
-    const operand = serializeValue(table);
-    const run = (fn: (table: { id: number }[]) => unknown) => apply(harness, fn, operand);
+    const input = serializeValue(table);
+    const run = (fn: (table: { id: number }[]) => unknown) => apply(harness, fn, input);
     for (let i = 0; i < 4; i++) {
       assertEquals(await run((table) => table[1]?.id), 1);
       assertEquals(await run((table) => table.map((row) => ++row.id)[1]), 2);
@@ -250,8 +250,8 @@ Deno.test("Tasks that change nothing share an operand, and never see what others
   }
 });
 
-/** Returns a function that runs a task, and tells how many tasks have got the same object for `operand`. */
-function countUses(harness: Harness, operand: Serialized): () => Promise<unknown> {
+/** Returns a function that runs a task, and tells how many tasks have got the same object for `input`. */
+function countUses(harness: Harness, input: Serialized): () => Promise<unknown> {
   // Its body says that it changes nothing, which no client would say of this function.
   const source = "(table) => table.uses = (table.uses ?? 0) + 1";
   const functionHash = "wrong" as FunctionHash;
@@ -260,7 +260,7 @@ function countUses(harness: Harness, operand: Serialized): () => Promise<unknown
     encodeMsgpack({ kind: "source", name: "f", source, shares: "values" }),
   );
   return async () => {
-    const request = requestFor(harness, () => {}, operand);
+    const request = requestFor(harness, () => {}, input);
     harness.executor.execute([{ ...request, functionHash }]);
     return deserializeValue(success(await harness.outcome(request.key)).result);
   };
@@ -297,9 +297,9 @@ Deno.test("With validation, no task gets an input that another task has modified
     functionHash,
     encodeMsgpack({ kind: "source", name: "f", source, shares: "values" }),
   );
-  const operand = serializeValue({ text: "x".repeat(5000) });
+  const input = serializeValue({ text: "x".repeat(5000) });
   for (let i = 0; i < 100; i++) {
-    const request = requestFor(harness, () => {}, operand);
+    const request = requestFor(harness, () => {}, input);
     harness.executor.execute([{ ...request, functionHash }]);
     const outcome = await harness.outcome(request.key);
     if (outcome.kind !== "success") {
@@ -322,7 +322,7 @@ const column = (byte: number) => new Uint8Array(SIZE).fill(byte);
 Deno.test("A task that changes no array gets the columns of a table without a copy, and passes them on", async () => {
   await using harness = await Harness.start({ entry, validate: true });
   const table = { a: column(1), b: column(2) };
-  const operand = storedValue(table);
+  const input = storedValue(table);
   const copies = countCopies(harness);
   const uses: readonly (readonly [(table: Table) => unknown, number])[] = [
     [({ a, b }) => [a[9], b.at(-1)], 0],
@@ -333,24 +333,24 @@ Deno.test("A task that changes no array gets the columns of a table without a co
     [(t) => t.a.fill(0).length, 2],
   ];
   for (const [use, expected] of uses) {
-    assertEquals(await copies(use, operand), expected, `${use}`);
-    assert(isDeepStrictEqual(await apply(harness, use, operand), use(structuredClone(table))), `${use}`);
+    assertEquals(await copies(use, input), expected, `${use}`);
+    assert(isDeepStrictEqual(await apply(harness, use, input), use(structuredClone(table))), `${use}`);
   }
-  assert(isDeepStrictEqual(deserializeValue(operand), table));
+  assert(isDeepStrictEqual(deserializeValue(input), table));
 });
 
 Deno.test("Columns beside many other values are not copied when their table is kept", async () => {
   await using harness = await Harness.start({ entry });
-  const operand = storedValue({ a: column(1), names: Array.from({ length: 2000 }, (_, i) => `name-${i}`) });
+  const input = storedValue({ a: column(1), names: Array.from({ length: 2000 }, (_, i) => `name-${i}`) });
   const copies = countCopies(harness);
-  for (let use = 0; use < 4; use++) assertEquals(await copies((t: Table) => t.a[0], operand), 0);
+  for (let use = 0; use < 4; use++) assertEquals(await copies((t: Table) => t.a[0], input), 0);
 });
 
 Deno.test("A task that only takes arrays out of its parameter may change them", async () => {
   await using harness = await Harness.start();
-  const operand = storedValue([column(1)]);
-  assertEquals(await apply(harness, (list: Uint8Array[]) => list[0]?.fill(9)[0], operand), 9);
-  assertEquals(operand.frames[1]?.[0], 1);
+  const input = storedValue([column(1)]);
+  assertEquals(await apply(harness, (list: Uint8Array[]) => list[0]?.fill(9)[0], input), 9);
+  assertEquals(input.frames[1]?.[0], 1);
 });
 
 Deno.test("A task that seems to change nothing can't reach the memory of a stored table", async () => {
@@ -367,17 +367,17 @@ Deno.test("A task that seems to change nothing can't reach the memory of a store
     ],
   ];
   for (const [value, use] of uses) {
-    const operand = storedValue(value);
-    assertEquals([await apply(harness, use, operand), operand.frames[1]?.[0]], [9, 1], `${use}`);
+    const input = storedValue(value);
+    assertEquals([await apply(harness, use, input), input.frames[1]?.[0]], [9, 1], `${use}`);
   }
 });
 
 Deno.test("Two results in the same memory are two arrays for a task that passes them on", async () => {
   await using harness = await Harness.start();
-  const operand = stored();
+  const input = stored();
   const request: ExecutionRequest = {
     ...harness.request((both: unknown) => both, [[null, null]], { references: [["x", 0, 0], ["y", 0, 1]] }),
-    dependencies: [["x" as Key, operand], ["y" as Key, operand]],
+    dependencies: [["x" as Key, input], ["y" as Key, input]],
   };
   harness.executor.execute([request]);
   const [x, y] = deserializeValue(success(await harness.outcome(request.key)).result) as Uint8Array[];
@@ -391,8 +391,8 @@ Deno.test("Read-only functions share any operand, and one that changes it harms 
   await using harness = await Harness.start();
   for (const fn of [count, ofModule(count)]) {
     for (const bytes of [column(0), Buffer.alloc(SIZE)]) {
-      const operand = storedValue({ bytes, text: "x".repeat(5000) });
-      const use = (fn: AnyFunction) => apply(harness, fn, operand);
+      const input = storedValue({ bytes, text: "x".repeat(5000) });
+      const use = (fn: AnyFunction) => apply(harness, fn, input);
       // On a busy machine, it may be unused for too long.
       for (let tries = 0; await use(readOnly(fn)) !== 3; tries++) {
         assert(tries < 30, "it is decoded each time");
@@ -406,8 +406,8 @@ Deno.test("Read-only functions share any operand, and one that changes it harms 
 
 Deno.test("With validation, a readOnly function that modifies its input is reported", async () => {
   await using harness = await Harness.start({ validate: true });
-  const operand = storedValue({ bytes: column(0) });
-  const requests = [1, 2].map(() => requestFor(harness, readOnly(count), operand));
+  const input = storedValue({ bytes: column(0) });
+  const requests = [1, 2].map(() => requestFor(harness, readOnly(count), input));
   harness.executor.execute(requests);
   assertStringIncludes(
     failure(await harness.outcome(requests[1]?.key ?? "")).exceptionText,
@@ -418,10 +418,10 @@ Deno.test("With validation, a readOnly function that modifies its input is repor
 Deno.test("A thread warns when it decodes the same input for many tasks", async () => {
   const lines: string[] = [];
   await using harness = await Harness.start({ onConsole: ({ text }) => lines.push(text) });
-  const operand = stored(32 * SIZE);
+  const input = stored(32 * SIZE);
   for (let tries = 0; lines.length === 0; tries++) {
     assert(tries < 3000, "it says nothing");
-    await apply(harness, (x: Uint8Array) => x[0] = 1, operand);
+    await apply(harness, (x: Uint8Array) => x[0] = 1, input);
   }
   assertStringIncludes(lines.join(), "readOnly(fn)");
 });
@@ -468,8 +468,8 @@ Deno.test("A result in a larger buffer is shared without a copy, and no task see
     [(t: Table) => t.column, table],
     [(t: Table) => new Uint8Array(t.column.subarray(0, 1)["buf" + "fer" as "buffer"]), table],
   ];
-  for (const [fn, operand] of ways) {
-    assertEquals((await apply(harness, fn, operand) as Uint8Array).buffer.byteLength, SIZE, String(fn));
+  for (const [fn, input] of ways) {
+    assertEquals((await apply(harness, fn, input) as Uint8Array).buffer.byteLength, SIZE, String(fn));
   }
 });
 
@@ -482,11 +482,11 @@ Deno.test("A result shares no memory with an input, which may be used again afte
   ];
   for (const fn of passes) {
     for (const size of [2 ** 17, SIZE]) {
-      const operand = stored(size);
-      const request = { ...requestFor(harness, fn, operand), spares: [] };
+      const input = stored(size);
+      const request = { ...requestFor(harness, fn, input), spares: [] };
       harness.executor.execute([request]);
       const { result, isSelfContained } = success(await harness.outcome(request.key));
-      operand.frames[0]?.fill(0);
+      input.frames[0]?.fill(0);
       assertEquals([isSelfContained, result.frames.at(-1)?.[0]], [true, 65], `${fn} of ${size} bytes`);
     }
   }
@@ -502,8 +502,8 @@ Deno.test("A task that has been in a thread that ended gets no spare buffers, an
 
 Deno.test("A large string passes through a task without a copy of its bytes", async () => {
   await using harness = await Harness.start({ entry });
-  const operand = shareText("a".repeat(SIZE));
-  assertEquals(await countCopies(harness)((x: string) => x + "!", operand), 0);
+  const input = shareString("a".repeat(SIZE));
+  assertEquals(await countCopies(harness)((x: string) => x + "!", input), 0);
 });
 
 Deno.test("If memory is scarce, a large operand is freed before the result of its task is serialized", async () => {

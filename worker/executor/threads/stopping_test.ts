@@ -54,7 +54,7 @@ Deno.test("ThreadExecutor ends a recursion of functions that catch what they thr
   await using begun = new Begun();
   const recurse = (path: string) => {
     let isTold = false;
-    const tell = () => {
+    const report = () => {
       Deno.writeTextFileSync(path, "begun"); // fails as long as the stack is full
       return true;
     };
@@ -63,7 +63,7 @@ Deno.test("ThreadExecutor ends a recursion of functions that catch what they thr
       try {
         return down(n);
       } catch {
-        isTold ||= tell();
+        isTold ||= report();
         return down(0);
       }
     };
@@ -143,7 +143,7 @@ Deno.test("currentTask tells a task its key, attempt and worker, also after an a
 Deno.test("ThreadExecutor aborts the signal of a task first, and lets it end by itself", async () => {
   await using harness = await Harness.start();
   await using begun = new Begun();
-  const tidy = async (path: string) => {
+  const syncForgotten = async (path: string) => {
     const { signal } = currentTask();
     const aborted = new Promise((resolve) => signal.addEventListener("abort", resolve));
     await Deno.writeTextFile(path, "begun");
@@ -155,7 +155,7 @@ Deno.test("ThreadExecutor aborts the signal of a task first, and lets it end by 
     while (!currentTask().signal.aborted);
     Deno.writeTextFileSync(path, "tidied up");
   };
-  harness.executor.execute([harness.request(tidy, [begun.path], { key: "tidy" })]);
+  harness.executor.execute([harness.request(syncForgotten, [begun.path], { key: "tidy" })]);
   await waitForFile(begun.path);
   harness.executor.interrupt(key("tidy"), "cancelled");
   assertEquals((await harness.outcome("tidy")).kind, "withdrawn");

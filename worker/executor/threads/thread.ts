@@ -12,7 +12,7 @@ import type { Profile } from "../../../protocol/messages/types/profile.ts";
 import type { CallActor, ExecutionOutcome, ExecutionRequest, LineLevel, StopReason } from "../executor.ts";
 import { type LinkMessage, type LinkServer, NO_LINKS, type ServeLinks } from "../links.ts";
 import { TaskPacker, unpackOutcome } from "../channel/handover.ts";
-import { Line } from "../channel/line.ts";
+import { ThreadChannel } from "../channel/line.ts";
 import { CallServer } from "../channel/packed_calls.ts";
 import {
   type DroppedCalls,
@@ -28,7 +28,7 @@ import {
   type ThreadReport,
   transferList,
 } from "../channel/packing.ts";
-import { ALL, type Slots, StopOrder } from "../channel/slots.ts";
+import { ALL, type Slots, StopRequest } from "../channel/slots.ts";
 import type { TaskRules } from "../channel/task_rules.ts";
 import { Entries, type Entry } from "./entries.ts";
 import { launchThread } from "./launch.ts";
@@ -80,7 +80,7 @@ export interface ThreadOptions {
   /** Limit of its JavaScript heap in MiB. */
   readonly heapMib: number;
   /** Settings for running tasks. */
-  readonly rules: TaskRules;
+  readonly settings: TaskRules;
   /** Proxies connections for tasks. Undefined if tasks can't have clients. */
   readonly serveLinks: ServeLinks | undefined;
   /** Calls actors on behalf of tasks. */
@@ -96,7 +96,7 @@ export class ExecutorThread {
   readonly #listener: ThreadListener;
   readonly #worker: Worker;
   readonly #port: MessagePort;
-  readonly #line: Line<ThreadCommand, ThreadReport>;
+  readonly #channel: ThreadChannel<ThreadCommand, ThreadReport>;
   readonly #slots: Slots;
   readonly #freeSlots: Int32Array;
   #freeCount = SLOTS;
@@ -140,30 +140,30 @@ export class ExecutorThread {
   /**
    * The state at the last {@linkcode findUnanswered}, and the number of consecutive polls without a change.
    */
-  #seen = { first: undefined as Entry | undefined, reportCount: -1, looks: 0 };
+  #seen = { first: undefined as Entry | undefined, reportCount: -1, polls: 0 };
 
   /** Starts the thread. */
   constructor(number: number, options: ThreadOptions, listener: ThreadListener) {
     this.number = number;
     this.#listener = listener;
-    this.#keepsState = options.rules.keepsState;
+    this.#keepsState = options.settings.keepsState;
     this.#serveLinks = options.serveLinks;
     this.#calls = new CallServer({
       large: movable,
-      post: (part) => this.#line.post(part, transferList(part.bytes)),
+      post: (part) => this.#channel.post(part, transferList(part.bytes)),
     }, options.callActor);
     this.#freeSlots = Int32Array.from({ length: SLOTS }, (_, i) => SLOTS - 1 - i);
-    const { worker, port, mail, slots, startedAt } = launchThread(
+    const { worker, port, mailboxes, slots, startedAt } = launchThread(
       options.entry,
       options.heapMib,
-      options.rules,
+      options.settings,
     );
     this.#worker = worker;
     this.#port = port;
     this.#slots = slots;
     this.#startedAt = startedAt;
-    this.#line = new Line(port, mail, true);
-    this.#line.listen((report, isLast) => this.#onReport(report, isLast));
+    this.#channel = new ThreadChannel(port, mailboxes, true);
+    this.#channel.listen((report, isLast) => this.#onReport(report, isLast));
     port.on("close", () => {
       this.#isPortClosed = true;
       this.#endIfDone();
@@ -202,11 +202,11 @@ export class ExecutorThread {
   add(entry: Entry): void { // hot: per task
     const slot = this.#freeSlots[--this.#freeCount] as number;
     Atomics.store(this.#slots.states, slot, SlotState.queued);
-    this.#slots.clearOrder(slot);
+    this.#slots.clearStopRequest(slot);
     entry.thread = this;
     entry.slot = slot;
     entry.hasSeceded = false;
-    entry.handovers++;
+    entry.sendCount++;
     this.#entries.add(entry);
     this.#outbox.push(entry);
   }
@@ -220,7 +220,7 @@ export class ExecutorThread {
     if (this.#isEnded) return;
     const command = this.#packer.pack(this.#outbox);
     this.#outbox.length = 0;
-    this.#line.post(command, transferList(command.bytes));
+    this.#channel.post(command, transferList(command.bytes));
   }
 
   /** Takes back an entry that has not begun. */
@@ -228,7 +228,7 @@ export class ExecutorThread {
     const { slot } = entry;
     const before = Atomics.compareExchange(this.#slots.states, slot, SlotState.queued, SlotState.withdrawn);
     if (before !== SlotState.queued) return false;
-    entry.handovers--;
+    entry.sendCount--;
     this.#release(entry);
     return true;
   }
@@ -258,10 +258,10 @@ export class ExecutorThread {
     entry.stopReason = reason;
     this.#stopped.add(entry);
     this.#flagStops();
-    this.#slots.order(entry.slot, StopOrder[reason] | (now ? StopOrder.now : 0));
+    this.#slots.order(entry.slot, StopRequest[reason] | (now ? StopRequest.now : 0));
     if (this.#isEnded) return;
     const command: ThreadCommand = { op: "interrupt", slot: entry.slot };
-    this.#line.post(command);
+    this.#channel.post(command);
   }
 
   /**
@@ -279,8 +279,8 @@ export class ExecutorThread {
   }
 
   /** Called periodically: makes running loops call a function, so that V8 can detect a full heap. */
-  pause(): void {
-    if (this.load > 0) this.#slots.setPause(true);
+  requestHeapCheck(): void {
+    if (this.load > 0) this.#slots.setHeapCheck(true);
   }
 
   /** Forgets functions. Tasks that were posted before still have them. */
@@ -289,7 +289,7 @@ export class ExecutorThread {
   }
 
   /** Notifies the thread of forgotten functions, as the next batch would. */
-  tidy(): void {
+  syncForgotten(): void {
     if (this.#packer.hasForgotten) this.#post();
   }
 
@@ -297,7 +297,7 @@ export class ExecutorThread {
   collectGarbage(): void {
     if (this.#isEnded) return;
     const command: ThreadCommand = { op: "collect-garbage" };
-    this.#line.post(command);
+    this.#channel.post(command);
   }
 
   /**
@@ -332,7 +332,7 @@ export class ExecutorThread {
     this.#isClosing = true;
     this.#flagStops();
     const command: ThreadCommand = { op: "close" };
-    this.#line.post(command);
+    this.#channel.post(command);
   }
 
   /** Closes the connections of the tasks' clients, so that the scheduler frees their locks and results. */
@@ -357,13 +357,13 @@ export class ExecutorThread {
   /**
    * Polls for progress since the last call. Takes back and returns finished requests whose outcomes are stuck
    * behind a synchronous call. Returns `"unresponsive"` if no task is running and the thread has sent nothing
-   * for `patience` calls. A seceded task counts as running, and may stay silent indefinitely.
+   * for `maxSilentPolls` calls. A seceded task counts as running, and may stay silent indefinitely.
    */
-  findUnanswered(patience: number): readonly Entry[] | "unresponsive" {
+  findUnanswered(maxSilentPolls: number): readonly Entry[] | "unresponsive" {
     const { first } = this.#entries;
     const seen = this.#seen;
     const isSame = first !== undefined && first === seen.first && this.#reportCount === seen.reportCount;
-    this.#seen = { first, reportCount: this.#reportCount, looks: isSame ? seen.looks + 1 : 0 };
+    this.#seen = { first, reportCount: this.#reportCount, polls: isSame ? seen.polls + 1 : 0 };
     if (!isSame) return [];
     const finished: Entry[] = [];
     let runsSeceded = false;
@@ -384,8 +384,8 @@ export class ExecutorThread {
       }
       finished.push(entry);
     }
-    if (runsSeceded) this.#seen.looks = 0;
-    return this.#isReady && this.#seen.looks >= patience ? "unresponsive" : [];
+    if (runsSeceded) this.#seen.polls = 0;
+    return this.#isReady && this.#seen.polls >= maxSilentPolls ? "unresponsive" : [];
   }
 
   #onReport(report: ThreadReport, isLast: boolean): void {
@@ -395,7 +395,7 @@ export class ExecutorThread {
       case "outcomes":
         this.#isHeld = false;
         this.#unpack(report);
-        return isLast ? this.#tellOutcomes() : undefined;
+        return isLast ? this.#reportOutcomes() : undefined;
       case "out-of-memory":
         this.#isOutOfMemory = true;
         return;
@@ -454,7 +454,7 @@ export class ExecutorThread {
     const answer = (given: LinkMessage) => {
       if (this.#isEnded) return;
       const command: ThreadCommand = { op: "link", message: given };
-      this.#line.post(command, movedWith(given));
+      this.#channel.post(command, movedWith(given));
     };
     this.#links ??= this.#serveLinks?.(answer);
     if (this.#links !== undefined) return this.#links.handle(message);
@@ -462,7 +462,7 @@ export class ExecutorThread {
     answer({ kind: "end", id: message.id, error: NO_LINKS });
   }
 
-  #tellOutcomes(): void { // hot: per batch
+  #reportOutcomes(): void { // hot: per batch
     const outcomes = this.#outcomes;
     this.#outcomes = [];
     this.#listener.onOutcomes(this, outcomes);
@@ -508,9 +508,9 @@ export class ExecutorThread {
 
   #endIfDone(): void {
     if (this.#isEnded || this.#code === undefined || !this.#isPortClosed) return;
-    this.#line.take();
+    this.#channel.take();
     this.#isEnded = true;
-    this.#line.close();
+    this.#channel.close();
     this.closeLinks();
     this.#ended.resolve();
     const isOutOfMemory = this.#isOutOfMemory ||

@@ -8,7 +8,7 @@ import { getLogger } from "../../../runtime/config/logging.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
 import type { Profile, Profiled } from "../../../protocol/messages/types/profile.ts";
 import { BaseExecutor } from "../base_executor.ts";
-import { blame, secededLast, withDoubt } from "../blame.ts";
+import { blame, secededLast, withActorCaveat } from "../blame.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -18,7 +18,7 @@ import type {
   Threads,
 } from "../executor.ts";
 import { SLOTS } from "../channel/packing.ts";
-import { heapMibOf, rulesOf } from "../channel/task_rules.ts";
+import { heapMibOf, settingsOf } from "../channel/task_rules.ts";
 import { logFromTask } from "../reports.ts";
 import { timeoutError } from "../stop_errors.ts";
 import { AbandonedThreads } from "./abandoned_threads.ts";
@@ -37,9 +37,9 @@ const CLOSE_GRACE_MS_DEFAULT = 1000;
 /** Number of consecutive start-up failures after which threads are no longer replaced. */
 const START_FAILURES_MAX = 3;
 /** Milliseconds between polls for stuck requests and unresponsive threads. */
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 /** Number of polls after which a thread that neither reports nor runs anything is replaced. */
-const PATIENCE = 5;
+const UNRESPONSIVE_POLLS = 5;
 
 /** The thread that ran a task ended before the task did. */
 export class ThreadEndedError extends Error {
@@ -71,7 +71,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   /** Threads that take requests. */
   readonly #threads: ExecutorThread[] = [];
   readonly #abandoned = new AbandonedThreads((thread, task) => this.#onLost(thread, task));
-  readonly #lookTimer: ReturnType<typeof setInterval>;
+  readonly #pollTimer: ReturnType<typeof setInterval>;
   /** Requests that no thread has room for. */
   #backlog: Entry[] = [];
   #readyCount = 0;
@@ -89,7 +89,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     this.#threadOptions = {
       entry: options.entry ?? ENTRY,
       heapMib: heapMibOf(options),
-      rules: rulesOf(options),
+      settings: settingsOf(options),
       serveLinks: options.serveLinks,
       callActor: options.callActor,
     };
@@ -102,12 +102,12 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       onSecede: (thread, { key }, seconds) => {
         options.onSecede?.(key, seconds);
         if (thread.secededCount === SLOTS) this.logFull(`Thread ${thread.number}`, SLOTS);
-        if (thread.load === 0 && this.#threads.includes(thread)) this.#fill(thread);
+        if (thread.load === 0 && this.#threads.includes(thread)) this.#stealFor(thread);
       },
       onEnd: (thread, end) => this.#onEnd(thread, end),
     };
     for (let i = 1; i <= options.nthreads; i++) this.#threads.push(this.#startThread(i));
-    this.#lookTimer = setInterval(() => this.#lookForUnanswered(), LOOK_MS);
+    this.#pollTimer = setInterval(() => this.#pollThreads(), POLL_MS);
   }
 
   /**
@@ -149,7 +149,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   withdraw(keys: readonly Key[]): void {
     for (const key of keys) {
       const entry = this.entries.get(key);
-      if (entry !== undefined && this.#takeBack(entry)) this.giveBack(entry);
+      if (entry !== undefined && this.#takeBack(entry)) this.reportWithdrawn(entry);
     }
   }
 
@@ -163,7 +163,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   interrupt(key: Key, reason: StopReason): void {
     const entry = this.entries.get(key);
     if (entry === undefined || this.isClosing) return;
-    if (this.#takeBack(entry)) return this.giveBack(entry);
+    if (this.#takeBack(entry)) return this.reportWithdrawn(entry);
     if (entry.thread?.hasFinished(entry) === false) entry.thread.stop(entry, reason, false);
   }
 
@@ -171,7 +171,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   abandon(key: Key, seconds: number): void {
     const entry = this.entries.get(key);
     if (entry === undefined || this.isClosing) return;
-    if (this.#takeBack(entry)) return this.giveBack(entry);
+    if (this.#takeBack(entry)) return this.reportWithdrawn(entry);
     const thread = entry.thread as ExecutorThread;
     if (!this.#threads.includes(thread) || thread.hasFinished(entry)) return;
     thread.stop(entry, entry.stopReason ?? "cancelled", true);
@@ -242,10 +242,10 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
 
   #onThreadOutcomes(thread: ExecutorThread, outcomes: readonly ExecutionOutcome[]): void {
     if (this.isClosing) return;
-    this.tell(outcomes);
+    this.report(outcomes);
     if (this.#backlog.length > 0) this.#assignBacklog();
     // the thread may have been abandoned
-    if (thread.load === 0 && this.#threads.includes(thread)) this.#fill(thread);
+    if (thread.load === 0 && this.#threads.includes(thread)) this.#stealFor(thread);
   }
 
   #assignBacklog(): void {
@@ -259,7 +259,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
    * Work stealing: an idle thread takes half of the busiest thread's queue, so that a long task does not
    * delay short ones.
    */
-  #fill(idle: ExecutorThread): void {
+  #stealFor(idle: ExecutorThread): void {
     let busiest = idle;
     for (let i = 0; i < this.#threads.length; i++) {
       const thread = this.#threads[i] as ExecutorThread;
@@ -312,26 +312,26 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     for (const entry of begun) {
       const { key, timeout = Infinity } = entry.request;
       if (entry.stopReason === undefined) others.push(entry);
-      else if (entry.stopReason === "cancelled") this.giveBack(entry);
-      else this.tellSoon(this.#failure(entry, thread, timeoutError(key, timeout)));
+      else if (entry.stopReason === "cancelled") this.reportWithdrawn(entry);
+      else this.reportSoon(this.#failure(entry, thread, timeoutError(key, timeout)));
     }
     return others;
   }
 
-  #lookForUnanswered(): void {
+  #pollThreads(): void {
     for (const thread of [...this.#threads]) {
-      const unanswered = thread.findUnanswered(PATIENCE);
+      const unanswered = thread.findUnanswered(UNRESPONSIVE_POLLS);
       if (unanswered !== "unresponsive") {
-        for (const entry of unanswered) this.giveBack(entry);
+        for (const entry of unanswered) this.reportWithdrawn(entry);
       } else {
         this.#dismiss(thread);
-        this.#abandoned.addDeaf(thread);
+        this.#abandoned.addUnresponsive(thread);
       }
     }
     for (const thread of this.#threads) {
-      if (thread.load === 0) this.#fill(thread);
-      thread.pause();
-      thread.tidy();
+      if (thread.load === 0) this.#stealFor(thread);
+      thread.requestHeapCheck();
+      thread.syncForgotten();
     }
   }
 
@@ -374,12 +374,12 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       }
       this.#post();
     }
-    this.tell(failures);
+    this.report(failures);
   }
 
   /** Returns the tasks that fail because their thread exited. */
   #blame(begun: readonly Entry[], end: ThreadEnd): readonly Entry[] {
-    const { keepsState, tasksPerThread } = this.#threadOptions.rules;
+    const { keepsState, tasksPerThread } = this.#threadOptions.settings;
     if (keepsState) return begun;
     if (end.culprit !== undefined && begun.includes(end.culprit)) return [end.culprit];
     // With concurrent tasks, one that has just finished may have made the thread unusable for the others.
@@ -388,7 +388,9 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   #ended(entry: Entry, thread: ExecutorThread, reason: string, { error }: ThreadEnd): ExecutionOutcome {
-    const text = `Cannot finish task "${entry.request.key}": ${withDoubt(reason, this.#threadOptions.rules)}`;
+    const text = `Cannot finish task "${entry.request.key}": ${
+      withActorCaveat(reason, this.#threadOptions.settings)
+    }`;
     return this.#failure(entry, thread, new ThreadEndedError(text, { cause: error }));
   }
 
@@ -401,7 +403,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     this.#backlog = [];
     this.#started.promise.catch(() => {}); // avoid an unhandled rejection if nobody is waiting
     this.#started.reject(threadError("Cannot start an executor", this.#lastEnd));
-    clearInterval(this.#lookTimer);
+    clearInterval(this.#pollTimer);
     await Promise.all([this.#abandoned.close(), ...this.#threads.map((thread) => this.#closeThread(thread))]);
     for (const thread of this.#threads) thread.takeEntries(); // releases the entries' inputs
   }

@@ -14,8 +14,8 @@ Deno.test("ThreadExecutor.collectGarbage frees the inputs of a task, also if it 
   await run(1);
   const before = used();
   assertEquals(await run(size), size);
-  for (let looks = 0; used() > before + size / 2; looks++) {
-    assert(looks < 5000, `${used() - before} bytes more are used`); // it rests longer on a busy machine
+  for (let polls = 0; used() > before + size / 2; polls++) {
+    assert(polls < 5000, `${used() - before} bytes more are used`); // it rests longer on a busy machine
     collectGarbage();
     harness.executor.collectGarbage();
     await new Promise((resolve) => setTimeout(resolve, 10));

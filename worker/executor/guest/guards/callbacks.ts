@@ -19,7 +19,7 @@ const { apply, defineProperty } = Reflect;
  * @param origin Returns the task that the calling code belongs to.
  * @returns A function that returns the task whose callback threw `error`; undefined if it is unknown.
  */
-export function noteThrowers<Who extends object>(
+export function trackTimerErrors<Who extends object>(
   origin: () => Who | undefined,
 ): (error: unknown) => Who | undefined {
   let last: { readonly who: Who | undefined; readonly error: unknown } | undefined;

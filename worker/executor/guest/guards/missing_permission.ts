@@ -37,7 +37,7 @@ const OWN = PACKAGE.protocol === "file:" ? fileURLToPath(PACKAGE).replace(/(.)[/
  *
  * @param given Permissions of the task; undefined for those of its worker.
  */
-export function nameWorkerFlag(error: unknown, given: GivenPermissions | undefined): void {
+export function explainPermissionError(error: unknown, given: GivenPermissions | undefined): void {
   const explain = (name: string, value: string | undefined) => {
     const place = name === "read" && OWN !== undefined && isBelow(value, OWN) ? OWN : value;
     const access = `Requires ${name} access${place === undefined ? "" : ` to "${place}"`}`;
@@ -69,7 +69,7 @@ export function nameWorkerFlag(error: unknown, given: GivenPermissions | undefin
  *
  * @param others URLs of the module's dependencies.
  */
-export function nameFolder(error: unknown, url: string, others: readonly string[]): void {
+export function suggestReadFolder(error: unknown, url: string, others: readonly string[]): void {
   const [own, ...folders] = [url, ...others].filter((one) => one.startsWith("file:"))
     .map((one) => dirname(fileURLToPath(one)));
   if (own === undefined) return;
@@ -78,17 +78,17 @@ export function nameFolder(error: unknown, url: string, others: readonly string[
     folder = dirname(folder);
   }
   const shown = dirname(folder) === folder ? own : folder; // never suggest the root directory
-  rewrite(error, (name, value, said) => {
-    return name === "read" && isBelow(value, shown) ? said.replace(`"${value}"`, () => `"${shown}"`) : said;
+  rewrite(error, (name, value, match) => {
+    return name === "read" && isBelow(value, shown) ? match.replace(`"${value}"`, () => `"${shown}"`) : match;
   });
 }
 
 function rewrite(
   error: unknown,
-  write: (name: string, value: string | undefined, said: string) => string,
+  write: (name: string, value: string | undefined, match: string) => string,
 ): void {
   rewriteError(error, (text) => {
-    return text.replace(MISSING, (said: string, name: string, value?: string) => write(name, value, said));
+    return text.replace(MISSING, (match: string, name: string, value?: string) => write(name, value, match));
   });
 }
 

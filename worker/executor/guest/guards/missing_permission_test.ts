@@ -1,14 +1,14 @@
 import { assertEquals } from "@std/assert";
 import { PACKAGE } from "../../../../internal/modules/package_files.ts";
-import { nameFolder, nameWorkerFlag } from "./missing_permission.ts";
+import { explainPermissionError, suggestReadFolder } from "./missing_permission.ts";
 
 const missing = (what: string, flag: string) =>
   new Deno.errors.NotCapable(`Requires ${what}, run again with the --allow-${flag} flag`);
 
-Deno.test("nameWorkerFlag says which flag of the worker gives a task its permission", () => {
+Deno.test("explainPermissionError says which flag of the worker gives a task its permission", () => {
   const said = (what: string, flag: string, given?: string, byClient = false) => {
     const error = new Error("Cannot begin", { cause: missing(what, flag) });
-    nameWorkerFlag(error, given === undefined ? undefined : { text: given, byClient });
+    explainPermissionError(error, given === undefined ? undefined : { text: given, byClient });
     const { message, stack = "" } = error.cause as Error;
     assertEquals(stack.split("\n")[0], `NotCapable: ${message}`);
     return message.replace(/^.*?: /, "");
@@ -23,26 +23,26 @@ Deno.test("nameWorkerFlag says which flag of the worker gives a task its permiss
   assertEquals(said('read access to "/x"', "read", "none", true), "add read=/x to its permissions");
 });
 
-Deno.test("nameWorkerFlag asks for the whole package directory if one of its modules can't be read", () => {
+Deno.test("explainPermissionError asks for the whole package directory if one of its modules can't be read", () => {
   const root = PACKAGE.pathname.replace(/\/$/, "");
   const error = missing(`read access to "${root}/client/worker_client.ts"`, "read");
-  nameWorkerFlag(error, { text: "import,net", byClient: false });
+  explainPermissionError(error, { text: "import,net", byClient: false });
   assertEquals(error.message.split(" ").at(-1), `import,net,read=${root}`);
 });
 
-Deno.test("nameWorkerFlag leaves other errors as they are, and those that can't be changed", () => {
+Deno.test("explainPermissionError leaves other errors as they are, and those that can't be changed", () => {
   const frozen = Object.freeze(missing("env access", "env"));
   for (const error of [new Error("No --allow-read"), frozen, "text", undefined]) {
     const before = String(error);
-    nameWorkerFlag(error, undefined);
+    explainPermissionError(error, undefined);
     assertEquals(String(error), before);
   }
 });
 
-Deno.test("nameFolder names the folder that has a module and all that it imports", () => {
+Deno.test("suggestReadFolder names the folder that has a module and all that it imports", () => {
   const folderOf = (url: string, others: string[], path = "/app/src/tasks/a.ts") => {
     const error = missing(`read access to "${path}"`, "read");
-    nameFolder(error, url, others);
+    suggestReadFolder(error, url, others);
     return error.message.split('"')[1];
   };
   const url = "file:///app/src/tasks/a.ts";

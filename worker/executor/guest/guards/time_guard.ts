@@ -10,7 +10,7 @@ import { Script } from "node:vm";
 /** Name of the global through which the `vm` script calls the guarded function. */
 const NAME = "dask_guarded_call";
 /** The largest time-out that `node:vm` takes. */
-const MOST_MS = 2 ** 31 - 1;
+const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
 const NOTHING = (): unknown => undefined;
 let call = NOTHING;
@@ -35,7 +35,7 @@ let guard: Guard | undefined;
  * @param onTimeout Returns the error to be thrown if it does not return within `milliseconds`.
  */
 export function callWithin(milliseconds: number, fn: () => unknown, onTimeout: () => Error): unknown {
-  if (milliseconds > MOST_MS) return fn();
+  if (milliseconds > MAX_TIMEOUT_MS) return fn();
   call = fn;
   guard = { end: now() + milliseconds, onTimeout };
   try {

@@ -24,12 +24,12 @@ const { toString } = Buffer.prototype;
 const encoder = new TextEncoder();
 
 /** Whether a value is a string that qualifies for the fast path. */
-export function isLargeText(value: unknown): value is string { // hot: per task
+export function isLargeString(value: unknown): value is string { // hot: per task
   return typeof value === "string" && value.length >= LENGTH_MIN && value.isWellFormed();
 }
 
 /** Serializes a large string into one of the spare buffers, or into new shared memory. */
-export function shareText(text: string, spares: Uint8Array[] = []): Serialized {
+export function shareString(text: string, spares: Uint8Array[] = []): Serialized {
   const nbytes = byteLength(text);
   const frame = memoryFor(HEAD_BYTES + nbytes, spares);
   frame[0] = STR_32;

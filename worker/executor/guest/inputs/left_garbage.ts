@@ -24,14 +24,14 @@ const SCARCE_SHARE = 0.8;
 /** Captured at load time, because tasks can replace it. */
 const { memoryUsage } = Deno;
 
-type Rules = Pick<TaskRules, "garbageBytes" | "nthreads">;
+type Settings = Pick<TaskRules, "garbageBytes" | "nthreads">;
 
 /** Bytes used by the thread's heap, by its off-heap buffers, and by the whole process. */
 type Sizes = Record<"heap" | "buffers" | "process", number>;
 
 /** Watches the memory of one thread, and decides when to collect garbage. */
-export class LeftGarbage {
-  readonly #rules: Rules;
+export class GcTrigger {
+  readonly #settings: Settings;
   readonly #processLimit: ArrayLike<number>;
   readonly #measure: () => Sizes;
   /** The smallest sizes since the last collection between two tasks. */
@@ -41,8 +41,8 @@ export class LeftGarbage {
    * @param processLimit See `processMemoryLimit`. Default: none.
    * @param measure Returns the sizes now.
    */
-  constructor(rules: Rules, processLimit: ArrayLike<number> = [0], measure: () => Sizes = measureSizes) {
-    this.#rules = rules;
+  constructor(settings: Settings, processLimit: ArrayLike<number> = [0], measure: () => Sizes = measureSizes) {
+    this.#settings = settings;
     this.#processLimit = processLimit;
     this.#measure = measure;
   }
@@ -51,7 +51,7 @@ export class LeftGarbage {
    * Collects garbage before a task if there is a lot. `longestMs` is the longest recent run of its function.
    */
   beforeTask(longestMs: number): void { // hot: per task
-    const { garbageBytes } = this.#rules;
+    const { garbageBytes } = this.#settings;
     if (longestMs < SHORT_MS || garbageBytes === 0) return;
     const growth = this.#growth();
     // A collection takes longer the more data is live, as in an actor, so the threshold grows with the heap.
@@ -66,7 +66,7 @@ export class LeftGarbage {
    * Frees a task's arguments if its serialized result may not fit beside them. `ms` is their decoding time.
    */
   beforeResult(ms: number): void { // hot: per task
-    if (ms < SHORT_MS || this.#rules.garbageBytes === 0) return;
+    if (ms < SHORT_MS || this.#settings.garbageBytes === 0) return;
     if (this.#wouldBeScarce(this.#growth())) collectAtOnce();
   }
 
@@ -89,7 +89,7 @@ export class LeftGarbage {
   #wouldBeScarce(growth: Sizes, dropped = 0): boolean {
     const own = growth.heap + growth.buffers;
     if (own <= Math.max(SCARCE_BYTES_MIN, this.#least.heap / 2)) return false;
-    const expected = this.#rules.nthreads * (own + Math.min(dropped, growth.process)) / 2;
+    const expected = this.#settings.nthreads * (own + Math.min(dropped, growth.process)) / 2;
     const used = this.#least.process + growth.process;
     return used + expected > (this.#processLimit[0] || Infinity) * SCARCE_SHARE;
   }

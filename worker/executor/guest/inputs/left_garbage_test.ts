@@ -1,13 +1,13 @@
 import { assert, assertEquals } from "@std/assert";
 import { onCollected } from "../../../../internal/v8/garbage.ts";
 import { noteDropped } from "../../../../internal/v8/shared_memory.ts";
-import { LeftGarbage } from "./left_garbage.ts";
+import { GcTrigger } from "./left_garbage.ts";
 
-function withAmpleMemory(garbageBytes: number): LeftGarbage {
-  return new LeftGarbage({ garbageBytes, nthreads: 1 });
+function withAmpleMemory(garbageBytes: number): GcTrigger {
+  return new GcTrigger({ garbageBytes, nthreads: 1 });
 }
 
-Deno.test("LeftGarbage collects before a long task if the heap has grown, and only then", () => {
+Deno.test("GcTrigger collects before a long task if the heap has grown, and only then", () => {
   let collections = 0;
   using stack = new DisposableStack();
   stack.defer(onCollected(() => collections++));
@@ -21,7 +21,7 @@ Deno.test("LeftGarbage collects before a long task if the heap has grown, and on
   assertEquals([collections, rows.length], [1, 3e6], "what is alive is no reason for another one");
 });
 
-Deno.test("LeftGarbage collects large buffers, and leaves smaller ones to V8", () => {
+Deno.test("GcTrigger collects large buffers, and leaves smaller ones to V8", () => {
   const garbage = withAmpleMemory(48 * 2 ** 20);
   const buffers = [new ArrayBuffer(128 * 2 ** 20)];
   garbage.beforeTask(Infinity); // learns what is alive, also of other tests
@@ -37,11 +37,11 @@ Deno.test("LeftGarbage collects large buffers, and leaves smaller ones to V8", (
   assertEquals([collections, buffers.length], [1, 3], "what is alive is no reason for another one");
 });
 
-Deno.test("LeftGarbage collects less garbage, and before results, if memory is about to be scarce", () => {
+Deno.test("GcTrigger collects less garbage, and before results, if memory is about to be scarce", () => {
   const sizes = { heap: 0, buffers: 0, process: 0 };
   const limit = [1e9];
-  const garbage = new LeftGarbage({ garbageBytes: 200e6, nthreads: 4 }, limit, () => ({ ...sizes }));
-  const collects = (when: keyof LeftGarbage, ms: number, now: Partial<typeof sizes>) => {
+  const garbage = new GcTrigger({ garbageBytes: 200e6, nthreads: 4 }, limit, () => ({ ...sizes }));
+  const collects = (when: keyof GcTrigger, ms: number, now: Partial<typeof sizes>) => {
     let hasCollected = false;
     const stop = onCollected(() => hasCollected = true);
     Object.assign(sizes, now);

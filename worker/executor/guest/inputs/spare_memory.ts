@@ -13,7 +13,7 @@ import { bufferAt, isShared, type PackedBytes } from "../../channel/packing.ts";
 
 /**
  * Returns the spare buffers offered for a task's result; undefined if the worker recycles none for this task.
- * Each call returns all of them, so only one caller may write to them: `shareText` for a large string, else
+ * Each call returns all of them, so only one caller may write to them: `shareString` for a large string, else
  * `intoSpares`.
  */
 export function sparesOf({ task, batch }: Job): Uint8Array[] | undefined { // hot: per task
@@ -43,7 +43,7 @@ export function intoSpares(spares: Uint8Array[], result: Serialized): Serialized
   const frames = result.frames.map((frame) => {
     const isOwn = !isStoredView(frame);
     if (frame.length < RECYCLED_BYTES_MIN) return isOwn ? frame : frame.slice();
-    if (isOwn && isShared(frame.buffer)) return frame; // a large string, which `shareText` has put there
+    if (isOwn && isShared(frame.buffer)) return frame; // a large string, which `shareString` has put there
     const memory = memoryFor(frame.length, spares);
     memory.set(frame);
     return memory;

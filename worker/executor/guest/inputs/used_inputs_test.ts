@@ -12,13 +12,13 @@ Deno.test({
   sanitizeOps: false,
   sanitizeResources: false,
   fn: async () => {
-    let looks = 0;
-    onCollected(() => looks++);
+    let polls = 0;
+    onCollected(() => polls++);
     const inputs = new UsedInputs(() => true);
     inputs.add(LARGE);
     assertEquals(freeDropped(true), false, "the task still uses them");
     inputs.rest();
-    for (let waits = 0; looks === 0 || freeDropped(false); waits++) {
+    for (let waits = 0; polls === 0 || freeDropped(false); waits++) {
       assert(waits < 3000, "nobody looks for garbage"); // it rests longer on a busy machine
       await new Promise((resolve) => setTimeout(resolve, 10));
     }

@@ -9,7 +9,7 @@ import { findPlace } from "../../../../internal/task_place.ts";
 import type { TaskFunction } from "./load_function.ts";
 
 /** The state of one actor, from the start of its construction. */
-interface Kept {
+interface HostedActor {
   /** The actor object; undefined until it is constructed, and after it is dropped. */
   object: object | undefined;
   /** Settles when the latest asynchronous call has finished; undefined if none is in progress. */
@@ -22,29 +22,29 @@ interface Kept {
 
 /** The actors of one thread, by actor id. */
 export class ActorPlace {
-  readonly #actors = new Map<string, Kept>();
+  readonly #actors = new Map<string, HostedActor>();
   /** For each task that constructs an actor, a promise that resolves when the actor is dropped. */
   readonly #ends = new WeakMap<object, Promise<void>>();
 
   /** Returns a task function that constructs an actor by calling `make`, and stores it under `id`. */
   makerOf(id: string, make: TaskFunction): TaskFunction {
     return async (...args) => {
-      const kept: Kept = {
+      const hosted: HostedActor = {
         object: undefined,
         last: undefined,
         giveUp: undefined,
         end: Promise.withResolvers(),
       };
-      this.#actors.set(id, kept);
+      this.#actors.set(id, hosted);
       const task = findPlace()?.task();
-      if (task !== undefined) this.#ends.set(task, kept.end.promise);
+      if (task !== undefined) this.#ends.set(task, hosted.end.promise);
       const made = await make(...args);
       if ((typeof made !== "object" && typeof made !== "function") || made === null) {
         throw new TypeError(
           `An actor must be an object, and its function returned ${made === null ? "null" : typeof made}`,
         );
       }
-      kept.object = made;
+      hosted.object = made;
       return null; // the actor object never leaves this thread
     };
   }
@@ -55,17 +55,17 @@ export class ActorPlace {
    */
   callerOf(id: string): TaskFunction {
     return (name, ...args) => { // hot: per call
-      const kept = this.#actors.get(id);
-      if (name === null) return kept?.object !== undefined;
-      if (kept === undefined) {
+      const hosted = this.#actors.get(id);
+      if (name === null) return hosted?.object !== undefined;
+      if (hosted === undefined) {
         throw new Error("its thread ended between two calls; the worker's log says why");
       }
-      const call = () => callMethod(kept, String(name), args);
-      const value = kept.last === undefined ? call() : kept.last.then(call, call);
+      const call = () => callMethod(hosted, String(name), args);
+      const value = hosted.last === undefined ? call() : hosted.last.then(call, call);
       if (!(value instanceof Promise)) return value;
-      const ended = () => void (kept.last === value && (kept.last = undefined));
+      const ended = () => void (hosted.last === value && (hosted.last = undefined));
       value.then(ended, ended);
-      return kept.last = value;
+      return hosted.last = value;
     };
   }
 
@@ -76,11 +76,11 @@ export class ActorPlace {
 
   /** Forgets an actor, so that no more of its calls begin. */
   drop(id: string): void {
-    const kept = this.#actors.get(id);
-    if (kept === undefined) return;
+    const hosted = this.#actors.get(id);
+    if (hosted === undefined) return;
     this.#actors.delete(id);
-    kept.object = undefined;
-    kept.end.resolve();
+    hosted.object = undefined;
+    hosted.end.resolve();
   }
 
   /** Forgets all actors. */
@@ -97,16 +97,16 @@ export class ActorPlace {
   }
 }
 
-function callMethod(kept: Kept, name: string, args: readonly unknown[]): unknown { // hot: per call
-  if (kept.object === undefined) throw new Error("The actor has ended");
-  const method = (kept.object as Readonly<Record<string, unknown>>)[name];
+function callMethod(hosted: HostedActor, name: string, args: readonly unknown[]): unknown { // hot: per call
+  if (hosted.object === undefined) throw new Error("The actor has ended");
+  const method = (hosted.object as Readonly<Record<string, unknown>>)[name];
   if (typeof method !== "function") throw new TypeError(`The actor has no method "${name}"`);
-  const value: unknown = Reflect.apply(method, kept.object, args);
+  const value: unknown = Reflect.apply(method, hosted.object, args);
   if (!isPromiseLike(value)) return value;
   return new Promise((resolve, reject) => {
-    kept.giveUp = reject;
+    hosted.giveUp = reject;
     value.then(resolve, reject);
-  }).finally(() => kept.giveUp = undefined); // otherwise the callback would retain the result
+  }).finally(() => hosted.giveUp = undefined); // otherwise the callback would retain the result
 }
 
 /** The actors of this thread. A thread that hosts actors runs no ordinary tasks. */

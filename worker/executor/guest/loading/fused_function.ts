@@ -52,7 +52,7 @@ export function hostFusedRuns(slots: Slots, caller: () => Job | undefined): void
   findStopCheck = () => {
     const job = caller() as Job;
     return () => { // unlike a loop, the next step gets no grace period
-      if (job.isEnded || slots.isToEnd(job.slot)) throw job.stopError(slots.orderFor(job.slot));
+      if (job.isEnded || slots.mustStop(job.slot)) throw job.stopError(slots.stopRequestFor(job.slot));
     };
   };
 }

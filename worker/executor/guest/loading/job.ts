@@ -9,7 +9,7 @@ import { keyText } from "../../../../protocol/msgpack/keys.ts";
 import type { CurrentTask } from "../../current_task.ts";
 import type { LoadedFunction } from "./loaded_functions.ts";
 import type { PackedBytes, PackedTask, PackedTasks, PackedValue } from "../../channel/packing.ts";
-import { type Slots, StopOrder } from "../../channel/slots.ts";
+import { type Slots, StopRequest } from "../../channel/slots.ts";
 import type { TaskRules } from "../../channel/task_rules.ts";
 import { cancelledError, timeoutError } from "../../stop_errors.ts";
 
@@ -68,13 +68,13 @@ export class Job {
   /** The stored results of which the task has views, by buffer. */
   viewed: Map<ArrayBufferLike, ViewedInput> | undefined = undefined;
   /** Whether a stop check has thrown in this task. */
-  wasHit = false;
+  wasInterrupted = false;
   /** Set if the task has a client, or has called an actor. */
   clientEnd: ClientEnd | undefined = undefined;
   /** Whether the task has seceded. */
   hasSeceded = false;
   /** The object that `currentTask()` returns, created on first use. */
-  facts: JobFacts | undefined = undefined;
+  info: TaskInfo | undefined = undefined;
   #stopError: Error | undefined = undefined;
 
   /** Creates the state for a task of a batch. */
@@ -123,26 +123,26 @@ export class Job {
 
   /** Returns the error that stops this task. Every call returns the same object. */
   stopError(order: number): Error {
-    return this.#stopError ??= (order & StopOrder.timeout) === 0
+    return this.#stopError ??= (order & StopRequest.timeout) === 0
       ? cancelledError(this.key)
       : timeoutError(this.key, this.timeout);
   }
 }
 
 /** The object that `currentTask()` returns to a task. */
-export class JobFacts implements CurrentTask {
+export class TaskInfo implements CurrentTask {
   readonly #job: Job;
   readonly #slots: Slots;
   readonly #controller = new AbortController();
-  readonly #rules: TaskRules;
+  readonly #settings: TaskRules;
   readonly worker: Address;
 
   /** `slots` has the task's stop request. */
-  constructor(job: Job, slots: Slots, rules: TaskRules) {
+  constructor(job: Job, slots: Slots, settings: TaskRules) {
     this.#job = job;
     this.#slots = slots;
-    this.#rules = rules;
-    this.worker = rules.worker;
+    this.#settings = settings;
+    this.worker = settings.worker;
   }
 
   get key(): Key {
@@ -155,15 +155,15 @@ export class JobFacts implements CurrentTask {
 
   /** Polls for a stop request on each read, for functions that never yield to the event loop. */
   get signal(): AbortSignal {
-    if (!this.#job.isEnded && !this.#rules.isIrreplaceable) this.#slots.setPatient(this.#job.slot);
-    this.heed();
+    if (!this.#job.isEnded && !this.#settings.isIrreplaceable) this.#slots.setHasSignal(this.#job.slot);
+    this.pollStop();
     return this.#controller.signal;
   }
 
   /** Aborts the signal if the task has a stop request. */
-  heed(): void {
+  pollStop(): void {
     if (this.#job.isEnded || this.#controller.signal.aborted) return;
-    const order = this.#slots.orderFor(this.#job.slot);
-    if (order !== StopOrder.none) this.#controller.abort(this.#job.stopError(order));
+    const order = this.#slots.stopRequestFor(this.#job.slot);
+    if (order !== StopRequest.none) this.#controller.abort(this.#job.stopError(order));
   }
 }

@@ -24,8 +24,8 @@ import { Reschedule } from "../../reschedule.ts";
 import { fetchModule } from "./fetch_module.ts";
 import { fusedFunction } from "./fused_function.ts";
 import { findLockedName } from "./locked_ranges.ts";
-import { nameCure } from "./missing_import.ts";
-import { nameFolder } from "../guards/missing_permission.ts";
+import { explainImportError } from "./missing_import.ts";
+import { suggestReadFolder } from "../guards/missing_permission.ts";
 import {
   checkPresent,
   importFailure,
@@ -35,7 +35,7 @@ import {
   withoutVersions,
 } from "./module_versions.ts";
 import { noteInsertions, PREFIX } from "./positions.ts";
-import { CHECKS, type CheckTexts, withChecks } from "./stop_checks.ts";
+import { CHECKS, type CheckSnippets, withChecks } from "./stop_checks.ts";
 import { checkImport, importsCheck, isWebPins, prepareWebModules } from "./web_texts.ts";
 
 /** A function that tasks call. */
@@ -72,7 +72,7 @@ export class FunctionLoadError extends Error {
  */
 export function loadFunction(
   body: Uint8Array,
-  checks?: CheckTexts,
+  checks?: CheckSnippets,
   place: ActorPlace = THREAD,
   hash?: string,
 ): TaskFunction {
@@ -112,7 +112,7 @@ export function loadFunction(
   return fn;
 }
 
-function loadFused(bodies: unknown, checks: CheckTexts | undefined): TaskFunction {
+function loadFused(bodies: unknown, checks: CheckSnippets | undefined): TaskFunction {
   if (!Array.isArray(bodies) || bodies.length === 0 || !bodies.every((body) => body instanceof Uint8Array)) {
     throw new FunctionLoadError(
       `Cannot load a fused function: "bodies" of its body must be a list of bodies`,
@@ -221,10 +221,10 @@ async function importFunction(
     await check?.();
   } catch (failure) {
     const cause = await importFailure(failure);
-    nameCure(cause);
-    nameFolder(cause, url, Object.keys(versions?.files ?? {}));
-    const told = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
-    const reason = told.replace(/^TypeError: Error: /, ""); // Deno wraps errors thrown by hooks
+    explainImportError(cause);
+    suggestReadFolder(cause, url, Object.keys(versions?.files ?? {}));
+    const description = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
+    const reason = description.replace(/^TypeError: Error: /, ""); // Deno wraps errors thrown by hooks
     throw new FunctionLoadError(`Cannot import "${url}" on this worker: ${withoutVersions(reason)}`, {
       cause,
     });
@@ -286,7 +286,7 @@ function evaluate(
   name: string,
   source: string,
   stops: StopPoints,
-  checks: CheckTexts,
+  checks: CheckSnippets,
   url: string,
   names: Readonly<Record<string, unknown>>,
 ): unknown {

@@ -12,7 +12,7 @@ import {
   loadFunction,
   type TaskFunction,
 } from "./load_function.ts";
-import type { CheckTexts } from "./stop_checks.ts";
+import type { CheckSnippets } from "./stop_checks.ts";
 
 /** Maximum number of released functions that stay cached. */
 const RELEASED_MAX = 32;
@@ -30,7 +30,7 @@ const WARY_RUNS_PER_MS = 1;
 export class LoadedFunction {
   readonly #hash: FunctionHash;
   #body: Uint8Array | undefined;
-  readonly #checks: CheckTexts | undefined;
+  readonly #checks: CheckSnippets | undefined;
   #fn: TaskFunction | undefined = undefined;
   #waryRuns = 0;
   /** Duration of the longest recent run in milliseconds; `Infinity` before the first run. */
@@ -45,7 +45,7 @@ export class LoadedFunction {
   outlivesRelease = false;
 
   /** Stores a body. `checks` are the stop checks to insert when it is compiled. */
-  constructor(hash: FunctionHash, body: Uint8Array, checks: CheckTexts | undefined) {
+  constructor(hash: FunctionHash, body: Uint8Array, checks: CheckSnippets | undefined) {
     this.#hash = hash;
     this.#body = body;
     this.#checks = checks;
@@ -82,13 +82,13 @@ export class LoadedFunction {
  * recently released ones stay cached. If one is submitted again, V8 still has its optimized code.
  */
 export class LoadedFunctions {
-  readonly #checks: CheckTexts | undefined;
+  readonly #checks: CheckSnippets | undefined;
   readonly #given = new Map<FunctionHash, LoadedFunction>();
   /** Released functions that are still cached, oldest first. */
   readonly #released = new Map<FunctionHash, LoadedFunction>();
 
   /** @param checks The stop checks to insert into functions. */
-  constructor(checks: CheckTexts | undefined) {
+  constructor(checks: CheckSnippets | undefined) {
     this.#checks = checks;
   }
 

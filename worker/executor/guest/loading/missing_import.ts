@@ -23,20 +23,20 @@ export function noteResolved(name: string, parent: string, url: string): void {
 }
 
 /** Adds advice to import errors in an error and its causes. */
-export function nameCure(error: unknown): void {
+export function explainImportError(error: unknown): void {
   rewriteError(
     error,
     (text) =>
-      explainImportSource(text).replace(UNKNOWN, (_, name: string) => cureFor(name)).replace(
+      explainImportSource(text).replace(UNKNOWN, (_, name: string) => adviceFor(name)).replace(
         NO_FILE,
-        (said, url: string) => {
+        (match, url: string) => {
           const name = taken.get(url);
-          return name === undefined ? said : cureFor(name);
+          return name === undefined ? match : adviceFor(name);
         },
       ),
   );
 }
 
-function cureFor(name: string): string {
+function adviceFor(name: string): string {
   return `Module "${name}" not found: this worker has no import map with that name. Import "npm:${name}" or a URL`;
 }

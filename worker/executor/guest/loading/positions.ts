@@ -7,18 +7,18 @@
 
 import { withoutOwnFrames } from "../../../../internal/v8/own_frames.ts";
 import type { StopPoint, StopPoints } from "../../../../protocol/messages/types/stop_points.ts";
-import { type CheckTexts, withoutChecks } from "./stop_checks.ts";
+import { type CheckSnippets, withoutChecks } from "./stop_checks.ts";
 
 /** The wrapper that precedes the source on line 1. Clients expect columns to include it. */
 export const PREFIX = `"use strict";(`;
 /** Maximum number of functions whose insertions are remembered. Columns of others may be wrong. */
-const MOST = 1000;
+const FUNCTIONS_MAX = 1000;
 /**
  * Matches a position in a task function; V8 calls the outermost function "eval" and adds `<anonymous>`.
  * Colons in names are escaped, so a failed match ends at the next `task:`, which keeps matching linear in
  * messages that have many.
  */
-const PLACE = /(task:[^\s/():]*\/[0-9a-f]{16})((?:, <anonymous>)?):(\d+):(\d+)/g;
+const POSITION = /(task:[^\s/():]*\/[0-9a-f]{16})((?:, <anonymous>)?):(\d+):(\d+)/g;
 
 /** An insertion: its column in the line as it was written, from 0, and its length. */
 type Insertion = readonly [column: number, length: number];
@@ -37,7 +37,7 @@ export function noteInsertions(
   prefix: string,
   source: string,
   stops: StopPoints,
-  texts: CheckTexts,
+  texts: CheckSnippets,
 ): void {
   if (prefix === PREFIX && stops.length === 0) return void known.delete(url);
   const lines = new Map<number, Insertion[]>([[1, [[PREFIX.length, prefix.length - PREFIX.length]]]]);
@@ -59,13 +59,13 @@ export function noteInsertions(
     if (others === undefined) lines.set(line, [insertion]);
     else others.push(insertion);
   }
-  if (known.size >= MOST) known.clear();
+  if (known.size >= FUNCTIONS_MAX) known.clear();
   known.set(url, lines);
 }
 
 /** Removes this package's frames and stop checks from a stack trace, and restores the original columns. */
 export function cleanStack(stack: string): string {
-  return withoutChecks(withoutOwnFrames(stack)).replace(PLACE, (place, url, anonymous, line, column) => {
+  return withoutChecks(withoutOwnFrames(stack)).replace(POSITION, (place, url, anonymous, line, column) => {
     const insertions = known.get(url)?.get(Number(line));
     return insertions === undefined
       ? place

@@ -20,8 +20,8 @@ export interface VersionedFile {
   readonly check: () => void;
 }
 
-/** Returns the version of the file at `url` that the module `asker` needs; undefined if it is unversioned. */
-export type FindVersion = (url: string, asker: string) => VersionedFile | undefined;
+/** Returns the version of the file at `url` that the module `requirer` needs; undefined if it is unversioned. */
+export type FindVersion = (url: string, requirer: string) => VersionedFile | undefined;
 
 /** A CommonJS module. */
 interface Loaded {
@@ -62,7 +62,9 @@ export function requireByVersion(isVersioned: (url: string) => boolean, find: Fi
     const path = loader._resolveFilename(request, parent, isMain);
     const url = pathToFileURL(path).href;
     if (!isVersioned(url)) return asUsual();
-    const file = (askers(parent) ?? refuseUnknown(url)).map((asker) => find(url, asker)).find(Boolean);
+    const file = (requirers(parent) ?? refuseUnknown(url)).map((requirer) => find(url, requirer)).find(
+      Boolean,
+    );
     if (file === undefined) return asUsual();
     const known = loaded.get(file.name);
     if (known !== undefined) return known.exports;
@@ -79,7 +81,7 @@ export function requireByVersion(isVersioned: (url: string) => boolean, find: Fi
  * Returns the URLs of the modules that may be calling `require`. `createRequire` drops the version from a
  * URL, as does Deno's wrapper of an imported CommonJS module. Then only the stack trace has the version.
  */
-function askers(parent: Parent): string[] | undefined {
+function requirers(parent: Parent): string[] | undefined {
   const name = parent ? names.get(parent) : undefined;
   return name === undefined ? callers() : [name];
 }

@@ -12,14 +12,14 @@
 import { StopPoint, type StopPoints } from "../../../../protocol/messages/types/stop_points.ts";
 
 /** The code to insert at each kind of {@linkcode StopPoint}. */
-export type CheckTexts = Readonly<Record<StopPoint, string>>;
+export type CheckSnippets = Readonly<Record<StopPoint, string>>;
 
 /** Names of the globals that checks use, chosen not to clash with user code. */
 const [FLAG, ERROR, LOOK] = ["dask_stop_flag", "dask_stop_error", "dask_stop_look"] as const;
 /** Precedes inserted brackets, so that {@linkcode withoutChecks} can tell them from the user's. */
 const MARK = "/*dask_stop*/";
 
-function textsWith(check: string): CheckTexts {
+function textsWith(check: string): CheckSnippets {
   return {
     [StopPoint.inBlock]: check,
     [StopPoint.beforeStatement]: `${MARK}{${check}`,
@@ -30,10 +30,10 @@ function textsWith(check: string): CheckTexts {
 }
 
 /** Checks for threads that run one task at a time: any loop that sees the flag throws. */
-export const CHECKS: CheckTexts = textsWith(`if(${FLAG}[0]<0)throw ${ERROR}();`);
+export const CHECKS: CheckSnippets = textsWith(`if(${FLAG}[0]<0)throw ${ERROR}();`);
 
 /** Checks for threads with concurrent tasks: a loop first finds out whether its own task must stop. */
-export const SHARED_CHECKS: CheckTexts = textsWith(`if(${FLAG}[1]!==0||${FLAG}[0]<0)${LOOK}();`);
+export const SHARED_CHECKS: CheckSnippets = textsWith(`if(${FLAG}[1]!==0||${FLAG}[0]<0)${LOOK}();`);
 
 /** All inserted snippets, longest first, as some contain others. */
 const INSERTED = [...new Set([CHECKS, SHARED_CHECKS].flatMap((texts) => Object.values(texts)))]
@@ -79,7 +79,7 @@ export function withoutChecks(text: string): string {
 }
 
 /** Returns `source` with stop checks inserted. Line numbers are unchanged. */
-export function withChecks(source: string, stops: StopPoints, texts: CheckTexts): string {
+export function withChecks(source: string, stops: StopPoints, texts: CheckSnippets): string {
   let text = "";
   let last = 0;
   for (let i = 0; i < stops.length; i += 2) {

@@ -6,12 +6,12 @@
  */
 
 /** Deno's errors for `import source` of a wrapped module: on its first import, and on later ones. */
-const SAID = [
+const DENO_ERRORS = [
   "Source phase imports are not supported for JavaScript modules",
   'Module source can not be imported for "[^"]*"',
 ];
 /** Matches one of those errors, unless the explanation was already appended. */
-const NO_SOURCE = new RegExp(`(?:${SAID.join("|")})(?![.] In)`, "g");
+const NO_SOURCE = new RegExp(`(?:${DENO_ERRORS.join("|")})(?![.] In)`, "g");
 
 /** Adds to the text of an error why `import source` fails, and what works instead. */
 export function explainImportSource(text: string): string {
