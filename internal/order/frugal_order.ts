@@ -42,7 +42,8 @@ export function heldResults(inputs: Edges, order: Uint32Array): HeldResults {
  * Returns the peak number of results held. Walks backwards, so that the last use of a result is seen first.
  *
  * @param widest Ignore the inputs of tasks that have more inputs than this.
- * @param dependents Dependents of each task. If given, only results with more than `FEW_DEPENDENTS` dependents count.
+ * @param dependents Dependents of each task. If given, only results with more than `FEW_DEPENDENTS`
+ * dependents count.
  */
 function peakOf(inputs: Edges, order: Uint32Array, widest: number, dependents?: Edges): number {
   const isUsed = new Uint8Array(order.length);

@@ -94,7 +94,8 @@ class Analysis {
   }
 
   /**
-   * Analyses a function. `hasThisValue` is whether its `this` is valid on a worker; arrow functions inherit that.
+   * Analyses a function. `hasThisValue` is whether its `this` is valid on a worker; arrow functions inherit
+   * that.
    */
   function(node: SyntaxNode, outer: Scope | undefined, hasThisValue: boolean): void {
     const isArrow = node.type === "ArrowFunctionExpression";

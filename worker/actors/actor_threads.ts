@@ -12,7 +12,7 @@ import { Scope } from "../../internal/async/scope.ts";
 import { TextMap, TextSet } from "../../internal/collections/text_map.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, ExecutorOptions } from "../executor/executor.ts";
-import { SLOTS } from "../executor/channel/packing.ts";
+import { SLOTS } from "../executor/channel/slots.ts";
 import { threadsThatFit } from "../memory/thread_room.ts";
 
 const logger = getLogger("distributed.worker");

@@ -8,6 +8,7 @@ import { TextMap } from "../../../internal/collections/text_map.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { ExecutionOutcome, ExecutionRequest } from "../executor.ts";
+import type { RunTasks } from "./messages.ts";
 import {
   Copied,
   OutcomeKind,
@@ -20,7 +21,6 @@ import {
   type PackedValue,
   Packer,
   REUSED_BYTES_MIN,
-  type RunTasks,
   unpackPayload,
 } from "./packing.ts";
 

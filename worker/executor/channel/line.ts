@@ -6,7 +6,8 @@
  */
 
 import type { MessagePort } from "node:worker_threads";
-import { listenTo, type PackedBytes } from "./packing.ts";
+import { listenTo } from "./messages.ts";
+import type { PackedBytes } from "./packing.ts";
 
 /** Capacity of a mailbox in bytes: enough for the short tasks that are queued in a thread. */
 const CAPACITY = 128 * 1024;

@@ -2,7 +2,8 @@ import { assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { MessageChannel } from "node:worker_threads";
 import { CHANNEL_BYTES, ThreadChannel } from "./line.ts";
-import { Packer, shared, type ThreadCommand, type ThreadReport, transferList } from "./packing.ts";
+import type { ThreadCommand, ThreadReport } from "./messages.ts";
+import { Packer, shared, transferList } from "./packing.ts";
 
 const SEED = 20261220;
 

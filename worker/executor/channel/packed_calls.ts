@@ -20,15 +20,8 @@ import {
 } from "../../../protocol/values/payload_kinds.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { CallActor, TaskCalls } from "../executor.ts";
-import {
-  Copied,
-  type DroppedCalls,
-  isShared,
-  type PackedBytes,
-  type PackedCalls,
-  Packer,
-  unpackPayload,
-} from "./packing.ts";
+import type { DroppedCalls, PackedCalls } from "./messages.ts";
+import { Copied, isShared, type PackedBytes, Packer, unpackPayload } from "./packing.ts";
 
 /** A packed payload: the index of its header, then the location and length of each frame. */
 type Row = [header: number, ...places: number[]];

@@ -5,7 +5,20 @@
  * @module
  */
 
-import { SLOTS } from "./packing.ts";
+/** State of a task in the shared `Slots`. Both threads change it with compare-and-exchange. */
+export const SlotState = {
+  /** Sent to the thread, and not started yet. */
+  queued: 0,
+  /** Running. */
+  begun: 1,
+  /** Finished, but the outcome may not have arrived yet. */
+  finished: 2,
+  /** Withdrawn before it started. */
+  withdrawn: 3,
+} as const;
+
+/** Maximum number of tasks that a thread can hold at a time. */
+export const SLOTS = 4096;
 
 /** A request to stop a task, with its reason. */
 export const StopRequest = {

@@ -7,7 +7,6 @@
 import type { Address } from "../../../protocol/messages/types/common.ts";
 import { messageMax } from "../../../protocol/values/error_length.ts";
 import type { ExecutorOptions, Sampling } from "../executor.ts";
-import type { GivenPermissions } from "../guest/guards/missing_permission.ts";
 
 /**
  * Default limit of a thread's JavaScript heap. The larger a full heap is, the longer V8 takes to give up on
@@ -20,6 +19,14 @@ const GRACE_MS_DEFAULT = 1000;
 const GARBAGE_SHARE = 1 / 8;
 /** Minimum garbage allowance per thread, in bytes. V8's young generation alone can be that large. */
 const GARBAGE_BYTES_MIN = 48 * 2 ** 20;
+
+/** Permissions of tasks in a process. */
+export interface GivenPermissions {
+  /** The permissions, in the syntax of `--task-permissions`. */
+  readonly text: string;
+  /** Whether the client, not the worker, chose these permissions. */
+  readonly byClient: boolean;
+}
 
 /** Settings for running tasks. They are the same in all threads of a worker. */
 export interface TaskRules {

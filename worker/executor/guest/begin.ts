@@ -18,7 +18,7 @@ import { captureConsole } from "./loading/console.ts";
 import { announceTasks } from "../current_task.ts";
 import { hostFusedRuns } from "./loading/fused_function.ts";
 import { CallSender } from "../channel/packed_calls.ts";
-import type { ThreadCommand, ThreadReport } from "../channel/packing.ts";
+import type { ThreadCommand, ThreadReport } from "../channel/messages.ts";
 import { cleanStack } from "./loading/positions.ts";
 import { IoPauses } from "./link_pauses.ts";
 import { SharedInputs } from "./inputs/shared_inputs.ts";

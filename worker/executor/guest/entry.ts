@@ -17,14 +17,8 @@ import { noteDropped } from "../../../internal/v8/shared_memory.ts";
 import { startTaskLoop } from "./begin.ts";
 import { ThreadChannel } from "../channel/line.ts";
 import { noteProgram } from "./loading/locked_ranges.ts";
-import {
-  movedWith,
-  shared,
-  type ThreadCommand,
-  type ThreadData,
-  type ThreadReport,
-  transferList,
-} from "../channel/packing.ts";
+import { movedWith, type ThreadCommand, type ThreadData, type ThreadReport } from "../channel/messages.ts";
+import { shared, transferList } from "../channel/packing.ts";
 import { Slots } from "../channel/slots.ts";
 import type { TaskRules } from "../channel/task_rules.ts";
 
@@ -36,7 +30,8 @@ const processLimit = data?.processLimit;
 if (!data || port === undefined || memory === undefined || mailboxes === undefined) {
   throw new Error("This module can't be run directly: it is the entry point of a worker's executor threads");
 }
-const settings = data.settings ?? await new Promise<TaskRules>((resolve) => parentPort?.once("message", resolve));
+const settings = data.settings ??
+  await new Promise<TaskRules>((resolve) => parentPort?.once("message", resolve));
 noteProgram(data.program ?? "");
 delete data.program;
 delete data.port;

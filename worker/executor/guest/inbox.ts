@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { RunTasks } from "../channel/packing.ts";
+import type { RunTasks } from "../channel/messages.ts";
 
 interface Node {
   readonly batch: RunTasks;

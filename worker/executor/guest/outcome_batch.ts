@@ -7,7 +7,8 @@
 import { encodeFailure } from "../../../protocol/values/remote_error.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { Job } from "./loading/job.ts";
-import { OutcomeKind, type PackedOutcome, Packer, type ThreadReport } from "../channel/packing.ts";
+import type { ThreadReport } from "../channel/messages.ts";
+import { OutcomeKind, type PackedOutcome, Packer } from "../channel/packing.ts";
 import { cleanStack } from "./loading/positions.ts";
 import { intoSpares, sparesOf } from "./inputs/spare_memory.ts";
 

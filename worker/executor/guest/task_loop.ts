@@ -26,19 +26,11 @@ import { explainImportError } from "./loading/missing_import.ts";
 import { explainPermissionError } from "./guards/missing_permission.ts";
 import { type IoPauses, LONG_MS } from "./link_pauses.ts";
 import { OutcomeBatch } from "./outcome_batch.ts";
-import {
-  frameView,
-  isShared,
-  OutcomeKind,
-  type PackedTask,
-  type PackedTasks,
-  type RunTasks,
-  SlotState,
-  type ThreadReport,
-} from "../channel/packing.ts";
+import type { RunTasks, ThreadReport } from "../channel/messages.ts";
+import { frameView, isShared, OutcomeKind, type PackedTask, type PackedTasks } from "../channel/packing.ts";
+import { NOBODY, type Slots, SlotState, STOP, StopRequest } from "../channel/slots.ts";
 import { RunSpans } from "./run_spans.ts";
 import { Series } from "./series.ts";
-import { NOBODY, type Slots, STOP, StopRequest } from "../channel/slots.ts";
 import { sparesOf } from "./inputs/spare_memory.ts";
 import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./loading/stop_checks.ts";
 import { type ArgumentParts, checkViewed, decodeArguments, functionOf } from "./inputs/task_arguments.ts";

@@ -9,14 +9,8 @@ import { CALLS_MAX } from "../../../protocol/messages/requests/actor_handles.ts"
 import { type FunctionHash, isInteger, isName, isRecord } from "../../../protocol/messages/types/common.ts";
 import type { SerializedHeader } from "../../../protocol/msgpack/serialized.ts";
 import type { LineLevel, ProcessUsage } from "../executor.ts";
-import {
-  OutcomeKind,
-  type PackedCalls,
-  type PackedOutcome,
-  type RunTasks,
-  type ThreadCommand,
-  type ThreadReport,
-} from "../channel/packing.ts";
+import type { PackedCalls, RunTasks, ThreadCommand, ThreadReport } from "../channel/messages.ts";
+import { OutcomeKind, type PackedOutcome } from "../channel/packing.ts";
 import type { LinkMessage } from "../links.ts";
 import type { CacheUpdate, KeptFrames, PipedFrames } from "./kept_frames.ts";
 import { encodeIpcMessage, IpcKind, type IpcMessage, recordOf } from "./parcel.ts";

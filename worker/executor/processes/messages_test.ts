@@ -1,7 +1,8 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { serializeValue } from "../../../protocol/values/values.ts";
-import { Packer, type ThreadReport } from "../channel/packing.ts";
+import type { ThreadReport } from "../channel/messages.ts";
+import { Packer } from "../channel/packing.ts";
 import { KeptFrames, PipedFrames } from "./kept_frames.ts";
 import {
   commandFrom,

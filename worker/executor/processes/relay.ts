@@ -11,8 +11,7 @@
 
 import { parentPort } from "node:worker_threads";
 import { moduleUrl } from "../../../internal/modules/import_module.ts";
-import { SlotState } from "../channel/packing.ts";
-import { FIRST_REQUEST, HAS_SIGNAL, type Slots, STOP, StopRequest } from "../channel/slots.ts";
+import { FIRST_REQUEST, HAS_SIGNAL, type Slots, SlotState, STOP, StopRequest } from "../channel/slots.ts";
 import { IpcKind, type IpcMessage, IpcReader, writeIpcMessage } from "./parcel.ts";
 
 /** The relay's start-up message from the task thread. */

@@ -13,8 +13,9 @@ import { type LinkMessage, type LinkServer, NO_LINKS, type ServeLinks } from "..
 import { isRegistered } from "../../../runtime/telemetry/api.ts";
 import { TaskPacker, unpackOutcome } from "../channel/handover.ts";
 import { CallServer } from "../channel/packed_calls.ts";
-import { OutcomeKind, type PackedBytes, SLOTS, type ThreadCommand } from "../channel/packing.ts";
-import { StopRequest } from "../channel/slots.ts";
+import type { ThreadCommand } from "../channel/messages.ts";
+import { OutcomeKind, type PackedBytes } from "../channel/packing.ts";
+import { SLOTS, StopRequest } from "../channel/slots.ts";
 import { PipedFrames } from "./kept_frames.ts";
 import { launch, type Launched, type ProcessOptions } from "./launch.ts";
 import {

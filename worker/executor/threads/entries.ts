@@ -6,7 +6,7 @@
 
 import { IndexedLine } from "../../../internal/collections/indexed_line.ts";
 import type { ExecutionRequest, StopReason } from "../executor.ts";
-import { SLOTS } from "../channel/packing.ts";
+import { SLOTS } from "../channel/slots.ts";
 import type { ExecutorThread } from "./thread.ts";
 
 const NO_BODY = new Uint8Array(0);

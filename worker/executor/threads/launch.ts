@@ -13,7 +13,7 @@ import { processMemoryLimit } from "../../../internal/process_limit.ts";
 import { runtime } from "../../../internal/runtime.ts";
 import type {} from "../guest/entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 import { CHANNEL_BYTES } from "../channel/line.ts";
-import type { ThreadData } from "../channel/packing.ts";
+import type { ThreadData } from "../channel/messages.ts";
 import { Slots } from "../channel/slots.ts";
 import { heapMibOf, type TaskRules } from "../channel/task_rules.ts";
 

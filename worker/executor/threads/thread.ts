@@ -16,19 +16,13 @@ import { ThreadChannel } from "../channel/line.ts";
 import { CallServer } from "../channel/packed_calls.ts";
 import {
   type DroppedCalls,
-  movable,
   movedWith,
-  OutcomeKind,
   type PackedCalls,
-  type PackedOutcome,
-  shared,
-  SLOTS,
-  SlotState,
   type ThreadCommand,
   type ThreadReport,
-  transferList,
-} from "../channel/packing.ts";
-import { ALL, type Slots, StopRequest } from "../channel/slots.ts";
+} from "../channel/messages.ts";
+import { movable, OutcomeKind, type PackedOutcome, shared, transferList } from "../channel/packing.ts";
+import { ALL, SLOTS, type Slots, SlotState, StopRequest } from "../channel/slots.ts";
 import type { TaskRules } from "../channel/task_rules.ts";
 import { Entries, type Entry } from "./entries.ts";
 import { launchThread } from "./launch.ts";

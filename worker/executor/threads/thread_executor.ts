@@ -17,7 +17,7 @@ import type {
   StopReason,
   Threads,
 } from "../executor.ts";
-import { SLOTS } from "../channel/packing.ts";
+import { SLOTS } from "../channel/slots.ts";
 import { heapMibOf, settingsOf } from "../channel/task_rules.ts";
 import { logFromTask } from "../reports.ts";
 import { timeoutError } from "../stop_errors.ts";

@@ -5,7 +5,7 @@ import { deserializeValue, serializeValue } from "../../../protocol/values/value
 import { failure, Harness, success, waitForFile } from "../../../tests/support/executor_harness.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";
 import { programCommand, runToEnd } from "../../../tests/support/processes.ts";
-import { SLOTS } from "../channel/packing.ts";
+import { SLOTS } from "../channel/slots.ts";
 import { ThreadEndedError, ThreadExecutor } from "./thread_executor.ts";
 
 Deno.test("ThreadExecutor runs functions on values of every family", async () => {

@@ -8,14 +8,7 @@
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { PACKAGE } from "../../../../internal/modules/package_files.ts";
-
-/** Permissions of tasks in a process. */
-export interface GivenPermissions {
-  /** The permissions, in the syntax of `--task-permissions`. */
-  readonly text: string;
-  /** Whether the client, not the worker, chose these permissions. */
-  readonly byClient: boolean;
-}
+import type { GivenPermissions } from "../../channel/task_rules.ts";
 
 /** Matches Deno's error message for a missing permission. */
 const MISSING = /Requires (\w+) access(?: to "([^"\n]*)")?, run again with the --allow-\w+ flag/g;

@@ -41,7 +41,11 @@ export class GcTrigger {
    * @param processLimit See `processMemoryLimit`. Default: none.
    * @param measure Returns the sizes now.
    */
-  constructor(settings: Settings, processLimit: ArrayLike<number> = [0], measure: () => Sizes = measureSizes) {
+  constructor(
+    settings: Settings,
+    processLimit: ArrayLike<number> = [0],
+    measure: () => Sizes = measureSizes,
+  ) {
     this.#settings = settings;
     this.#processLimit = processLimit;
     this.#measure = measure;

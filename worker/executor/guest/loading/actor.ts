@@ -6,7 +6,8 @@
 
 import { isPromiseLike } from "../../../../internal/async/promise_like.ts";
 import { findPlace } from "../../../../internal/task_place.ts";
-import type { TaskFunction } from "./load_function.ts";
+
+type TaskFunction = (...args: unknown[]) => unknown;
 
 /** The state of one actor, from the start of its construction. */
 interface HostedActor {

@@ -22,7 +22,6 @@ import {
   serializeValue,
 } from "../../../../protocol/values/values.ts";
 import { currentTask } from "../../current_task.ts";
-import type { Job } from "./job.ts";
 import { placeAt } from "./references.ts";
 import type { Slots } from "../../channel/slots.ts";
 
@@ -32,6 +31,13 @@ export interface StepFunction {
   readonly call: (...args: unknown[]) => unknown;
   /** Whether the function is on the allow-list: it modifies no argument, and retains nothing. */
   readonly onlyReads: boolean;
+}
+
+/** The parts of a `Job` that the stop check between two steps needs. */
+interface RunningTask {
+  readonly slot: number;
+  readonly isEnded: boolean;
+  stopError(request: number): Error;
 }
 
 /**
@@ -48,9 +54,9 @@ let findStopCheck = (): () => void => {
  *
  * @param caller Returns the running task.
  */
-export function hostFusedRuns(slots: Slots, caller: () => Job | undefined): void {
+export function hostFusedRuns(slots: Slots, caller: () => RunningTask | undefined): void {
   findStopCheck = () => {
-    const job = caller() as Job;
+    const job = caller() as RunningTask;
     return () => { // unlike a loop, the next step gets no grace period
       if (job.isEnded || slots.mustStop(job.slot)) throw job.stopError(slots.stopRequestFor(job.slot));
     };

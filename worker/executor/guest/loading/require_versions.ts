@@ -20,7 +20,9 @@ export interface VersionedFile {
   readonly check: () => void;
 }
 
-/** Returns the version of the file at `url` that the module `requirer` needs; undefined if it is unversioned. */
+/**
+ * Returns the version of the file at `url` that the module `requirer` needs; undefined if it is unversioned.
+ */
 export type FindVersion = (url: string, requirer: string) => VersionedFile | undefined;
 
 /** A CommonJS module. */

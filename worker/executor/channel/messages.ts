@@ -1,0 +1,165 @@
+/**
+ * The commands that an executor sends to a thread or process, and the reports that come back.
+ *
+ * @module
+ */
+
+import type { MessagePort } from "node:worker_threads";
+import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import type { Profile } from "../../../protocol/messages/types/profile.ts";
+import type { LineLevel } from "../executor.ts";
+import type { LinkMessage } from "../links.ts";
+import type { PackedBytes } from "./packing.ts";
+import type { TaskRules } from "./task_rules.ts";
+
+/** Minimum bytes of a proxied connection's chunk that is transferred, not copied, to the other thread. */
+const MOVED_BYTES_MIN = 4096;
+
+/** The command to run a batch of tasks. */
+export interface RunTasks<Large = ArrayBufferLike> {
+  /** Operation. */
+  readonly op: "run";
+  /** JSON of `PackedTasks`. */
+  readonly text: string;
+  /** The frames that the JSON refers to. */
+  readonly bytes: PackedBytes<Large>;
+}
+
+/** A batch of actor calls from tasks, or one part of the reply (`packed_calls.ts`). */
+export interface PackedCalls<Large = ArrayBufferLike> extends Omit<RunTasks<Large>, "op"> {
+  /** Operation. */
+  readonly op: "calls";
+}
+
+/** Cancels the remaining actor calls of a request, because no task waits for them any more. */
+export interface DroppedCalls {
+  /** Operation. */
+  readonly op: "calls-dropped";
+  /** Id of the request. */
+  readonly id: number;
+}
+
+/** Main thread → executor thread. */
+export type ThreadCommand =
+  | RunTasks
+  | PackedCalls
+  | {
+    /** Aborts the signal of a task that must stop. The stop request itself is in the shared `Slots`. */
+    readonly op: "interrupt";
+    /** Slot of the task. */
+    readonly slot: number;
+  }
+  | {
+    /** A message for a connection that the worker proxies for a task. */
+    readonly op: "link";
+    /** The message. */
+    readonly message: LinkMessage;
+  }
+  | {
+    /** Triggers garbage collection. */
+    readonly op: "collect-garbage";
+  }
+  | {
+    /** Shuts the thread down. */
+    readonly op: "close";
+  };
+
+/** Executor thread → main thread. */
+export type ThreadReport<Large = ArrayBufferLike> =
+  | PackedCalls<Large>
+  | DroppedCalls
+  | {
+    /** The thread has started, and accepts commands. */
+    readonly op: "ready";
+    /** The thread's time origin, in milliseconds since the epoch. */
+    readonly timeOrigin: number;
+  }
+  | {
+    /** A batch of task outcomes. */
+    readonly op: "outcomes";
+    /** JSON of a list of `PackedOutcome`. */
+    readonly text: string;
+    /** The frames that the JSON refers to. */
+    readonly bytes: PackedBytes<Large>;
+  }
+  | {
+    /** The heap filled up during an asynchronous task, and the thread is exiting. */
+    readonly op: "out-of-memory";
+  }
+  | {
+    /** The thread is about to exit. */
+    readonly op: "exit";
+    /** Slot of the task that caused the exit; -1 if no running task did. */
+    readonly slot: number;
+  }
+  | {
+    /** Profiler samples since the last such report. */
+    readonly op: "stacks";
+    /** Call tree of the tasks. */
+    readonly stacks: Profile;
+  }
+  | {
+    /** An uncaught error or unhandled rejection that failed no task. */
+    readonly op: "stray";
+    /** Description of the error, with its stack trace and the task that threw it. */
+    readonly text: string;
+  }
+  | {
+    /** A task wrote to its console. */
+    readonly op: "log";
+    /** Log level. */
+    readonly level: LineLevel;
+    /** The output, without a trailing line break. */
+    readonly text: string;
+    /** Slot of the task; -1 if none runs. */
+    readonly slot: number;
+  }
+  | {
+    /** A task has seceded: it frees its thread for other tasks while it waits for them. */
+    readonly op: "secede";
+    /** Slot of the task. */
+    readonly slot: number;
+  }
+  | {
+    /** A message for a connection that the worker proxies for a task. */
+    readonly op: "link";
+    /** The message. */
+    readonly message: LinkMessage;
+  }
+  | {
+    /** The thread can run no more tasks, and must be replaced. */
+    readonly op: "unusable";
+    /** The reason, as a clause for an error message about the thread. */
+    readonly reason: string;
+    /** Function of the task that caused this, if known. */
+    readonly functionHash: FunctionHash | undefined;
+  };
+
+/**
+ * Data that a thread gets at its start. The thread removes it from `workerData`, so that tasks can't find it.
+ */
+export interface ThreadData {
+  /** Shared memory of the thread's `Slots`. */
+  slots?: SharedArrayBuffer;
+  /** The thread's port for commands and reports. */
+  port?: MessagePort;
+  /** Shared memory of the thread's `ThreadChannel`. */
+  mailboxes?: SharedArrayBuffer;
+  /** `processMemoryLimit` of the main thread. */
+  processLimit?: Float64Array;
+  /** Main module of the process. */
+  program?: string;
+  /** Settings for running tasks. A pre-started thread gets them in its first message instead. */
+  settings?: TaskRules;
+}
+
+/** Calls `listener` with each message. `onmessage` has a third less latency than Node's `"message"` event. */
+export function listenTo<Message>(port: MessagePort, listener: (message: Message) => void): void {
+  const own = port as unknown as { onmessage: (event: MessageEvent<Message>) => void };
+  own.onmessage = ({ data }) => listener(data);
+}
+
+/** Returns the transfer list for a proxied connection's message. Small chunks are faster to copy. */
+export function movedWith(message: LinkMessage): ArrayBuffer[] {
+  return message.kind === "bytes" && message.bytes.byteLength >= MOVED_BYTES_MIN ? [message.bytes] : [];
+}
