@@ -21,7 +21,7 @@ import { loadFunction, type TaskFunction } from "../worker/executor/guest/loadin
 import { cleanStack } from "../worker/executor/guest/loading/positions.ts";
 import { placeCarried, placeInputs } from "../worker/executor/guest/loading/references.ts";
 import { TaskActors } from "../worker/executor/guest/task_actors.ts";
-import { rulesOf } from "../worker/executor/channel/task_rules.ts";
+import { settingsOf } from "../worker/executor/channel/task_rules.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -118,7 +118,7 @@ export class TaskRunner implements Executor {
     run.stop(this.#stopError(run));
     // Where it would be in a loop of its own, a check ends it at once.
     if (!run.isAwaiting) return this.#end(run, this.#stopped(run));
-    const rules = rulesOf(this.#options);
+    const rules = settingsOf(this.#options);
     if (!rules.isIrreplaceable) return;
     run.timers.clock.timer(rules.grace, () => this.#isRunning(run) && this.abandon(key));
   }
