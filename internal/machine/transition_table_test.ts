@@ -15,5 +15,5 @@ Deno.test("TransitionTable knows the rows that it was given, and no others", () 
 
 Deno.test("TransitionTable rejects duplicate transitions and out-of-range states", () => {
   assertThrows(() => new TransitionTable(3, [[1, 2, "grow"], [1, 2, "again"]]), AssertionError, "Two steps");
-  assertThrows(() => new TransitionTable(3, [[1, 3, "grow"]]), AssertionError, "no 1 → 3");
+  assertThrows(() => new TransitionTable(3, [[1, 3, "grow"]]), AssertionError, "1 → 3 is outside");
 });

@@ -155,9 +155,9 @@ Deno.test("outcomesFrom refuses rows that would fail later", () => {
 
 Deno.test("reportFrom accepts actor calls only if their frames are present", async () => {
   const bytes = { arena: new ArrayBuffer(10), buffers: [], headers: [] };
-  const parcelOf = (request: unknown) =>
+  const messageOf = (request: unknown) =>
     sent(encodeReport({ op: "calls", text: JSON.stringify(request), bytes }));
-  assertEquals(reportFrom(await parcelOf([1, "w", "a", [[-1, 0, 10]]])).op, "calls");
+  assertEquals(reportFrom(await messageOf([1, "w", "a", [[-1, 0, 10]]])).op, "calls");
   const wrongRows = [
     [[-1, 0, 10], [-1, 0, 10]],
     [[-1, 0, -5]],
@@ -173,7 +173,7 @@ Deno.test("reportFrom accepts actor calls only if their frames are present", asy
       ...wrongRows.map((rows) => [1, "w", "a", rows]),
     ]
   ) {
-    const given = await parcelOf(request);
-    assertThrows(() => reportFrom(given), TypeError, "wrong fields");
+    const given = await messageOf(request);
+    assertThrows(() => reportFrom(given), TypeError, "malformed fields");
   }
 });
