@@ -18,11 +18,7 @@ export { type Actor, type ActorMaker } from "./client/actors.ts";
 export { ActorLostError } from "./protocol/messages/requests/actor_handles.ts";
 export { Client } from "./client/client.ts";
 export type { ClientOptions } from "./client/session/client_options.ts";
-export {
-  ClusterControl,
-  type MemoryManagerOrder,
-  type RetireWorkersOptions,
-} from "./client/cluster_control.ts";
+export { type MemoryManagerOrder, type RetireWorkersOptions } from "./client/cluster_control.ts";
 export {
   type ClusterPlugin,
   environ,
@@ -35,7 +31,6 @@ export {
 export type { RebalanceOptions, ReplicateOptions } from "./client/copies.ts";
 export {
   type ClusterVersions,
-  ClusterView,
   type DumpOptions,
   type HardwareSpeeds,
   type LogLine,
@@ -49,7 +44,7 @@ export {
   type WorkerLogsOptions,
   type WorkersOptions,
 } from "./client/cluster_view.ts";
-export { Coordinator } from "./client/coordinator.ts";
+export { ClusterControl, ClusterView, Coordinator } from "./client/client_subsets.ts";
 export type {
   DurationRange,
   Durations,

@@ -88,7 +88,7 @@ export type Actor<T> =
   }
   & Disposable;
 
-/** Returns a proxy for an actor that already exists on a worker; see {@linkcode Coordinator.getActor}. */
+/** Returns a proxy for an actor that already exists on a worker; see {@linkcode Client.getActor}. */
 export async function existingActor<T>(session: Session, key: Key, wait: WaitOptions): Promise<Actor<T>> {
   session.checkOpen();
   const future = session.future(session.desire(key));

@@ -1,6 +1,7 @@
 /**
- * The public `Client`. Its methods delegate to `session/session.ts` and `submitter.ts`; the state of its keys
- * is in `state/`.
+ * The public `Client`. It documents the API, and delegates: tasks and values to `submitter.ts`, queries to
+ * `cluster_view.ts`, administration to `cluster_control.ts`, and locks, queues and the like to `shared/`. All
+ * of them work on one `Session` (`session/session.ts`).
  *
  * @module
  */
@@ -9,12 +10,17 @@ import { CommClosed } from "../comm/core/errors.ts";
 import { currentConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { showAs } from "../internal/inspect.ts";
-import { FUNCTION } from "../internal/options/kinds.ts";
+import { FUNCTION, type Kind, listOf, whole } from "../internal/options/kinds.ts";
 import { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError, TimeoutError, wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions } from "../internal/options/options.ts";
 import { needsDeno, refuseOldDeno, refuseOtherRealm } from "../internal/runtime.ts";
-import type { Address, ClientId } from "../protocol/messages/types/common.ts";
+import type { WithDeprecatedFields } from "../protocol/messages/types/camel_case.ts";
+import type { Address, ClientId, Key } from "../protocol/messages/types/common.ts";
+import type { LinkFacts, SchedulerIdentity, TaskExplanation } from "../protocol/messages/types/facts.ts";
+import { KEY, NAME, WORKER_COUNT } from "../protocol/messages/types/names.ts";
+import { CONSOLE_TOPIC } from "../protocol/messages/streams/scheduler_worker.ts";
+import { keyText } from "../protocol/msgpack/keys.ts";
 import { type AnyPlugin, PluginSet } from "../runtime/plugins/plugin_set.ts";
 import { preloadPlugins } from "../runtime/plugins/preload.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
@@ -33,10 +39,35 @@ import {
 import type { ClusterRoles } from "../launcher/cluster_roles.ts";
 import type { GatherOptions } from "./fetch/gather.ts";
 import { Scatterer, type ScatterOptions } from "./fetch/scatter.ts";
-import type { Actor, ActorMaker } from "./actors.ts";
+import { type Actor, type ActorMaker, existingActor } from "./actors.ts";
 import { rebalance, type RebalanceOptions, replicate, type ReplicateOptions } from "./copies.ts";
 import { CLIENT_OPTIONS, type ClientOptions, SCHEDULER } from "./session/client_options.ts";
-import { ClusterControl } from "./cluster_control.ts";
+import { ClusterAdmin, type MemoryManagerOrder, type RetireWorkersOptions } from "./cluster_control.ts";
+import {
+  ClusterQueries,
+  type ClusterVersions,
+  type DumpOptions,
+  type HardwareSpeeds,
+  type LogLine,
+  type LogsOptions,
+  type StoryEntry,
+  type TaskRun,
+  type TaskStreamOptions,
+  type VersionsOptions,
+  type WorkerLogsOptions,
+  type WorkersOptions,
+} from "./cluster_view.ts";
+import type { PerformanceMetrics } from "./performance_metrics.ts";
+import type { ClusterPlugin, RegisterPluginOptions } from "./plugins.ts";
+import type { Profile } from "./profile.ts";
+import { Dataset } from "./shared/dataset.ts";
+import { SharedEvent } from "./shared/event.ts";
+import { Metadata } from "./shared/metadata.ts";
+import { MultiLock } from "./shared/multi_lock.ts";
+import { Semaphore } from "./shared/semaphore.ts";
+import { type Subscription, type TaskLine, Topic } from "./shared/topic.ts";
+import type { PlainValue } from "./shared/plain.ts";
+import { Queue, Variable } from "./shared/values.ts";
 import { noteOpen } from "./session/lingering.ts";
 import "./own_errors.ts";
 import { Session } from "./session/session.ts";
@@ -60,6 +91,19 @@ import { type PythonFunction, SessionSubmitter, type Submitter } from "./submitt
 
 const logger = getLogger("distributed.client");
 
+const LEASES: Kind = whole(1, 2 ** 32);
+const NAMES: Kind = listOf("names", NAME, 1, 1000);
+
+for (const { prototype } of [Dataset, Metadata, MultiLock, Queue, Semaphore, SharedEvent, Topic, Variable]) {
+  adviseAgainstSending(
+    prototype,
+    "it belongs to this client; send its name, by which a task gets it from the client of workerClient()",
+  );
+}
+
+/** Returns a client's session, for free functions that take a client. */
+export let sessionOf: (client: Client) => Session;
+
 /** Registers a callback for when `client` has closed. The cluster that created the client uses it. */
 export let onceClosed: (client: Client, callback: () => void) => void;
 
@@ -80,10 +124,12 @@ export let clientOf: (session: Session) => Client;
  * console.log(await client.gather(squares)); // [ 1, 4, 9 ]
  * ```
  */
-export class Client extends ClusterControl implements Submitter, AsyncDisposable {
+export class Client implements Submitter, AsyncDisposable {
   #session: Session;
   #submitter: SessionSubmitter;
   #scatterer: Scatterer;
+  readonly #queries: ClusterQueries;
+  readonly #admin: ClusterAdmin;
   #closing: Promise<void> | undefined;
   /** The cluster that was started for this client, if any. */
   #cluster: ClusterRoles | undefined;
@@ -93,6 +139,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   readonly #noteClosed: DisposableStack = new DisposableStack();
 
   static {
+    sessionOf = (client) => client.#session;
     clientOf = (session) => new Client(session);
     onceClosed = (client, callback) => {
       client.#onClosed = callback;
@@ -105,10 +152,11 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   private constructor(session: Session) {
-    super(session);
     this.#session = session;
     this.#scatterer = new Scatterer(session);
     this.#submitter = new SessionSubmitter(session, this.#scatterer, {});
+    this.#queries = new ClusterQueries(session);
+    this.#admin = new ClusterAdmin(session);
     session.own({ [Symbol.dispose]: noteOpen(session.use) });
     this.#noteClosed.defer(noteCurrent(this));
   }
@@ -544,6 +592,369 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   rebalance(futures: Iterable<Future<unknown>> | null = null, options?: RebalanceOptions): Promise<void> {
     const states = futures === null ? null : this.#ownStates("Client.rebalance", futures);
     return rebalance(this.#session, states, options);
+  }
+
+  // Queries about the cluster.
+
+  /** Returns information about the scheduler and its workers. */
+  schedulerInfo(options?: WaitOptions): Promise<WithDeprecatedFields<SchedulerIdentity>> {
+    return this.#queries.schedulerInfo(options);
+  }
+
+  /**
+   * Returns the URL of the scheduler's dashboard; undefined if it has none (`--dashboard`). The setting
+   * `distributed.dashboard.link` can hold a template for the URL.
+   *
+   * @throws {ConfigError} If the template uses an environment variable that is not set.
+   */
+  dashboardLink(options?: WaitOptions): Promise<string | undefined> {
+    return this.#queries.dashboardLink(options);
+  }
+
+  /**
+   * Returns the open connections of this client, or of the scheduler or worker at `address`: each peer's
+   * address, and for TLS its certificate, version and cipher.
+   */
+  links(address?: Address, options?: WaitOptions): Promise<LinkFacts[]> {
+    return this.#queries.links(address, options);
+  }
+
+  /** Returns the addresses of the workers that hold the results of `futures`, by key. */
+  whoHas(futures: Iterable<Future<unknown>>, options?: WaitOptions): Promise<Record<Key, Address[]>> {
+    return this.#queries.whoHas(futures, options);
+  }
+
+  /** Returns the keys of the results that each worker holds, by the worker's address. */
+  hasWhat(options?: WorkersOptions): Promise<Record<Address, Key[]>> {
+    return this.#queries.hasWhat(options);
+  }
+
+  /** Returns the keys of the unfinished tasks that are assigned to each worker, by the worker's address. */
+  processing(options?: WorkersOptions): Promise<Record<Address, Key[]>> {
+    return this.#queries.processing(options);
+  }
+
+  /** Returns the number of threads of each worker, by the worker's address. */
+  nthreads(options?: WorkersOptions): Promise<Record<Address, number>> {
+    return this.#queries.nthreads(options);
+  }
+
+  /**
+   * Returns the total size in bytes of the results on the cluster, by the name of the function that made
+   * them.
+   */
+  nbytes(options?: WaitOptions): Promise<Readonly<Record<string, number>>> {
+    return this.#queries.nbytes(options);
+  }
+
+  /**
+   * Returns the call stacks of running tasks, by worker address and task key, with one line per frame. Python
+   * tasks have all frames. A TypeScript task has a single line with its function and running time, because
+   * Deno can't inspect the stack of another thread.
+   *
+   * @param futures The tasks to inspect, together with the dependencies that they wait for. Default: all.
+   */
+  callStack(
+    futures: Iterable<Future<unknown>> | null = null,
+    options?: WaitOptions,
+  ): Promise<Readonly<Record<Address, Readonly<Record<Key, readonly string[]>>>>> {
+    return this.#queries.callStack(futures, options);
+  }
+
+  /**
+   * Returns the versions of this package, Deno and the operating system for the scheduler, each worker and
+   * this client. Python workers report their packages.
+   */
+  getVersions(options: VersionsOptions = {}): Promise<ClusterVersions> {
+    return this.#queries.getVersions(options);
+  }
+
+  /** Returns lines of the scheduler's log, newest first. */
+  getSchedulerLogs(options: LogsOptions = {}): Promise<readonly LogLine[]> {
+    return this.#queries.getSchedulerLogs(options);
+  }
+
+  /** Returns lines of the workers' logs, newest first, by the worker's address. */
+  getWorkerLogs(
+    options: WorkerLogsOptions = {},
+  ): Promise<Readonly<Record<Address, readonly LogLine[]>>> {
+    return this.#queries.getWorkerLogs(options);
+  }
+
+  /**
+   * Returns the task runs that ended after `since`, oldest first. The scheduler starts recording at the first
+   * call, and keeps the latest 100,000 runs. To record one section of a program, use the function
+   * {@linkcode getTaskStream}.
+   *
+   * @param since Default: all recorded runs.
+   */
+  getTaskStream(since?: Date, options: TaskStreamOptions = {}): Promise<readonly TaskRun[]> {
+    return this.#queries.getTaskStream(since, options);
+  }
+
+  /**
+   * Returns the time and bytes that workers have spent per activity since the scheduler started, and how long
+   * tasks ran and waited, by function name. Workers report with each heartbeat, so the totals are a few
+   * seconds old. The names are those of Dask's fine performance metrics.
+   *
+   * ```ts
+   * import { Client } from "jsr:@dask/distributed";
+   *
+   * await using client = await Client.connect();
+   * await client.gather(client.map(function square(x: number) {
+   *   return x * x;
+   * }, [1, 2, 3]));
+   * const { durations } = await client.performanceMetrics();
+   * console.log(durations["square"]?.run.count); // 3
+   * ```
+   *
+   * @throws {DistributedError} With code `PYTHON_SCHEDULER`, if the scheduler is Dask's own.
+   */
+  performanceMetrics(options?: WaitOptions): Promise<PerformanceMetrics> {
+    return this.#queries.performanceMetrics(options);
+  }
+
+  /**
+   * Returns a statistical profile of all workers together: a call tree with one sample per 10 ms. A
+   * TypeScript task function has no children, unless workers sample stacks with V8
+   * (`distributed.worker.profile.low-level`).
+   *
+   * @param since Start of the profile, by the scheduler's clock. Default: all that workers keep, at least an
+   * hour.
+   */
+  profile(since?: Date, options?: WaitOptions): Promise<Profile> {
+    return this.#queries.profile(since, options);
+  }
+
+  /**
+   * Measures the throughput of the workers' machines in bytes per second, by payload size such as `"1 MiB"`,
+   * averaged over all workers. It takes a few seconds, during which tasks run more slowly. `disk` is empty
+   * for workers without a local directory.
+   */
+  benchmarkHardware(options?: WaitOptions): Promise<HardwareSpeeds> {
+    return this.#queries.benchmarkHardware(options);
+  }
+
+  /**
+   * Returns the full state of the scheduler and of Python workers, for debugging. The dump uses Dask's field
+   * names, so that Dask's tools can read it, and may change with each version.
+   */
+  dumpClusterState(options: DumpOptions = {}): Promise<unknown> {
+    return this.#queries.dumpClusterState(options);
+  }
+
+  /**
+   * Returns the scheduler's transitions of a task, or all transitions with one cause, oldest first.
+   *
+   * @param about A Future, the key of a task, or the `cause` of another entry.
+   */
+  story(about: Future<unknown> | string, options?: WaitOptions): Promise<StoryEntry[]> {
+    return this.#queries.story(about, options);
+  }
+
+  /**
+   * Explains why a task is not running: its state, the dependencies that ultimately block it, and for a ready
+   * task the reason why each worker can't take it.
+   *
+   * ```ts
+   * import { LocalCluster } from "jsr:@dask/distributed";
+   *
+   * await using cluster = await LocalCluster.start({ nWorkers: 1 });
+   * await using client = await cluster.connectClient();
+   * const future = client.with({ resources: { GPU: 1 } }).submit(() => 1);
+   * const { state, reason } = await client.explain(future);
+   * console.log(state, reason); // no-worker no worker has the resources {"GPU":1}
+   * ```
+   *
+   * @param about A Future, or the key of a task.
+   * @throws {DistributedError} With code `PYTHON_SCHEDULER`, if the scheduler is Dask's own.
+   */
+  explain(about: Future<unknown> | string, options?: WaitOptions): Promise<TaskExplanation> {
+    return this.#queries.explain(about, options);
+  }
+
+  // Coordination with other clients.
+
+  /**
+   * Returns the actor that any client created with this `key`. The actor lives until all clients have
+   * disposed of it. `T` is the type of its object, which is not checked. If `key` is that of an ordinary
+   * result, every call fails.
+   *
+   * ```ts
+   * import { Client } from "jsr:@dask/distributed";
+   *
+   * await using client = await Client.connect();
+   * using _made = await client.with({ key: "answer" }).actor(() => ({ get: () => 42 }));
+   * using found = await client.getActor<{ get(): number }>("answer");
+   * console.log(await found.get()); // 42
+   * ```
+   *
+   * @param options Applies to this lookup, not to later method calls.
+   * @throws {DistributedError} With code `"NO_ACTOR"`, if no worker has an actor with that key.
+   */
+  async getActor<T extends object>(key: string, options: WaitOptions = {}): Promise<Actor<T>> {
+    checkOptions("Client.getActor", options, WAIT_OPTIONS);
+    checkArgument("Client.getActor", "key", key, KEY);
+    return await existingActor<T>(this.#session, key as Key, options);
+  }
+
+  /** Returns a cluster-wide lock: a {@linkcode Semaphore} with one lease. */
+  lock(name: string): Semaphore {
+    checkArgument("Client.lock", "name", name, NAME);
+    return new Semaphore(this.#session, name, 1, "Lock");
+  }
+
+  /** Returns a cluster-wide semaphore, which allows `maxLeases` holders at a time. */
+  semaphore(name: string, maxLeases: number): Semaphore {
+    checkArgument("Client.semaphore", "name", name, NAME);
+    checkArgument("Client.semaphore", "maxLeases", maxLeases, LEASES);
+    return new Semaphore(this.#session, name, maxLeases);
+  }
+
+  /** Returns an event that all clients share. */
+  event(name: string): SharedEvent {
+    checkArgument("Client.event", "name", name, NAME);
+    return new SharedEvent(this.#session, name);
+  }
+
+  /** Returns a variable that all clients share. */
+  variable<T extends PlainValue | Future<unknown>>(name: string): Variable<T> {
+    checkArgument("Client.variable", "name", name, NAME);
+    return new Variable<T>(this.#session, name);
+  }
+
+  /** Returns a set of locks that are acquired together. */
+  multiLock(names: readonly string[]): MultiLock {
+    checkArgument("Client.multiLock", "names", names, NAMES);
+    return new MultiLock(this.#session, names);
+  }
+
+  /** Returns a named dataset, through which clients share Futures. */
+  dataset<T>(name: string): Dataset<T> {
+    checkArgument("Client.dataset", "name", name, NAME);
+    return new Dataset<T>(this.#session, name);
+  }
+
+  /** Returns the names of the published datasets. */
+  async datasets(options?: WaitOptions): Promise<string[]> {
+    checkOptions("Client.datasets", options, WAIT_OPTIONS);
+    const names = await this.#session.ask(SCHEDULER_OPERATIONS.publish_list, {}, options, "publish_list");
+    return names.map(keyText);
+  }
+
+  /** Returns a topic, on which clients log events and read those of other clients. */
+  topic<T extends PlainValue>(name: string): Topic<T> {
+    checkArgument("Client.topic", "name", name, NAME);
+    return new Topic<T>(this.#session, name);
+  }
+
+  /**
+   * Subscribes to the `console` output of all clients' tasks from now on. The output also appears in the
+   * workers' logs. Leaving the loop ends the subscription.
+   *
+   * @throws {SchedulerClosed} In the loop, if the scheduler is gone or the client is closed.
+   * @throws {DistributedError} In the loop, with code `TOPIC_BEHIND`, if the loop reads too slowly.
+   */
+  async consoleLines(options?: WaitOptions): Promise<Subscription<TaskLine>> {
+    checkOptions("Client.consoleLines", options, WAIT_OPTIONS);
+    this.#session.refusePython("does not pass on what tasks write to their console: see getWorkerLogs");
+    return await new Topic<TaskLine>(this.#session, CONSOLE_TOPIC).subscribe(options);
+  }
+
+  /** Returns a handle for the plain data that the scheduler stores under a path of names. */
+  metadata<T extends PlainValue>(...path: readonly [string, ...string[]]): Metadata<T> {
+    checkArgument("Client.metadata", "path", path, NAMES);
+    return new Metadata<T>(this.#session, path);
+  }
+
+  /**
+   * Opens a queue that all clients share.
+   *
+   * @param maxSize Maximum number of items; `put` waits while the queue is full. 0: no limit. The first
+   * client that opens the queue sets the limit.
+   */
+  async queue<T extends PlainValue | Future<unknown>>(
+    name: string,
+    maxSize = 0,
+    options?: WaitOptions,
+  ): Promise<Queue<T>> {
+    checkOptions("Client.queue", options, WAIT_OPTIONS);
+    checkArgument("Client.queue", "name", name, NAME);
+    checkArgument("Client.queue", "maxSize", maxSize, WORKER_COUNT);
+    const request = { name: name as Key, maxsize: maxSize };
+    await this.#session.ask(SCHEDULER_OPERATIONS.queue_create, request, options, "queue_create");
+    return new Queue<T>(this.#session, name);
+  }
+
+  // Administration, and closing.
+
+  /**
+   * Waits until at least `count` workers are running.
+   *
+   * @throws {TimeoutError} If `timeout` passes first.
+   */
+  waitForWorkers(count: number, options?: WaitOptions): Promise<void> {
+    return this.#admin.waitForWorkers(count, options);
+  }
+
+  /**
+   * Copies the workers' results to other workers, then closes the workers, so that no result is lost. Returns
+   * the addresses of the closed workers. A worker keeps running if no other worker can hold its results.
+   * Running tasks are not waited for: they run again on another worker.
+   *
+   * @throws {TimeoutError} If `timeout` passes first; the scheduler still continues the retirement.
+   */
+  retireWorkers(which: RetireWorkersOptions, options?: WaitOptions): Promise<Address[]> {
+    return this.#admin.retireWorkers(which, options);
+  }
+
+  /**
+   * Restarts workers. Their results are lost, and are computed again. Returns the outcome by worker address:
+   * `"OK"`, `"timed out"` if the worker is not back in time, or `"removed"` for a Python worker without a
+   * nanny, which is closed.
+   *
+   * @param workers Addresses or names.
+   * @param options `timeout` limits the wait for nannies and their new workers. Default: 30 s.
+   * @throws {RangeError} If the scheduler does not know one of the workers; none is restarted then.
+   */
+  restartWorkers(workers: readonly string[], options?: WaitOptions): Promise<Record<Address, string>> {
+    return this.#admin.restartWorkers(workers, options);
+  }
+
+  /**
+   * Starts or stops the active memory manager, which drops unneeded replicas of results, or runs it once.
+   * Returns whether it is running.
+   */
+  memoryManager(order: MemoryManagerOrder = "running", options?: WaitOptions): Promise<boolean> {
+    return this.#admin.memoryManager(order, options);
+  }
+
+  /**
+   * Installs a plugin on all workers or nannies, including those that join later. It replaces a plugin with
+   * the same name. Source: https://distributed.dask.org/en/stable/api.html#distributed.Client.register_plugin
+   *
+   * @throws {DistributedError} With code `"PLUGIN"`, if the plugin's setup failed; the message says where.
+   */
+  registerPlugin(plugin: ClusterPlugin, options?: RegisterPluginOptions): Promise<void> {
+    return this.#admin.registerPlugin(plugin, options);
+  }
+
+  /** Removes a plugin from all workers or nannies. Rejects if no plugin has this name. */
+  unregisterPlugin(plugin: Pick<ClusterPlugin, "kind" | "name">, options?: WaitOptions): Promise<void> {
+    return this.#admin.unregisterPlugin(plugin, options);
+  }
+
+  /**
+   * Cancels all tasks of all clients and restarts all workers, which lose their results. Waits until the
+   * workers are back. Python workers without a nanny are closed, and only come back if something else starts
+   * them. A worker without a fixed port gets a new address, which is also its name unless it was given one.
+   * Source: https://distributed.dask.org/en/stable/api.html#distributed.Client.restart
+   *
+   * @throws {TimeoutError} If the workers are not back within `timeout`, 30 s by default. The message names
+   * the workers that were closed.
+   */
+  restart(options?: WaitOptions): Promise<void> {
+    return this.#admin.restart(options);
   }
 
   /**

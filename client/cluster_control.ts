@@ -1,5 +1,5 @@
 /**
- * Client methods that administer the cluster: waiting for, retiring and restarting workers, and plugins.
+ * Administers a cluster from a client: waiting for, retiring and restarting workers, and plugins.
  *
  * @module
  */
@@ -12,7 +12,6 @@ import type { Address } from "../protocol/messages/types/common.ts";
 import { ANY_PLACES, WORKER_COUNT } from "../protocol/messages/types/names.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { RpcError } from "../comm/rpc/errors.ts";
-import { Coordinator } from "./coordinator.ts";
 import {
   type ClusterPlugin,
   registerPlugin,
@@ -45,48 +44,20 @@ const WHICH: Kinds<RetireWorkersOptions> = {
   n: WORKER_COUNT,
 };
 
-/**
- * The methods of a {@linkcode Client} that administer the cluster, in addition to those of
- * {@linkcode Coordinator}.
- *
- * ```ts
- * import { Client, type ClusterControl } from "jsr:@dask/distributed";
- *
- * const startAfresh = async (cluster: ClusterControl) => {
- *   await cluster.restart();
- *   await cluster.waitForWorkers(1);
- * };
- * await using client = await Client.connect();
- * await startAfresh(client);
- * ```
- */
-export abstract class ClusterControl extends Coordinator {
+/** Implements the administration methods of `Client`, where they are documented. */
+export class ClusterAdmin {
   readonly #session: Session;
 
-  /** Made by `Client.connect`. */
-  protected constructor(session: object) {
-    super(session);
-    this.#session = session as Session;
+  constructor(session: Session) {
+    this.#session = session;
   }
 
-  /**
-   * Waits until at least `count` workers are running.
-   *
-   * @throws {TimeoutError} If `timeout` passes first.
-   */
   async waitForWorkers(count: number, options?: WaitOptions): Promise<void> {
     checkArgument("Client.waitForWorkers", "count", count, WORKER_COUNT);
     checkOptions("Client.waitForWorkers", options, WAIT_OPTIONS);
     await this.#session.runningWorkers(count, null, options);
   }
 
-  /**
-   * Copies the workers' results to other workers, then closes the workers, so that no result is lost. Returns
-   * the addresses of the closed workers. A worker keeps running if no other worker can hold its results.
-   * Running tasks are not waited for: they run again on another worker.
-   *
-   * @throws {TimeoutError} If `timeout` passes first; the scheduler still continues the retirement.
-   */
   async retireWorkers(which: RetireWorkersOptions, options?: WaitOptions): Promise<Address[]> {
     checkWhich(which);
     checkOptions("Client.retireWorkers", options, WAIT_OPTIONS);
@@ -99,15 +70,6 @@ export abstract class ClusterControl extends Coordinator {
     return Object.keys(retired) as Address[];
   }
 
-  /**
-   * Restarts workers. Their results are lost, and are computed again. Returns the outcome by worker address:
-   * `"OK"`, `"timed out"` if the worker is not back in time, or `"removed"` for a Python worker without a
-   * nanny, which is closed.
-   *
-   * @param workers Addresses or names.
-   * @param options `timeout` limits the wait for nannies and their new workers. Default: 30 s.
-   * @throws {RangeError} If the scheduler does not know one of the workers; none is restarted then.
-   */
   async restartWorkers(workers: readonly string[], options?: WaitOptions): Promise<Record<Address, string>> {
     checkArgument("Client.restartWorkers", "workers", workers, ANY_PLACES);
     checkOptions("Client.restartWorkers", options, WAIT_OPTIONS);
@@ -144,11 +106,7 @@ export abstract class ClusterControl extends Coordinator {
     });
   }
 
-  /**
-   * Starts or stops the active memory manager, which drops unneeded replicas of results, or runs it once.
-   * Returns whether it is running.
-   */
-  async memoryManager(order: MemoryManagerOrder = "running", options?: WaitOptions): Promise<boolean> {
+  async memoryManager(order: MemoryManagerOrder, options?: WaitOptions): Promise<boolean> {
     checkArgument("Client.memoryManager", "order", order, ORDER);
     checkOptions("Client.memoryManager", options, WAIT_OPTIONS);
     const { amm_handler: operation } = SCHEDULER_OPERATIONS;
@@ -156,30 +114,14 @@ export abstract class ClusterControl extends Coordinator {
     return await this.#session.ask(operation, { method: "running" }, options, "amm_handler") === true;
   }
 
-  /**
-   * Installs a plugin on all workers or nannies, including those that join later. It replaces a plugin with
-   * the same name. Source: https://distributed.dask.org/en/stable/api.html#distributed.Client.register_plugin
-   *
-   * @throws {DistributedError} With code `"PLUGIN"`, if the plugin's setup failed; the message says where.
-   */
   registerPlugin(plugin: ClusterPlugin, options?: RegisterPluginOptions): Promise<void> {
     return registerPlugin(this.#session, plugin, options);
   }
 
-  /** Removes a plugin from all workers or nannies. Rejects if no plugin has this name. */
   unregisterPlugin(plugin: Pick<ClusterPlugin, "kind" | "name">, options?: WaitOptions): Promise<void> {
     return unregisterPlugin(this.#session, plugin, options);
   }
 
-  /**
-   * Cancels all tasks of all clients and restarts all workers, which lose their results. Waits until the
-   * workers are back. Python workers without a nanny are closed, and only come back if something else starts
-   * them. A worker without a fixed port gets a new address, which is also its name unless it was given one.
-   * Source: https://distributed.dask.org/en/stable/api.html#distributed.Client.restart
-   *
-   * @throws {TimeoutError} If the workers are not back within `timeout`, 30 s by default. The message names
-   * the workers that were closed.
-   */
   async restart(options?: WaitOptions): Promise<void> {
     checkOptions("Client.restart", options, WAIT_OPTIONS);
     const limits = { ...options, timeout: options?.timeout ?? RESTART_TIMEOUT };

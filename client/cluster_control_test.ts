@@ -3,10 +3,11 @@ import { TimeoutError } from "../internal/errors.ts";
 import type { Address } from "../protocol/messages/types/common.ts";
 import { RpcError } from "../comm/rpc/errors.ts";
 import { ManualClock } from "../tests/support/manual_clock.ts";
-import { ClusterControl } from "./cluster_control.ts";
+import { ClusterAdmin } from "./cluster_control.ts";
+import type { Session } from "./session/session.ts";
 
-/** A client whose scheduler says that the time is over. */
-class Asking extends ClusterControl {
+/** The administration methods of a client whose scheduler reports a timeout. */
+class TimingOutAdmin extends ClusterAdmin {
   constructor(asked: unknown[]) {
     const clock = new ManualClock();
     super({
@@ -16,19 +17,19 @@ class Asking extends ClusterControl {
       waitFor: () => Promise.resolve(),
       ask: (row: { op: string }, request: { timeout: unknown }) => {
         if (row.op === "identity") return Promise.resolve({ workers: { "tcp://w:1": { name: "w" } } });
-        clock.expire(); // one timer begins the next
+        clock.expire(); // one timer starts the next
         asked.push([request.timeout, ...clock.timers.values()]);
         clock.timers.clear();
         const error = { name: "TimeoutError", message: "only 1 has returned" };
         return Promise.reject(new RpcError("tcp://a:1" as Address, "ask", error));
       },
-    });
+    } as unknown as Session);
   }
 }
 
 Deno.test("Client.restart and restartWorkers reject with a TimeoutError if the scheduler gives up", async () => {
   const asked: unknown[] = [];
-  const client = new Asking(asked);
+  const client = new TimingOutAdmin(asked);
   for (const call of [client.restart.bind(client), client.restartWorkers.bind(client, ["w"])]) {
     const error = await assertRejects(() => call({ timeout: "5s" }), TimeoutError, "after 5000 ms");
     assertInstanceOf(error.cause, RpcError);

@@ -38,7 +38,6 @@ import { type Future, futuresOf, isFuture, keyOfFuture } from "./futures/future.
 import { byShownKey, shownKey, shownKeys } from "./shown_keys.ts";
 import type { Session } from "./session/session.ts";
 import { metricsFrom, type PerformanceMetrics } from "./performance_metrics.ts";
-import { differences } from "./version_differences.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -59,7 +58,7 @@ export interface StoryEntry {
   readonly time: Date;
 }
 
-/** Software versions in a cluster; see {@linkcode ClusterView.getVersions}. */
+/** Software versions in a cluster; see {@linkcode Client.getVersions}. */
 export interface ClusterVersions {
   /** The scheduler's versions. */
   readonly scheduler: Versions;
@@ -69,13 +68,13 @@ export interface ClusterVersions {
   readonly client: Versions;
 }
 
-/** Options of {@linkcode ClusterView.getVersions}. */
+/** Options of {@linkcode Client.getVersions}. */
 export interface VersionsOptions extends WaitOptions {
   /** Whether to log a warning that lists mismatched versions. Default: false. */
   check?: boolean;
 }
 
-/** Options of queries about workers, such as {@linkcode ClusterView.nthreads}. */
+/** Options of queries about workers, such as {@linkcode Client.nthreads}. */
 export interface WorkersOptions extends WaitOptions {
   /** Addresses or names of the workers. Default: all. */
   workers?: readonly string[];
@@ -83,13 +82,13 @@ export interface WorkersOptions extends WaitOptions {
 
 const WORKERS_OPTIONS: Kinds<WorkersOptions> = { ...WAIT_OPTIONS, workers: ANY_PLACES };
 
-/** Options of {@linkcode ClusterView.getSchedulerLogs}. */
+/** Options of {@linkcode Client.getSchedulerLogs}. */
 export interface LogsOptions extends WaitOptions {
   /** Maximum number of lines, newest first. Default: 1,000. */
   n?: number;
 }
 
-/** Options of {@linkcode ClusterView.getWorkerLogs}. */
+/** Options of {@linkcode Client.getWorkerLogs}. */
 export interface WorkerLogsOptions extends LogsOptions, WorkersOptions {}
 
 /** A log line with its level, such as `"WARNING"`. */
@@ -109,7 +108,7 @@ export interface TaskStep {
   readonly source?: Address;
 }
 
-/** A completed run of a task; see {@linkcode ClusterView.getTaskStream}. */
+/** A completed run of a task; see {@linkcode Client.getTaskStream}. */
 export interface TaskRun {
   /** Key of the task. */
   readonly key: Key;
@@ -133,7 +132,7 @@ export interface TaskRun {
   readonly exceptionText?: string;
 }
 
-/** Options of {@linkcode ClusterView.getTaskStream}. */
+/** Options of {@linkcode Client.getTaskStream}. */
 export interface TaskStreamOptions extends WaitOptions {
   /** Returns only runs that ended before this time. Default: all. */
   stop?: Date;
@@ -144,7 +143,7 @@ export interface TaskStreamOptions extends WaitOptions {
   count?: number;
 }
 
-/** Options of {@linkcode ClusterView.dumpClusterState}. */
+/** Options of {@linkcode Client.dumpClusterState}. */
 export interface DumpOptions extends WaitOptions {
   /**
    * Names of fields to omit from the scheduler's state and from its tasks, workers and clients, such as
@@ -157,7 +156,7 @@ export interface DumpOptions extends WaitOptions {
 
 /**
  * Throughput in bytes per second, by payload size such as `"1 MiB"`; see
- * {@linkcode ClusterView.benchmarkHardware}.
+ * {@linkcode Client.benchmarkHardware}.
  */
 export interface HardwareSpeeds {
   /** Speed of copying in memory. */
@@ -176,44 +175,19 @@ const VERSIONS_OPTIONS: Kinds<VersionsOptions> = { ...WAIT_OPTIONS, check: BOOLE
 const LOGS_OPTIONS: Kinds<LogsOptions> = { ...WAIT_OPTIONS, n: whole(1) };
 const WORKER_LOGS_OPTIONS: Kinds<WorkerLogsOptions> = { ...LOGS_OPTIONS, workers: PLACES };
 
-/** Returns a client's session, for free functions that take a client. */
-export let sessionOf: (client: ClusterView) => Session;
-
-/**
- * The methods of a {@linkcode Client} that query the cluster.
- *
- * ```ts
- * import { Client, type ClusterView } from "jsr:@dask/distributed";
- *
- * const threadsOf = async (cluster: ClusterView) => Object.values(await cluster.nthreads());
- * await using client = await Client.connect();
- * console.log((await threadsOf(client)).length > 0); // true
- * ```
- */
-export abstract class ClusterView {
+/** Implements the query methods of `Client`, where they are documented. */
+export class ClusterQueries {
   readonly #session: Session;
 
-  static {
-    sessionOf = (client) => client.#session;
+  constructor(session: Session) {
+    this.#session = session;
   }
 
-  /** Made by `Client.connect`. */
-  protected constructor(session: object) {
-    this.#session = session as Session;
-  }
-
-  /** Returns information about the scheduler and its workers. */
   async schedulerInfo(options?: WaitOptions): Promise<WithDeprecatedFields<SchedulerIdentity>> {
     const { identity } = SCHEDULER_OPERATIONS;
     return camelCased(await this.#ask("schedulerInfo", identity, { n_workers: -1 }, options));
   }
 
-  /**
-   * Returns the URL of the scheduler's dashboard; undefined if it has none (`--dashboard`). The setting
-   * `distributed.dashboard.link` can hold a template for the URL.
-   *
-   * @throws {ConfigError} If the template uses an environment variable that is not set.
-   */
   async dashboardLink(options?: WaitOptions): Promise<string | undefined> {
     const linkOf = dashboardLinks(this.#session.config);
     const { address, services, dashboardLink } = await this.schedulerInfo(options);
@@ -225,10 +199,6 @@ export abstract class ClusterView {
     return linkOf?.(url) ?? url;
   }
 
-  /**
-   * Returns the open connections of this client, or of the scheduler or worker at `address`: each peer's
-   * address, and for TLS its certificate, version and cipher.
-   */
   async links(address?: Address, options?: WaitOptions): Promise<LinkFacts[]> {
     checkOptions("Client.links", options, WAIT_OPTIONS);
     if (address === undefined) return linksOf([], this.#session.openComms);
@@ -239,7 +209,6 @@ export abstract class ClusterView {
     return await this.#session.pool.call(address, SCHEDULER_OPERATIONS.links, {}, deadline.signal);
   }
 
-  /** Returns the addresses of the workers that hold the results of `futures`, by key. */
   async whoHas(futures: Iterable<Future<unknown>>, options?: WaitOptions): Promise<Record<Key, Address[]>> {
     checkOptions("Client.whoHas", options, WAIT_OPTIONS);
     const all = futuresOf("Client.whoHas", futures).map(keyOfFuture);
@@ -252,38 +221,24 @@ export abstract class ClusterView {
     return byShownKey(Object.assign(holders, ...others));
   }
 
-  /** Returns the keys of the results that each worker holds, by the worker's address. */
   async hasWhat(options?: WorkersOptions): Promise<Record<Address, Key[]>> {
     return shownKeys(await this.#askOfWorkers("hasWhat", SCHEDULER_OPERATIONS.has_what, options));
   }
 
-  /** Returns the keys of the unfinished tasks that are assigned to each worker, by the worker's address. */
   async processing(options?: WorkersOptions): Promise<Record<Address, Key[]>> {
     return shownKeys(await this.#askOfWorkers("processing", SCHEDULER_OPERATIONS.processing, options));
   }
 
-  /** Returns the number of threads of each worker, by the worker's address. */
   nthreads(options?: WorkersOptions): Promise<Record<Address, number>> {
     return this.#askOfWorkers("nthreads", SCHEDULER_OPERATIONS.ncores, options);
   }
 
-  /**
-   * Returns the total size in bytes of the results on the cluster, by the name of the function that made
-   * them.
-   */
   nbytes(options?: WaitOptions): Promise<Readonly<Record<string, number>>> {
     return this.#ask("nbytes", SCHEDULER_OPERATIONS.nbytes, { keys: null, summary: true }, options);
   }
 
-  /**
-   * Returns the call stacks of running tasks, by worker address and task key, with one line per frame. Python
-   * tasks have all frames. A TypeScript task has a single line with its function and running time, because
-   * Deno can't inspect the stack of another thread.
-   *
-   * @param futures The tasks to inspect, together with the dependencies that they wait for. Default: all.
-   */
   async callStack(
-    futures: Iterable<Future<unknown>> | null = null,
+    futures: Iterable<Future<unknown>> | null,
     options?: WaitOptions,
   ): Promise<Readonly<Record<Address, Readonly<Record<Key, readonly string[]>>>>> {
     checkOptions("Client.callStack", options, WAIT_OPTIONS);
@@ -301,11 +256,7 @@ export abstract class ClusterView {
     return stacks;
   }
 
-  /**
-   * Returns the versions of this package, Deno and the operating system for the scheduler, each worker and
-   * this client. Python workers report their packages.
-   */
-  async getVersions(options: VersionsOptions = {}): Promise<ClusterVersions> {
+  async getVersions(options: VersionsOptions): Promise<ClusterVersions> {
     checkOptions("Client.getVersions", options, VERSIONS_OPTIONS);
     const { check = false, ...wait } = options;
     using deadline = this.#session.deadline(wait, "versions");
@@ -319,21 +270,19 @@ export abstract class ClusterView {
       "versions",
     ) as Readonly<Record<Address, Versions>>;
     const found = { scheduler, workers, client: ownVersions() };
-    const text = check ? differences(found) : "";
+    const text = check ? versionMismatches(found) : "";
     if (text !== "") logger.warning(text);
     return found;
   }
 
-  /** Returns lines of the scheduler's log, newest first. */
-  async getSchedulerLogs(options: LogsOptions = {}): Promise<readonly LogLine[]> {
+  async getSchedulerLogs(options: LogsOptions): Promise<readonly LogLine[]> {
     checkOptions("Client.getSchedulerLogs", options, LOGS_OPTIONS);
     const { n = null, ...wait } = options;
     return await this.#session.ask(SCHEDULER_OPERATIONS.logs, { n }, wait, "logs") as readonly LogLine[];
   }
 
-  /** Returns lines of the workers' logs, newest first, by the worker's address. */
   async getWorkerLogs(
-    options: WorkerLogsOptions = {},
+    options: WorkerLogsOptions,
   ): Promise<Readonly<Record<Address, readonly LogLine[]>>> {
     checkOptions("Client.getWorkerLogs", options, WORKER_LOGS_OPTIONS);
     const { n = null, workers = null, ...wait } = options;
@@ -342,14 +291,7 @@ export abstract class ClusterView {
     return logs as Readonly<Record<Address, readonly LogLine[]>>;
   }
 
-  /**
-   * Returns the task runs that ended after `since`, oldest first. The scheduler starts recording at the first
-   * call, and keeps the latest 100,000 runs. To record one section of a program, use the function
-   * {@linkcode getTaskStream}.
-   *
-   * @param since Default: all recorded runs.
-   */
-  async getTaskStream(since?: Date, options: TaskStreamOptions = {}): Promise<readonly TaskRun[]> {
+  async getTaskStream(since: Date | undefined, options: TaskStreamOptions): Promise<readonly TaskRun[]> {
     if (since !== undefined) checkArgument("Client.getTaskStream", "since", since, DATE);
     checkOptions("Client.getTaskStream", options, TASK_STREAM_OPTIONS);
     const { stop, count = null, ...wait } = options;
@@ -357,38 +299,12 @@ export abstract class ClusterView {
     return await taskRuns(this.#session, request, wait);
   }
 
-  /**
-   * Returns the time and bytes that workers have spent per activity since the scheduler started, and how long
-   * tasks ran and waited, by function name. Workers report with each heartbeat, so the totals are a few
-   * seconds old. The names are those of Dask's fine performance metrics.
-   *
-   * ```ts
-   * import { Client } from "jsr:@dask/distributed";
-   *
-   * await using client = await Client.connect();
-   * await client.gather(client.map(function square(x: number) {
-   *   return x * x;
-   * }, [1, 2, 3]));
-   * const { durations } = await client.performanceMetrics();
-   * console.log(durations["square"]?.run.count); // 3
-   * ```
-   *
-   * @throws {DistributedError} With code `PYTHON_SCHEDULER`, if the scheduler is Dask's own.
-   */
   async performanceMetrics(options?: WaitOptions): Promise<PerformanceMetrics> {
     checkOptions("Client.performanceMetrics", options, WAIT_OPTIONS);
     this.#session.refusePython("shows its metrics on its dashboard alone");
     return metricsFrom(await this.#ask("performanceMetrics", SCHEDULER_OPERATIONS.performance, {}, options));
   }
 
-  /**
-   * Returns a statistical profile of all workers together: a call tree with one sample per 10 ms. A
-   * TypeScript task function has no children, unless workers sample stacks with V8
-   * (`distributed.worker.profile.low-level`).
-   *
-   * @param since Start of the profile, by the scheduler's clock. Default: all that workers keep, at least an
-   * hour.
-   */
   async profile(since?: Date, options?: WaitOptions): Promise<Profile> {
     if (since !== undefined) checkArgument("Client.profile", "since", since, DATE);
     const start = since === undefined ? null : since.getTime() / 1000;
@@ -399,11 +315,6 @@ export abstract class ClusterView {
     );
   }
 
-  /**
-   * Measures the throughput of the workers' machines in bytes per second, by payload size such as `"1 MiB"`,
-   * averaged over all workers. It takes a few seconds, during which tasks run more slowly. `disk` is empty
-   * for workers without a local directory.
-   */
   async benchmarkHardware(options?: WaitOptions): Promise<HardwareSpeeds> {
     const speeds = await this.#ask(
       "benchmarkHardware",
@@ -414,52 +325,26 @@ export abstract class ClusterView {
     return speeds as HardwareSpeeds;
   }
 
-  /**
-   * Returns the full state of the scheduler and of Python workers, for debugging. The dump uses Dask's field
-   * names, so that Dask's tools can read it, and may change with each version.
-   */
-  async dumpClusterState(options: DumpOptions = {}): Promise<unknown> {
+  async dumpClusterState(options: DumpOptions): Promise<unknown> {
     checkOptions("Client.dumpClusterState", options, DUMP_OPTIONS);
     const { exclude = [], ...wait } = options;
     return await this.#ask("dumpClusterState", SCHEDULER_OPERATIONS.get_cluster_state, { exclude }, wait);
   }
 
-  /**
-   * Returns the scheduler's transitions of a task, or all transitions with one cause, oldest first.
-   *
-   * @param about A Future, the key of a task, or the `cause` of another entry.
-   */
   async story(about: Future<unknown> | string, options?: WaitOptions): Promise<StoryEntry[]> {
     const names = keysOf("Client.story", about);
     const { get_story: operation } = SCHEDULER_OPERATIONS;
-    const entries = await this.#askInTurn("story", operation, { keys_or_stimuli: names }, options);
+    const entries = await this.#askAfterSubmits("story", operation, { keys_or_stimuli: names }, options);
     return entries.map(([key, start, finish, , cause, time]) => {
       return { key: shownKey(key), start, finish, cause, time: new Date(time * 1000) };
     });
   }
 
-  /**
-   * Explains why a task is not running: its state, the dependencies that ultimately block it, and for a ready
-   * task the reason why each worker can't take it.
-   *
-   * ```ts
-   * import { LocalCluster } from "jsr:@dask/distributed";
-   *
-   * await using cluster = await LocalCluster.start({ nWorkers: 1 });
-   * await using client = await cluster.connectClient();
-   * const future = client.with({ resources: { GPU: 1 } }).submit(() => 1);
-   * const { state, reason } = await client.explain(future);
-   * console.log(state, reason); // no-worker no worker has the resources {"GPU":1}
-   * ```
-   *
-   * @param about A Future, or the key of a task.
-   * @throws {DistributedError} With code `PYTHON_SCHEDULER`, if the scheduler is Dask's own.
-   */
   async explain(about: Future<unknown> | string, options?: WaitOptions): Promise<TaskExplanation> {
     const keys = keysOf("Client.explain", about);
     this.#session.refusePython("can't explain a task: story tells what happened to it");
     const { explain: operation } = SCHEDULER_OPERATIONS;
-    const found = await this.#askInTurn("explain", operation, { keys }, options);
+    const found = await this.#askAfterSubmits("explain", operation, { keys }, options);
     const explanation = found.find(({ state }) => state !== null) ?? found[0];
     if (explanation === undefined) throw wrongArgument(`The scheduler says nothing about "${keys[0]}"`);
     const { key, blockers } = explanation;
@@ -479,7 +364,7 @@ export abstract class ClusterView {
   }
 
   /** Sends a query about tasks, after the scheduler has received all tasks that were submitted earlier. */
-  async #askInTurn<Request, Reply>(
+  async #askAfterSubmits<Request, Reply>(
     method: string,
     operation: Operation<Request, Reply>,
     request: FieldsOf<Request>,
@@ -553,4 +438,31 @@ function keysOf(what: string, about: Future<unknown> | string): readonly Key[] {
   if (isFuture(about)) return [keyOfFuture(about)];
   checkArgument(what, "about", about, ABOUT);
   return keysWritten(about) as Key[];
+}
+
+/** Returns one line for each package with more than one version; an empty string if all versions match. */
+function versionMismatches({ scheduler, workers, client }: ClusterVersions): string {
+  const roles: [name: string, versions: Versions][] = [
+    ["client", client],
+    ["scheduler", scheduler],
+    ...Object.entries(workers),
+  ];
+  const found = roles.flatMap(([role, { packages }]) => {
+    return Object.entries(packages).map(([name, version]) => ({ name, version: version ?? "none", role }));
+  });
+  const lines = Array.from(Map.groupBy(found, ({ name }) => name), ([name, same]) => {
+    const parts = Array.from(Map.groupBy(same, ({ version }) => version), ([version, holders]) => {
+      return `${version} (${listRoles(holders.map(({ role }) => role))})`;
+    });
+    return parts.length > 1 ? [`  ${name}: ${parts.join(", ")}`] : [];
+  }).flat();
+  return lines.length === 0 ? "" : `Versions differ in the cluster:\n${lines.join("\n")}`;
+}
+
+/** Maximum number of roles that are listed per version. */
+const ROLES_LISTED = 3;
+
+function listRoles(roles: readonly string[]): string {
+  const more = roles.length - ROLES_LISTED;
+  return more > 0 ? `${roles.slice(0, ROLES_LISTED).join(", ")} and ${more} more` : roles.join(", ");
 }

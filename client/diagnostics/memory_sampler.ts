@@ -10,8 +10,7 @@ import { BOOLEAN, type Kind, oneOf, text, TIMEOUT } from "../../internal/options
 import { checkArgument, checkOptions, type Kinds } from "../../internal/options/options.ts";
 import { MEMORY_MEASURES, type MemoryMeasure } from "../../protocol/messages/requests/diagnostics.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { Client } from "../client.ts";
-import { sessionOf } from "../cluster_view.ts";
+import { Client, sessionOf } from "../client.ts";
 import { WATCH_OPTIONS, type WatchOptions } from "./which_client.ts";
 
 /** Options of {@linkcode MemorySampler.sample}. */

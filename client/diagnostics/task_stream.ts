@@ -8,8 +8,8 @@
 import { checkOptions, type Kinds } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { Client } from "../client.ts";
-import { sessionOf, type TaskRun, taskRuns } from "../cluster_view.ts";
+import { Client, sessionOf } from "../client.ts";
+import { type TaskRun, taskRuns } from "../cluster_view.ts";
 import type { Session } from "../session/session.ts";
 import { WATCH_OPTIONS, type WatchOptions } from "./which_client.ts";
 

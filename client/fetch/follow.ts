@@ -12,7 +12,7 @@ import { type DeadlineOptions, orAborted } from "../../internal/async/deadline.t
 import { type Address, isRecord, type Key } from "../../protocol/messages/types/common.ts";
 import { keyFromWire } from "../../protocol/messages/types/keys.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
-import { type EndWatch, OutcomePause } from "../futures/outcome_pause.ts";
+import type { Clock } from "../../internal/async/clock.ts";
 import { type ProgressReport, reportOf, type TaskCounts } from "../futures/progress_report.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { Rounds } from "./rounds.ts";
@@ -157,4 +157,48 @@ function ownReport(named: ReadonlyMap<string, readonly KeyState[]>): ProgressRep
 /** Extracts the function name from a key that this package generated. */
 function nameOf(key: Key): string {
   return key.replace(/-[0-9a-f]{32}$/, "");
+}
+
+/** Notifies watchers when tasks end. */
+interface EndWatch {
+  /** Calls `watcher` once, when the task ends. */
+  watch(state: KeyState, watcher: () => void): void;
+  /** Removes a watcher. */
+  unwatch(state: KeyState, watcher: () => void): void;
+}
+
+/** The sleep between two progress reports. It ends early when all tasks finish, or one fails. */
+class OutcomePause implements Disposable {
+  readonly #host: EndWatch;
+  readonly #watchers = new Map<KeyState, () => void>();
+  #due = new AbortController();
+
+  constructor(host: EndWatch, states: readonly KeyState[]) {
+    this.#host = host;
+    for (const state of states) {
+      if (state.ended || this.#watchers.has(state)) continue;
+      const watcher = () => {
+        this.#watchers.delete(state);
+        if (this.#watchers.size === 0 || state.status !== "finished") this.#due.abort();
+      };
+      this.#watchers.set(state, watcher);
+      host.watch(state, watcher);
+    }
+  }
+
+  /** Waits for at most `milliseconds`. */
+  async sleep(clock: Clock, milliseconds: number, signal: AbortSignal | undefined): Promise<void> {
+    const { signal: due } = this.#due;
+    try {
+      await clock.sleep(milliseconds, signal === undefined ? due : AbortSignal.any([signal, due]));
+    } catch (error) {
+      if (error !== due.reason) throw error;
+      this.#due = new AbortController(); // reports continue if a result was lost meanwhile
+    }
+  }
+
+  /** Stops watching. */
+  [Symbol.dispose](): void {
+    for (const [state, watcher] of this.#watchers) this.#host.unwatch(state, watcher);
+  }
 }

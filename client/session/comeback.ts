@@ -13,8 +13,16 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import type { Ids } from "../../internal/ids.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address, ClientId } from "../../protocol/messages/types/common.ts";
 import { TlsRefusedError } from "../../security/verdict.ts";
+import { isBreak } from "../../comm/rpc/breaks.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
+import type { ClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
+import type { Say } from "../state/stimulus.ts";
+import { DaskMessages } from "../submit/dask_graph.ts";
+import type { SessionTerms } from "./opening.ts";
+import type { Performer } from "./performer.ts";
+import { SchedulerLink } from "./scheduler_link.ts";
 import { clientId, register, type RegisteredLink, type Registration } from "./register.ts";
 
 const logger = getLogger("distributed.client");
@@ -27,6 +35,116 @@ const PAUSE_MS = 200;
  */
 const ANSWER_MS = 2000;
 
+/** What a {@linkcode Reconnector} needs from its session. */
+interface ReconnectHost {
+  /** Aborted when the client closes, which stops a reconnect. */
+  readonly signal: AbortSignal;
+  /** Whether the session is still open, so that a broken connection should be replaced. */
+  needsConnection(): boolean;
+  /** Whether the scheduler has not acknowledged the last fire-and-forget tasks. */
+  hasUnconfirmedFireAndForget(): boolean;
+  /** Sends a topic subscription again, unless the session has closed. */
+  resubscribe(message: Say["message"]): void;
+  /** Called if a message can't be sent. */
+  onUnsendable(message: ClientStreamMessage, error: Error): void;
+  /** Called when the connection has closed for good. `failure` is why reconnecting failed. */
+  onLost(cause: unknown, failure?: unknown): void;
+}
+
+/** Owns a session's connection to the scheduler: reads from it, and replaces it if it breaks. */
+export class Reconnector {
+  /** The current connection; during a reconnect, the one that broke. */
+  link: SchedulerLink;
+  /** The client's id on that connection. */
+  id: ClientId;
+  /** Set during a reconnect; resolves when that has succeeded or failed. Never rejects. */
+  pending: Promise<void> | undefined;
+  /** Resolves when reading from the current connection has finished. */
+  reading: Promise<void> | undefined;
+  readonly #terms: SessionTerms;
+  readonly #pool: ConnectionPool;
+  readonly #host: ReconnectHost;
+  readonly #dask: DaskMessages;
+  /** Set by `start`, because the driver is constructed with the first connection. */
+  #performer!: Performer;
+
+  constructor(first: RegisteredLink, terms: SessionTerms, pool: ConnectionPool, host: ReconnectHost) {
+    this.#terms = terms;
+    this.#pool = pool;
+    this.#host = host;
+    this.#dask = new DaskMessages(terms.platform.ids, terms.registration.task);
+    this.id = first.client;
+    this.link = this.#wrap(first);
+  }
+
+  /** Starts passing the scheduler's messages on the first connection to the driver. */
+  start(performer: Performer, first: RegisteredLink): void {
+    this.#performer = performer;
+    this.reading = this.#read(this.link, first);
+  }
+
+  #wrap({ client, comm, start: { pulse } }: RegisteredLink): SchedulerLink {
+    const { platform: { clock }, links, hasPulse } = this.#terms;
+    const link = new SchedulerLink(comm, this.#pool, clock, this.#dask, {
+      onUnsendable: (message, error) => this.#host.onUnsendable(message, error),
+      onGone: (reason) => this.#onClosed(link, reason),
+    });
+    if (pulse !== undefined && hasPulse) link.startPulse(client, pulse, links.context);
+    return link;
+  }
+
+  async #read(link: SchedulerLink, { rest }: RegisteredLink): Promise<void> {
+    const cause = await link.read((messages) => {
+      if (link === this.link && this.pending === undefined) this.#performer.receive(messages);
+    }, rest);
+    this.#onClosed(link, cause);
+  }
+
+  /** Handles the end of a connection, which both the reader and the liveness check may report. */
+  #onClosed(link: SchedulerLink, cause: unknown): void {
+    link.abort();
+    if (link !== this.link || this.pending !== undefined) return;
+    if (this.#host.needsConnection() && this.#canReconnect(link, cause)) {
+      this.pending = this.#reconnect(link, cause);
+    } else this.#host.onLost(cause);
+  }
+
+  #canReconnect({ comm, isPython }: SchedulerLink, cause: unknown): boolean {
+    const { reconnectMs, ticket } = this.#terms.registration;
+    const canBreak = comm.receivedBytes !== undefined; // an in-process connection can't break
+    if (reconnectMs === 0 || !canBreak) return false;
+    return (isPython || ticket !== undefined) && isBreak(cause);
+  }
+
+  /** Reconnects and resumes. Dask's scheduler forgets a disconnected client's keys, so those are cancelled. */
+  async #reconnect({ isPython, address }: SchedulerLink, cause: unknown): Promise<void> {
+    const { registration, links, platform } = this.#terms;
+    const performer = this.#performer;
+    const reason = `The link to the scheduler at "${address}" broke: ${messageOf(cause)}`;
+    const then = isPython ? "All Futures are cancelled, as it forgets them" : "Futures are kept";
+    logger.warning(`${reason}. ${then}. Looking for it for ${registration.reconnectMs / 1000} s`);
+    if (isPython && this.#host.hasUnconfirmedFireAndForget()) warnOfFired(cause);
+    performer.handle([{ op: "interrupt", keeps: !isPython, reason }]);
+    this.#pool.dropIdle(address);
+    try {
+      const { signal } = this.#host;
+      const found = await comeBack(address, registration, { signal, links, platform, logger });
+      performer.link = this.link = this.#wrap(found);
+      this.id = found.client;
+      this.pending = undefined;
+      logger.warning(`Connected again to the scheduler at "${address}"`);
+      performer.handleNow([{ op: "resume", heard: found.start.heard ?? 0 }, { op: "beat" }]);
+      for (const [topic, heard] of performer.listeners.heard) {
+        this.#host.resubscribe({ op: "subscribe-topic", topic, ...!isPython && { heard } });
+      }
+      this.reading = this.#read(this.link, found);
+    } catch (error) {
+      this.pending = undefined;
+      this.#host.onLost(cause, error);
+    }
+  }
+}
+
 /**
  * Tries to reconnect and register for up to `registration.reconnectMs`.
  *
@@ -34,7 +152,7 @@ const ANSWER_MS = 2000;
  * @throws {DistributedError} If the scheduler no longer knows this client.
  * @throws {CommAuthError} If one side refuses the other's certificate.
  */
-export async function comeBack(
+async function comeBack(
   address: Address,
   registration: Registration,
   options: Omit<SearchOptions, "timeout">,
@@ -113,6 +231,6 @@ export async function handOver(
 }
 
 /** Logs that the scheduler has not acknowledged the client's last fire-and-forget tasks. */
-export function warnOfFired(failure: unknown): void {
+function warnOfFired(failure: unknown): void {
   logger.warning(`The last tasks of fireAndForget may be lost: ${messageOf(failure)}`);
 }

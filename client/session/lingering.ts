@@ -5,7 +5,8 @@
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";
-import { systemClock } from "../../internal/async/clock.ts";
+import { type Clock, systemClock } from "../../internal/async/clock.ts";
+import { Deadline, type DeadlineOptions } from "../../internal/async/deadline.ts";
 import { runtime } from "../../internal/runtime.ts";
 import type { Watchers } from "../futures/watchers.ts";
 
@@ -48,6 +49,26 @@ export class ClientUse {
   /** Whether user code is waiting for a reply or for a task. */
   get isAwaited(): boolean {
     return this.#waits > 0 || !this.#watchers.isEmpty;
+  }
+}
+
+/** A deadline that also records, until it is disposed of, that user code is waiting. */
+export class Wait extends Deadline {
+  readonly #wait: Disposable;
+
+  constructor(
+    options: DeadlineOptions | undefined,
+    onTimeout: (milliseconds: number) => Error,
+    clock: Clock,
+    use: ClientUse,
+  ) {
+    super(options, onTimeout, clock);
+    this.#wait = use.wait();
+  }
+
+  override [Symbol.dispose](): void {
+    super[Symbol.dispose]();
+    this.#wait[Symbol.dispose]();
   }
 }
 

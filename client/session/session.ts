@@ -23,7 +23,6 @@ import {
   type TaskRow,
 } from "../../protocol/messages/streams/client_scheduler.ts";
 import type { Address, ClientId, Key } from "../../protocol/messages/types/common.ts";
-import { isBreak } from "../../comm/rpc/breaks.ts";
 import { Pickled } from "../../protocol/msgpack/serialized.ts";
 import { runningWorkers, WorkerLookout } from "./running_workers.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operations.ts";
@@ -49,26 +48,25 @@ import { follow } from "../fetch/follow.ts";
 import { ResultFetcher } from "../fetch/results.ts";
 import { TaskValues } from "../fetch/values.ts";
 import { WorkerRoutes } from "../fetch/worker_routes.ts";
-import { comeBack, handOver, warnOfFired } from "./comeback.ts";
-import { ClientUse } from "./lingering.ts";
+import { handOver, Reconnector } from "./comeback.ts";
+import { ClientUse, Wait } from "./lingering.ts";
 import { Performer } from "./performer.ts";
 import { openLink, type SessionOptions, type SessionTerms } from "./opening.ts";
-import type { FirstLink, RegisteredLink } from "./register.ts";
-import { SchedulerLink } from "./scheduler_link.ts";
+import type { FirstLink } from "./register.ts";
+import type { SchedulerLink } from "./scheduler_link.ts";
 import type { TopicListener } from "../shared/host.ts";
 import { sharesMemory } from "../submit/isolate.ts";
-import { DaskMessages } from "../submit/dask_graph.ts";
 import { KnownTasks } from "../submit/known_tasks.ts";
 import { LargeArguments } from "../submit/large_arguments.ts";
 import { SubmitSpans } from "../submit/submit_spans.ts";
-import { callLater } from "./later.ts";
-import { Wait } from "./wait.ts";
-import { ClientState } from "../state/client_state.ts";
-import type { ClientStateOptions } from "../state/options.ts";
+import { ClientState, type ClientStateOptions } from "../state/client_state.ts";
 import { describeTasks, type KeyState } from "../state/key_state.ts";
 import type { Announce, FunctionBody, Say } from "../state/stimulus.ts";
 
 const logger = getLogger("distributed.client");
+
+/** Milliseconds by which `Session.later` defers work: long enough not to delay a series of tasks. */
+const DEFER_MS = 1000;
 
 /** Creates the state machine. Tests pass one that validates itself, or has an injected bug. */
 export type MakeState = (options: ClientStateOptions) => ClientState;
@@ -81,8 +79,6 @@ interface SessionParts extends SessionTerms {
 
 /** A registered client of one scheduler. */
 export class Session implements FutureOwner {
-  /** The client's id on the scheduler; `comeback.ts` explains when it changes. */
-  id: ClientId;
   /** Clock, ids and network. */
   readonly platform: Platform;
   /** Comms for requests, to workers and to the scheduler. */
@@ -102,21 +98,17 @@ export class Session implements FutureOwner {
   /** Creates tracing spans for submitted tasks; undefined if tracing is off. */
   readonly spans: SubmitSpans | undefined = SubmitSpans.open();
   readonly #parts: SessionParts;
-  #link: SchedulerLink;
+  readonly #reconnector: Reconnector;
   readonly #performer: Performer;
   /** Tracks whether user code is using or waiting for this client. */
   readonly use: ClientUse;
   readonly #values: TaskValues;
   /** Resources to dispose of when the session ends; undefined afterwards. */
   #owned: Set<Disposable> | undefined = new Set();
-  readonly #dask: DaskMessages;
   readonly #lookout = new WorkerLookout(this);
   #closing: Promise<void> | undefined;
   /** Aborted when the client closes. */
   readonly #closed = new AbortController();
-  #reading: Promise<void>;
-  /** While the link is broken: settles when there is another one, or none any more. Never rejects. */
-  #return: Promise<void> | undefined;
   /** Pending while requests are held back behind a message of `sendWithBarrier`. */
   #ahead: Promise<void> | undefined;
   /** Why the scheduler was lost or the session was halted; undefined until then. */
@@ -126,11 +118,9 @@ export class Session implements FutureOwner {
 
   private constructor(first: FirstLink, parts: SessionParts) {
     const { client, comm, distance, start: { heard, relays } } = first;
-    const { links, platform, registration: { ticket, task } } = parts;
+    const { links, platform, registration: { ticket } } = parts;
     const { clock } = platform;
     this.#parts = parts;
-    this.#dask = new DaskMessages(platform.ids, task);
-    this.id = client;
     this.platform = platform;
     this.largeArguments = new LargeArguments(parts.largeBytes);
     this.config = parts.config;
@@ -139,7 +129,14 @@ export class Session implements FutureOwner {
     this.routes = new WorkerRoutes({ pool, clock, mayDial: parts.isDirect, relays, distance });
     this.credentials = new Credentials(links.context);
     this.sharesMemory = sharesMemory(scheduler);
-    this.#link = this.#linkOf(first);
+    this.#reconnector = new Reconnector(first, parts, pool, {
+      signal: this.#closed.signal,
+      needsConnection: () => this.#needsLink,
+      hasUnconfirmedFireAndForget: () => this.#hasUnconfirmedFireAndForget(),
+      resubscribe: (message) => this.status === "running" && this.say(message),
+      onUnsendable: (message, error) => this.#onUnsendable(message, error),
+      onLost: (cause, failure) => this.#end(cause, failure),
+    });
     const heartbeat = Math.min(parts.heartbeatMs, this.pool.liveness.beatMs(comm));
     const [tellsNumbers, mayResume] = [heard !== undefined, ticket !== undefined];
     this.#performer = new Performer({
@@ -151,7 +148,7 @@ export class Session implements FutureOwner {
     const fetcher = new ResultFetcher(pool, scheduler, platform, this.routes);
     this.#values = new TaskValues(this, this.#performer, fetcher);
     this.use = new ClientUse(this.#performer.watchers);
-    this.#reading = this.#read(this.#link, first);
+    this.#reconnector.start(this.#performer, first);
   }
 
   /**
@@ -168,21 +165,14 @@ export class Session implements FutureOwner {
     return new Session(first, { ...terms, makeState });
   }
 
-  #linkOf({ client, comm, start: { pulse } }: RegisteredLink): SchedulerLink {
-    const { platform: { clock }, links, hasPulse } = this.#parts;
-    const link = new SchedulerLink(comm, this.pool, clock, this.#dask, {
-      onUnsendable: (message, error) => this.#onUnsendable(message, error),
-      onGone: (reason) => this.#onEnd(link, reason),
-    });
-    if (pulse !== undefined && hasPulse) link.startPulse(client, pulse, links.context);
-    return link;
+  /** The current connection to the scheduler. */
+  get #link(): SchedulerLink {
+    return this.#reconnector.link;
   }
 
-  async #read(link: SchedulerLink, { rest }: RegisteredLink): Promise<void> {
-    const cause = await link.read((messages) => {
-      if (link === this.#link && this.#return === undefined) this.#performer.receive(messages);
-    }, rest);
-    this.#onEnd(link, cause);
+  /** The client's id on the scheduler. With Dask's scheduler it changes in a reconnect. */
+  get id(): ClientId {
+    return this.#reconnector.id;
   }
 
   /** The scheduler's address, as it was passed in. */
@@ -203,7 +193,7 @@ export class Session implements FutureOwner {
   /** The client's status, with Dask's names; `"connecting"` during a reconnect. */
   get status(): "running" | "connecting" | "closed" {
     if (this.#closing !== undefined || this.#lost !== undefined) return "closed";
-    return this.#return === undefined ? "running" : "connecting";
+    return this.#reconnector.pending === undefined ? "running" : "connecting";
   }
 
   /** @throws {SchedulerClosed} If the session has ended. */
@@ -313,7 +303,7 @@ export class Session implements FutureOwner {
     const wait = isLimited ? this.deadline(options, what) : this.use.wait();
     const signal = (wait instanceof Deadline ? wait : options)?.signal;
     try {
-      if (this.#return !== undefined) await this.whenBack(signal);
+      if (this.#reconnector.pending !== undefined) await this.whenBack(signal);
       if (this.#ahead !== undefined) await orAborted(this.#ahead, signal);
       this.#performer.hurry(); // the reply may depend on earlier stream messages
       return await this.pool.call(this.schedulerAddress, operation, request, signal);
@@ -347,8 +337,8 @@ export class Session implements FutureOwner {
 
   /** Waits until a reconnect in progress has finished. */
   async whenBack(signal: AbortSignal | undefined): Promise<void> {
-    if (this.#return === undefined) return;
-    await orAborted(this.#return, signal);
+    if (this.#reconnector.pending === undefined) return;
+    await orAborted(this.#reconnector.pending, signal);
     this.checkOpen();
   }
 
@@ -376,8 +366,24 @@ export class Session implements FutureOwner {
     };
   }
 
-  /** Calls `act` when what was sent is on its way, or the session ends. */
-  readonly later = (act: () => void): void => callLater(this, act);
+  /**
+   * Defers work that is not urgent by `DEFER_MS`, or until the session ends, so that the receiver of the last
+   * message gets the CPU: the operating system tends to wake the receiver on the sender's core.
+   */
+  readonly later = (act: () => void): void => {
+    // A simulated cluster has no cores to compete for, and the same seed must set the same timers.
+    if (this.platform.isSimulated === true) return queueMicrotask(act);
+    const cancel = this.platform.clock.timer(DEFER_MS, () => {
+      disown();
+      act();
+    });
+    const disown = this.own({
+      [Symbol.dispose]: () => {
+        cancel();
+        act();
+      },
+    });
+  };
 
   /** Disposes of `resource` when the session ends. The returned function cancels that. */
   own(resource: Disposable): () => void {
@@ -509,52 +515,6 @@ export class Session implements FutureOwner {
     return !this.#closed.signal.aborted && this.#lost === undefined;
   }
 
-  /** A link ended; both halves of it may tell. */
-  #onEnd(link: SchedulerLink, cause: unknown): void {
-    link.abort();
-    if (link !== this.#link || this.#return !== undefined) return;
-    if (this.#needsLink && this.#mayReturn(link, cause)) this.#return = this.#comeBack(link, cause);
-    else this.#end(cause);
-  }
-
-  /** Whether another link can take the place of one that ended. */
-  #mayReturn({ comm, isPython }: SchedulerLink, cause: unknown): boolean {
-    const { reconnectMs, ticket } = this.#parts.registration;
-    const canBreak = comm.receivedBytes !== undefined; // one within this process can't
-    if (reconnectMs === 0 || !canBreak) return false;
-    return (isPython || ticket !== undefined) && isBreak(cause);
-  }
-
-  /**
-   * Looks for the scheduler. Dask's has forgotten what this client wants, so the client begins anew there.
-   */
-  async #comeBack({ isPython }: SchedulerLink, cause: unknown): Promise<void> {
-    const { registration, links, platform } = this.#parts;
-    const address = this.schedulerAddress;
-    const reason = `The link to the scheduler at "${address}" broke: ${messageOf(cause)}`;
-    const then = isPython ? "All Futures are cancelled, as it forgets them" : "Futures are kept";
-    logger.warning(`${reason}. ${then}. Looking for it for ${registration.reconnectMs / 1000} s`);
-    if (isPython && this.#performer.handle([]).answered < this.#lastFired) warnOfFired(cause);
-    this.#performer.handle([{ op: "interrupt", keeps: !isPython, reason }]);
-    this.pool.dropIdle(address);
-    try {
-      const { signal } = this.#closed;
-      const found = await comeBack(address, registration, { signal, links, platform, logger });
-      this.#performer.link = this.#link = this.#linkOf(found);
-      this.id = found.client;
-      this.#return = undefined;
-      logger.warning(`Connected again to the scheduler at "${address}"`);
-      this.#performer.handleNow([{ op: "resume", heard: found.start.heard ?? 0 }, { op: "beat" }]);
-      for (const [topic, heard] of this.#performer.listeners.heard) {
-        if (this.status === "running") this.say({ op: "subscribe-topic", topic, ...!isPython && { heard } });
-      }
-      this.#reading = this.#read(this.#link, found);
-    } catch (error) {
-      this.#return = undefined;
-      this.#end(cause, error);
-    }
-  }
-
   /** Handles the final loss of the connection. `failure` is why reconnecting failed. */
   #end(cause: unknown, failure?: unknown): void {
     if (this.#needsLink) {
@@ -584,6 +544,10 @@ export class Session implements FutureOwner {
     void this.credentials.close();
   }
 
+  #hasUnconfirmedFireAndForget(): boolean {
+    return this.#performer.handle([]).answered < this.#lastFired;
+  }
+
   #disposeOwned(): void {
     for (const resource of this.#owned ?? []) resource[Symbol.dispose]();
     this.#owned = undefined;
@@ -591,17 +555,16 @@ export class Session implements FutureOwner {
 
   async #close(reason: string): Promise<void> {
     using _wait = this.use.wait();
-    const isUnheard = this.#performer.handle([]).answered < this.#lastFired;
-    if (isUnheard) await handOver(this, this.#parts.registration, () => this.#lost);
+    if (this.#hasUnconfirmedFireAndForget()) await handOver(this, this.#parts.registration, () => this.#lost);
     this.#link.stopPulse();
     this.#closed.abort(new SchedulerClosed(this.schedulerAddress, this.use.refusal));
-    await this.#return;
+    await this.#reconnector.pending;
     tellLastUnseen(this, this.#performer.failures());
     if (this.#lost === undefined) this.#performer.handle([{ op: "flush" }, { op: "disconnect", reason }]);
     this.#disposeOwned(); // before the graceful close, which hands this client's locks to others
     await this.#link.leave();
     this.#link.abort();
-    await this.#reading;
+    await this.#reconnector.reading;
     await Promise.all([this.pool.close(), this.credentials.close()]);
   }
 }

@@ -20,7 +20,6 @@ import { Cancellations, reasonByInput } from "./cancellations.ts";
 import type { ClientEffects } from "./effects.ts";
 import { FunctionUses } from "./function_uses.ts";
 import { type FutureStatus, KeyRecord, type KeyState, Want, type WantRef } from "./key_state.ts";
-import type { ClientStateOptions } from "./options.ts";
 import { Outbox } from "./outbox.ts";
 import { SentLog } from "./sent_log.ts";
 import type {
@@ -34,13 +33,47 @@ import type {
   Submit,
   Unsendable,
 } from "./stimulus.ts";
-import type { ClientSnapshot } from "./snapshot.ts";
 import { validate } from "./validate.ts";
 
 const NONE: readonly never[] = [];
 
 const RESTARTED = "the cluster was restarted";
 const MISSED = "it was cancelled while the link to the scheduler was broken";
+
+/** Options of the client's state machine. */
+export interface ClientStateOptions {
+  /** The id under which the client is registered with the scheduler. */
+  readonly client: ClientId;
+  /** Time between two heartbeats, in the unit of `now`. Each heartbeat also releases unused functions. */
+  readonly heartbeat: number;
+  /** Start time of the first heartbeat interval. */
+  readonly now: number;
+  /**
+   * Whether the scheduler acknowledges messages by sequence number (`docs/wire.md`). Dask's does not: a
+   * report about a released task, other than a cancellation, can then be mistaken for one about its
+   * resubmission. Default: true.
+   */
+  readonly tellsNumbers?: boolean;
+  /**
+   * Whether the scheduler keeps this client's keys if the connection breaks. Messages are then retained until
+   * they are acknowledged. Default: false.
+   */
+  readonly mayResume?: boolean;
+  /** Whether invariants are checked after each call of `ClientState.handle`. Default: false. */
+  readonly validate?: boolean;
+}
+
+/** A copy of the client's state, for inspection. */
+export interface ClientSnapshot {
+  /** The keys that the client holds, in the order of their requests. */
+  readonly keys: readonly { readonly key: Key; readonly status: FutureStatus; readonly futures: number }[];
+  /**
+   * The functions that the scheduler stores for this client, with the number of key references that use each.
+   */
+  readonly functions: ReadonlyMap<FunctionHash, number>;
+  /** Number of messages that wait for a `flush`. */
+  readonly waiting: number;
+}
 
 /**
  * The keys and serialized functions of one client.

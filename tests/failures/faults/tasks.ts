@@ -107,7 +107,10 @@ export const TASKS: Faults = {
     what: "Names that a module imports were resolved by the import map of the worker, not of the program.",
     tests: [
       ["client/functions/module_graph_test.ts", "readModuleGraph resolves names by the program's import map"],
-      ["client/functions/module_graph_test.ts", "readModuleGraph names what the import map does not have"],
+      [
+        "client/functions/module_graph_test.ts",
+        "readModuleGraph warns about specifiers that the import map lacks",
+      ],
     ],
   },
 };

@@ -5,8 +5,7 @@
  * @module
  */
 
-import { ClientState } from "../../../client/state/client_state.ts";
-import type { ClientStateOptions } from "../../../client/state/options.ts";
+import { ClientState, type ClientStateOptions } from "../../../client/state/client_state.ts";
 import type { Config } from "../../../runtime/config/config.ts";
 import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_scheduler.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_client.ts";
