@@ -95,7 +95,7 @@ export async function existingActor<T>(session: Session, key: Key, wait: WaitOpt
   try {
     const worker = await workerOf(session, future, wait);
     if (worker !== undefined) return handleOf(new RemoteActor(session, future, 0, {}, worker)) as Actor<T>;
-    const advice = "make it first, by client.with({ key }).actor(…), and keep it";
+    const advice = "create it first with client.with({ key }).actor(…), and keep a reference to it";
     throw new DistributedError("NO_ACTOR", `No worker has an actor "${key}": ${advice}`);
   } catch (error) {
     future.release();

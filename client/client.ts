@@ -97,7 +97,7 @@ const NAMES: Kind = listOf("names", NAME, 1, 1000);
 for (const { prototype } of [Dataset, Metadata, MultiLock, Queue, Semaphore, SharedEvent, Topic, Variable]) {
   adviseAgainstSending(
     prototype,
-    "it belongs to this client; send its name, by which a task gets it from the client of workerClient()",
+    "it belongs to this client; send its name, and open it in the task through workerClient()",
   );
 }
 
@@ -144,7 +144,10 @@ export class Client implements Submitter, AsyncDisposable {
     onceClosed = (client, callback) => {
       client.#onClosed = callback;
     };
-    adviseAgainstSending(this.prototype, "a client stays here; a task gets one by await workerClient()");
+    adviseAgainstSending(
+      this.prototype,
+      "a client can't be sent; in a task, get one with await workerClient()",
+    );
     showAs(this.prototype, (client) => {
       const { status, id, schedulerAddress } = client.#session;
       return { status, id, scheduler: schedulerAddress };
@@ -493,8 +496,8 @@ export class Client implements Submitter, AsyncDisposable {
   runOnScheduler(): never {
     throw new DistributedError(
       "NOT_SUPPORTED",
-      "A scheduler runs no code of clients: all depend on it, and one endless loop would stop the cluster. What it " +
-        "knows is told by schedulerInfo, getSchedulerLogs, getTaskStream, story and dumpClusterState; client.run " +
+      "The scheduler runs no client code, because one endless loop would stop the whole cluster. To inspect " +
+        "it, use schedulerInfo, getSchedulerLogs, getTaskStream, story or dumpClusterState; client.run " +
         "runs functions on workers",
     );
   }
@@ -857,7 +860,7 @@ export class Client implements Submitter, AsyncDisposable {
    */
   async consoleLines(options?: WaitOptions): Promise<Subscription<TaskLine>> {
     checkOptions("Client.consoleLines", options, WAIT_OPTIONS);
-    this.#session.refusePython("does not pass on what tasks write to their console: see getWorkerLogs");
+    this.#session.refusePython("does not forward the console output of tasks: use getWorkerLogs");
     return await new Topic<TaskLine>(this.#session, CONSOLE_TOPIC).subscribe(options);
   }
 

@@ -170,7 +170,7 @@ export interface HardwareSpeeds {
 const DATE = { wanted: "a Date", accepts: (value: unknown) => value instanceof Date };
 
 const TASK_STREAM_OPTIONS: Kinds<TaskStreamOptions> = { ...WAIT_OPTIONS, stop: DATE, count: whole(0) };
-const DUMP_OPTIONS: Kinds<DumpOptions> = { ...WAIT_OPTIONS, exclude: listOf("texts", TEXT, 0, 100) };
+const DUMP_OPTIONS: Kinds<DumpOptions> = { ...WAIT_OPTIONS, exclude: listOf("strings", TEXT, 0, 100) };
 const VERSIONS_OPTIONS: Kinds<VersionsOptions> = { ...WAIT_OPTIONS, check: BOOLEAN };
 const LOGS_OPTIONS: Kinds<LogsOptions> = { ...WAIT_OPTIONS, n: whole(1) };
 const WORKER_LOGS_OPTIONS: Kinds<WorkerLogsOptions> = { ...LOGS_OPTIONS, workers: PLACES };
@@ -203,7 +203,9 @@ export class ClusterQueries {
     checkOptions("Client.links", options, WAIT_OPTIONS);
     if (address === undefined) return linksOf([], this.#session.openComms);
     checkArgument("Client.links", "address", address, PLACE);
-    if (address === this.#session.schedulerAddress) this.#session.refusePython("does not tell of its links");
+    if (address === this.#session.schedulerAddress) {
+      this.#session.refusePython("does not report its connections");
+    }
     this.#session.checkOpen();
     using deadline = this.#session.deadline(options, `links of ${address}`);
     return await this.#session.pool.call(address, SCHEDULER_OPERATIONS.links, {}, deadline.signal);
@@ -301,7 +303,7 @@ export class ClusterQueries {
 
   async performanceMetrics(options?: WaitOptions): Promise<PerformanceMetrics> {
     checkOptions("Client.performanceMetrics", options, WAIT_OPTIONS);
-    this.#session.refusePython("shows its metrics on its dashboard alone");
+    this.#session.refusePython("shows its metrics only on its dashboard");
     return metricsFrom(await this.#ask("performanceMetrics", SCHEDULER_OPERATIONS.performance, {}, options));
   }
 
@@ -342,11 +344,13 @@ export class ClusterQueries {
 
   async explain(about: Future<unknown> | string, options?: WaitOptions): Promise<TaskExplanation> {
     const keys = keysOf("Client.explain", about);
-    this.#session.refusePython("can't explain a task: story tells what happened to it");
+    this.#session.refusePython("can't explain a task: use client.story for its history");
     const { explain: operation } = SCHEDULER_OPERATIONS;
     const found = await this.#askAfterSubmits("explain", operation, { keys }, options);
     const explanation = found.find(({ state }) => state !== null) ?? found[0];
-    if (explanation === undefined) throw wrongArgument(`The scheduler says nothing about "${keys[0]}"`);
+    if (explanation === undefined) {
+      throw wrongArgument(`The scheduler returned no explanation for "${keys[0]}"`);
+    }
     const { key, blockers } = explanation;
     const shown = blockers.map((blocker) => ({ ...blocker, key: shownKey(blocker.key) }));
     return { ...explanation, key: shownKey(key), blockers: shown };

@@ -42,7 +42,7 @@ export interface RegisterPluginOptions extends WaitOptions {
 const REGISTER_OPTIONS: Kinds<RegisterPluginOptions> = { ...WAIT_OPTIONS, idempotent: BOOLEAN };
 
 const PLUGIN = {
-  wanted: "a plugin that workerPlugin, nannyPlugin, environ or killWorker made",
+  wanted: "a plugin from workerPlugin, nannyPlugin, environ or killWorker",
   accepts: (value: unknown) =>
     isRecord(value) && NAME.accepts(value["name"]) &&
     (value["kind"] === "worker" || value["kind"] === "nanny"),
@@ -190,7 +190,7 @@ export function killWorker(options: KillWorkerOptions = {}): ClusterPlugin {
 }
 
 /** Why Dask's scheduler is refused: it would send TypeScript plugins to Python workers. */
-const NO_PLUGINS = "knows plugins in Python alone";
+const NO_PLUGINS = "supports only Python plugins";
 
 /** See `Client.registerPlugin`. */
 export async function registerPlugin(
@@ -230,6 +230,8 @@ function check(name: string, what: string, answers: unknown): void {
     return [`${worker}: ${kind}: ${message}`];
   });
   if (failures.length === 0) return;
-  const rest = what === "set up" ? ". Other workers have it, or will, until it is unregistered" : "";
+  const rest = what === "set up"
+    ? ". It stays registered for other and future workers until it is unregistered"
+    : "";
   throw new DistributedError("PLUGIN", `Plugin "${name}" failed to ${what} at ${failures.join("; ")}${rest}`);
 }

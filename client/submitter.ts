@@ -129,7 +129,7 @@ export type PythonFunction<R> = (...args: readonly unknown[]) => Future<R>;
 
 const PYTHON: Kind = { ...text(1, 1e6), wanted: 'a name such as "math:sqrt", or Python source' };
 
-const DELAYED: Kind = { wanted: "a task that delayed(fn)(…) made", accepts: isDelayed };
+const DELAYED: Kind = { wanted: "a delayed task from delayed(fn)(…)", accepts: isDelayed };
 
 /** Implements {@linkcode Submitter} on a session. */
 export class SessionSubmitter implements Submitter {

@@ -28,7 +28,7 @@ export const STOPPED = "This client is closed, as its task was stopped";
 
 /** The error message of a task's client after the task has finished. */
 const ENDED = "This client was closed at the end of the task, call or actor that opened it. " +
-  "An actor keeps only a client that it asks for when it is made";
+  "An actor keeps only a client that it opens while it is being constructed";
 
 /**
  * Options of {@linkcode workerClient}. `timeout` and `signal` limit the wait for the scheduler. By default it
@@ -76,7 +76,10 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
   const { secede: secedes = true, ...wait } = options;
   const place = findPlace();
   if (place === undefined) {
-    throw new DistributedError("NO_TASK", "workerClient is for tasks: a program calls Client.connect");
+    throw new DistributedError(
+      "NO_TASK",
+      "workerClient only works inside a task: elsewhere, call Client.connect",
+    );
   }
   if (place.client !== undefined) return await place.client(wait, secedes) as Client;
   const { stopped, ended, spare, secede } = place.noteClient();
@@ -147,7 +150,7 @@ class WorkerNetwork {
       return await openStreamComm(stream, { ...terms, localAddress, hasGreeted: true });
     } catch (cause) {
       signal?.throwIfAborted();
-      const text = `Cannot connect to "${peerAddress}" by way of the worker: ${messageOf(cause)}`;
+      const text = `Cannot connect to "${peerAddress}" through the worker: ${messageOf(cause)}`;
       throw new CommClosed(peerAddress, text, { cause });
     }
   }
@@ -161,6 +164,6 @@ class WorkerNetwork {
   }
 
   findMachine(): Promise<never> {
-    return Promise.reject(new TypeError("A task's client asks for no machine"));
+    return Promise.reject(new TypeError("A task's client can't look up the local machine"));
   }
 }

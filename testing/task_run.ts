@@ -183,7 +183,10 @@ export function currentRun(): TaskRun | undefined {
 }
 
 function noTask(): DistributedError {
-  return new DistributedError("NO_TASK", "workerClient is for tasks: a program calls Client.connect");
+  return new DistributedError(
+    "NO_TASK",
+    "workerClient only works inside a task: elsewhere, call Client.connect",
+  );
 }
 
 /** Lets `currentTask` and `workerClient` find tasks in this thread. Only the first call does something. */

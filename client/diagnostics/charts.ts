@@ -69,7 +69,8 @@ export function taskChart(
   });
   const left = lanes.length - shown.length;
   const size = `0 0 ${WIDTH} ${Math.max(shown.length, 1) * height}`;
-  const chart = markup`<svg role="img" aria-label="What ran on each thread" viewBox="${size}">${rows}</svg>`;
+  const chart =
+    markup`<svg role="img" aria-label="Tasks that ran on each thread" viewBox="${size}">${rows}</svg>`;
   return left === 0 ? chart : markup`${chart}<p>${left} more threads are not shown.</p>`;
 }
 

@@ -31,7 +31,7 @@ const SAMPLES_MAX = 500;
 const OPTIONS: Kinds<WatchOptions> = WATCH_OPTIONS;
 
 const TARGET: Kind = {
-  wanted: "the path of a file, or a function that takes the page",
+  wanted: "the path of a file, or a function that receives the HTML",
   accepts: (value) => typeof value === "function" || PATH.accepts(value),
 };
 
@@ -112,7 +112,7 @@ function checkFolder(file: string): void {
     if (runtime.faultOf(error) !== "absent") return; // writing may still succeed
     cause = error;
   }
-  throw outOfRange(`Cannot write the report to "${file}": there is no folder "${folder}". Make it first`, {
+  throw outOfRange(`Cannot write the report to "${file}": there is no folder "${folder}". Create it first`, {
     cause,
   });
 }

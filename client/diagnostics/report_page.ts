@@ -82,7 +82,7 @@ function summary({ cluster, runs, start, stop }: ReportFacts, totals: readonly T
     "Scheduler": cluster.address,
     "Workers": `${workers}, with ${threads} threads`,
     "Tasks": `${runs.length} ran, ${sum(totals, ({ failed }) => failed)} of them failed`,
-    "Compute time": `${secondsText(compute)}, ${Math.round(share * 100)} % of what the threads could do`,
+    "Compute time": `${secondsText(compute)}, ${Math.round(share * 100)} % of the threads' capacity`,
     "Transfer time": secondsText(sum(totals, ({ transfer }) => transfer)),
   };
   return markup`<dl>${Object.entries(facts).map(([name, fact]) => markup`<dt>${name}<dd>${fact}\n`)}</dl>`;

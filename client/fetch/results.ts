@@ -296,7 +296,7 @@ export function valuesOf(states: readonly KeyState[], fetched: Fetched): unknown
   return states.map((state, i) => {
     if (state.result !== undefined) return deserializeInline(state.result);
     const serialized = fetched.get(state);
-    if (serialized === undefined) throw new Error(`The result of "${state.key}" is not here`);
+    if (serialized === undefined) throw new Error(`The result of "${state.key}" has not been fetched`);
     return deserializeValue(lastUse.get(serialized) === i ? serialized : isolated(serialized));
   });
 }

@@ -45,7 +45,7 @@ export class Rounds {
     if (this.#count < ROUNDS_MAX || worker === undefined) {
       return this.#count === 1 ? 0 : Math.min(PAUSE_MS * 2 ** (this.#count - 2), PAUSE_MAX_MS);
     }
-    const reason = failureOf(worker) ?? "it did not give it";
+    const reason = failureOf(worker) ?? "the worker did not return it";
     throw new CommClosed(
       worker,
       `Cannot fetch the result of "${state.key}": the scheduler says that "${worker}" holds it, but neither this ` +

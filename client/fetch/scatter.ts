@@ -235,7 +235,9 @@ export class Scatterer {
       future.release();
       this.#host.checkOpen(); // closing the client also cancels the Future
       if (tries === TRIES) throw this.#host.errorOf(stateOf(future));
-      logger.debug(`Holders of "${key}" left or freed it before the scheduler knew of it; giving it again`);
+      logger.debug(
+        `Holders of "${key}" left or freed it before the scheduler knew of it; uploading it again`,
+      );
       await this.#host.platform.clock.sleep(PAUSE_MS * 2 ** (tries - 1), deadline.signal);
     }
   }
@@ -516,7 +518,7 @@ export class Scatterer {
         future.release();
         throw error;
       }
-      logger.debug(`Workers did not pass "${key}" on: ${messageOf(error)}`);
+      logger.debug(`Workers did not replicate "${key}": ${messageOf(error)}`);
     }
     return true;
   }
@@ -581,7 +583,7 @@ export class Scatterer {
       return await this.#uploads.inTurn(worker, upload, signal, nbytes);
     } catch (error) {
       if (!(error instanceof CommClosed || error instanceof TimeoutError) || signal?.aborted) throw error;
-      logger.debug(`Cannot give "${key}" to ${worker}: ${messageOf(error)}`);
+      logger.debug(`Cannot upload "${key}" to ${worker}: ${messageOf(error)}`);
       return undefined;
     }
   }

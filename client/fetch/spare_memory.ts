@@ -39,7 +39,7 @@ export class SpareMemory {
       end += frame.byteLength;
       return copy;
     });
-    assert(end === nbytes, "A payload has another size than its frames");
+    assert(end === nbytes, "A payload's size differs from the total size of its frames");
     return new Serialized(payload.header, frames);
   }
 

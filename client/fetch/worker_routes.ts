@@ -164,8 +164,8 @@ export class WorkerRoutes {
     this.#lastFailure = { worker, time: this.#parts.clock.now() };
     if (++this.#failures !== FAILURES_MIN || !this.isInDoubt) return;
     logger.warning(
-      `No worker can be reached from here, so values and calls of actors go through the scheduler. ` +
-        `Connect with { directToWorkers: false } to save the wait. ${error.message}`,
+      `No worker can be reached from here, so values and actor calls go through the scheduler. ` +
+        `Connect with { directToWorkers: false } to skip the failing attempts. ${error.message}`,
     );
   }
 

@@ -69,14 +69,14 @@ export function withWrittenImports(
  */
 export function adviceForCompiled(use: string): string | undefined {
   if (/^cov_[a-z\d]{6,}(?:\(\))?\.[bfs]\[/.test(use)) {
-    return "by which Istanbul counts coverage; let V8 count it, or write /* istanbul ignore next */ before " +
+    return "which Istanbul injects to measure coverage; use V8's coverage, or write /* istanbul ignore next */ before " +
       "the function";
   }
   if (use.startsWith("__webpack_require__")) {
-    return 'by which webpack imports; write import(/* webpackIgnore: true */ "…") in the function';
+    return 'which webpack injects for imports; write import(/* webpackIgnore: true */ "…") in the function';
   }
   return /^__[a-z][A-Za-z]*\(/.test(use)
-    ? "which looks like a helper of a compiler; compile for a newer target, such as ESNext, and to ES modules"
+    ? "which looks like a compiler's helper; compile for a newer target, such as ESNext, and to ES modules"
     : undefined;
 }
 

@@ -22,6 +22,6 @@ export function exactPackage(specifier: string, importer?: string): string | und
 /** Returns advice for a package whose version is not pinned. */
 export function adviceFor(specifier: string, file?: string): string {
   const example = `${packageName(specifier)}@1.2.3`;
-  const lock = file === undefined ? "" : `, or have the version noted in deno.lock by "deno cache ${file}"`;
-  return `workers could take different versions of it. Write the exact one, such as ${example}${lock}`;
+  const lock = file === undefined ? "" : `, or record the version in deno.lock with "deno cache ${file}"`;
+  return `workers could import different versions of it. Give the exact version, such as ${example}${lock}`;
 }

@@ -289,7 +289,7 @@ function standaloneSource(name: string, source: string): Standalone {
   if (node["generator"] === true) {
     throw refuse(
       name,
-      "it is a generator, whose steps can't cross to another process",
+      "it is a generator, whose values can't be streamed from another process",
       "return an array instead",
     );
   }
@@ -370,12 +370,12 @@ function parseSendable(name: string, source: string): ParsedFunction {
     const why = `its source can't be parsed as strict JavaScript: ${error.message}`;
     throw refuse(name, why, "rewrite it", error);
   }
-  if (parsed === undefined) throw refuse(name, "its source is no function", "submit a function");
+  if (parsed === undefined) throw refuse(name, "its source is not a function", "submit a function");
   if (parsed.node.type === "ClassExpression") {
     throw refuse(
       name,
       "it is a class",
-      "submit a function that makes what you need of plain data, and declare the class inside",
+      "submit a function that takes plain data, and declare the class inside it",
     );
   }
   if (parsed.kind === "accessor") throw refuse(name, "it is a getter or setter", "submit a function");
@@ -427,7 +427,7 @@ function refuseBound(name: string, place: SourcePlace): FunctionSourceError {
     : "import an absolute URL";
   return refusal(
     `Cannot send function "${name}" to a worker: it uses ${shown(place.name, place)}, ` +
-      `which has no meaning there; ${whatToDo}`,
+      `which is not available there; ${whatToDo}`,
     place,
   );
 }
@@ -441,7 +441,7 @@ function refuseFree(name: string, places: readonly SourcePlace[]): FunctionSourc
   const way = "or put the function into a module, and use remoteModule()";
   const isRecursive = places.some((place) => place.name === name);
   const own =
-    `. If that is the function itself, write "function ${name}(…) {…}": only then it knows its name`;
+    `. If that is the function itself, write "function ${name}(…) {…}": only a named function can call itself`;
   return refusal(
     `Cannot send function "${name}" to a worker: it uses ${uses}, ${are} that tasks can use; pass ${it} inside, ` +
       `${way}${isRecursive ? own : ""}${noteOnMinified(places.map((place) => place.name))}`,

@@ -322,10 +322,13 @@ Deno.test("functionBody restores imports that a compiler has rewritten", async (
 });
 
 Deno.test("functionBody names the tool that injected an identifier", () => {
-  assertStringIncludes(refusal(of("(x) => { cov_1ldxtivvu4().f[0]++; return x }")).message, "let V8 count");
+  assertStringIncludes(
+    refusal(of("(x) => { cov_1ldxtivvu4().f[0]++; return x }")).message,
+    "use V8's coverage",
+  );
   assertStringIncludes(refusal(of('() => __webpack_require__.t("node:path", 19)')).message, "webpackIgnore");
   const awaits = refusal(of("(x) => __awaiter(this, void 0, void 0, function* () { return x })"));
-  assertStringIncludes(awaits.message, '"__awaiter", which looks like a helper of a compiler');
+  assertStringIncludes(awaits.message, `"__awaiter", which looks like a compiler's helper`);
   for (const own of ["__dirname", "cov_matrix[0]", "cov_between(1, 2)", "2 * __factor"]) {
     assertStringIncludes(refusal(of(`() => ${own}`)).message, "pass it as an argument");
   }

@@ -207,7 +207,9 @@ function runnable(url: string, text: string): string {
     const reason = messageOf(cause).replaceAll(COMPILED, url);
     throw wrongArgument(`Cannot upload "${url}": ${reason}`, { cause });
   }
-  throw wrongArgument(`Cannot upload "${url}": only JavaScript and JSON can be sent, and TypeScript by Deno`);
+  throw wrongArgument(
+    `Cannot upload "${url}": only JavaScript and JSON can be sent, and TypeScript if the client runs on Deno`,
+  );
 }
 
 /** Sets the file's URL in a module's source map, so that stack traces show it. */
@@ -278,7 +280,7 @@ function warnOfUnread(url: string, { why }: Unread): void {
   if (unread.has(url)) return;
   unread.add(url);
   logger.warning(
-    `Cannot read "${url}": ${why}. Until then its version is not known, and each worker runs the text that ` +
+    `Cannot read "${url}": ${why}. Until then its version is not known, and each worker runs the source that ` +
       "it saw first, even after the file has changed",
   );
 }
@@ -291,7 +293,7 @@ function warnOfComputed(url: string): void {
   computing.add(url);
   logger.warning(
     `"${url}" computes the name of a module that it imports. Workers that imported that module before it changed ` +
-      "keep its old version: write the names as texts, such as one import() or require() for each",
+      "keep its old version: write the names as string literals, such as one import() or require() for each",
   );
 }
 

@@ -127,7 +127,7 @@ Deno.test("readModuleGraph refuses unpinned packages, and names the importer", a
     assertThrows(() => readModuleGraph(files.url(name), () => "npm:lib@^7"), TypeError).message;
   const [b, c] = [refused("a.ts"), refused("c.ts")];
   assertStringIncludes(b, `"${files.url("b.ts")}" imports "npm:lib@^7"`);
-  assertStringIncludes(b, "Write the exact one, such as npm:lib@1.2.3");
+  assertStringIncludes(b, "Give the exact version, such as npm:lib@1.2.3");
   assertStringIncludes(c, `"${files.url("c.ts")}" imports "lib", which is "npm:lib@^7"`);
 });
 
@@ -135,7 +135,7 @@ Deno.test("readModuleGraph only warns about an unpinned package in a file that i
   await using files = await write({ "a.tsx": `import "npm:lib@^7";\nexport const view = <b />;` });
   const lines = captureLog(() => readModuleGraph(files.url("a.tsx")));
   assertEquals(lines.length, 1);
-  assertStringIncludes(lines[0] ?? "", "workers could take different versions");
+  assertStringIncludes(lines[0] ?? "", "workers could import different versions");
 });
 
 Deno.test("readModuleGraph warns about specifiers that the import map lacks", async () => {
@@ -229,7 +229,7 @@ Deno.test("readModuleGraph warns about an unpinned remote module", () => {
   const warnings = (url: string) => captureLog(() => readModuleGraph(url));
   assertStringIncludes(
     warnings("https://a.example/lib.ts")[0] ?? "",
-    `different texts of "https://a.example/lib.ts"`,
+    `different contents of "https://a.example/lib.ts"`,
   );
   assertEquals(warnings("https://a.example/lib@1.2.3/mod.ts"), []);
 });

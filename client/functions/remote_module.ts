@@ -98,7 +98,7 @@ function absoluteUrl(url: string | URL): string {
   const parsed = URL.canParse(text) ? new URL(text) : undefined;
   if (parsed === undefined) {
     throw wrongArgument(
-      `Cannot use module "${text}": workers need an absolute URL; make one by import.meta.resolve("${text}")`,
+      `Cannot use module "${text}": workers need an absolute URL; create one with import.meta.resolve("${text}")`,
     );
   }
   if (!SCHEMES.has(parsed.protocol)) {

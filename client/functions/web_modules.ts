@@ -37,8 +37,8 @@ export function webPins(url: string, importer?: string): WebPins {
   const { pathname, search } = new URL(url);
   if (!VERSION.test(pathname + search)) {
     logger.warning(
-      `Workers could have different texts of "${url}": name a version in the URL, or have its text noted in ` +
-        `deno.lock by "deno cache ${importer ?? url}"`,
+      `Workers could load different contents of "${url}": put a version in the URL, or record its hash in ` +
+        `deno.lock with "deno cache ${importer ?? url}"`,
     );
   }
   return { specifiers: {}, remote: {}, redirects: {}, roots: [url] };

@@ -289,6 +289,6 @@ function clockOf(futures: readonly Future<unknown>[]): Clock {
 function gaveUp(count: number, ms: number | undefined): TimeoutError {
   const tasks = count === 1 ? "a task" : `${count} tasks`;
   return new TimeoutError(
-    `Gave up waiting for ${tasks}${ms === undefined ? ": the time is up" : ` after ${ms} ms`}`,
+    `Gave up waiting for ${tasks}${ms === undefined ? ": the timeout has passed" : ` after ${ms} ms`}`,
   );
 }

@@ -90,7 +90,7 @@ export function progressOf(
   const other = all.find((future) => ownerOf(future) !== ownerOf(first as Future<unknown>));
   if (other !== undefined) {
     throw wrongArgument(
-      `progressOf can't take "${other.key}": it belongs to another client than "${first?.key}"`,
+      `progressOf can't take "${other.key}": it belongs to a different client than "${first?.key}"`,
     );
   }
   return changes(all, options);

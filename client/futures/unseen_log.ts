@@ -52,9 +52,9 @@ export class UnseenLog {
     const count = ++kind.count;
     if (count <= LOGGED_MAX) {
       const { stack } = taskError(key, info, blame);
-      logger.error(`Task "${keyText(key)}" failed, and the program never looked at its Future: ${stack}`);
+      logger.error(`Task "${keyText(key)}" failed, and the program never checked its Future: ${stack}`);
     } else if (count === LOGGED_MAX + 1) {
-      logger.error(`Further unseen failures of ${kind.title} are only counted for up to a minute`);
+      logger.error(`Further unobserved failures of ${kind.title} are only counted for up to a minute`);
     }
   }
 
@@ -62,7 +62,7 @@ export class UnseenLog {
   flush(): void {
     for (const { title, count } of this.#kinds.values()) {
       if (count <= LOGGED_MAX) continue;
-      logger.error(`Unseen failures that were not logged: ${count - LOGGED_MAX} of ${title}`);
+      logger.error(`Unobserved failures that were not logged: ${count - LOGGED_MAX} of ${title}`);
     }
     this.#kinds.clear();
   }

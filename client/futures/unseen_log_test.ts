@@ -10,10 +10,10 @@ Deno.test("UnseenLog counts each distinct stack separately, and logs again after
   const usual = errorReply(new RangeError("no"));
   const add = (key: string, { exception } = usual) =>
     captureLog(() => log.add({ key: key as Key, exception, blame: undefined })).join("\n");
-  for (let i = 0; i < 5; i++) assertMatch(add(`load-${i}`), /never looked at/);
+  for (let i = 0; i < 5; i++) assertMatch(add(`load-${i}`), /never checked/);
   assertMatch(add("load-5"), /"load" with RangeError are only counted/);
   assertEquals(add("other-6"), "");
-  assertMatch(add("load-0", errorReply(new RangeError("no"))), /never looked at/);
+  assertMatch(add("load-0", errorReply(new RangeError("no"))), /never checked/);
   now = 60_000;
   assertMatch(add("load-7"), /not logged: 2 of "load" with RangeError\n.*"load-7" failed/);
   assertEquals(captureLog(() => log.flush()), []);
@@ -27,5 +27,5 @@ Deno.test("UnseenLog logs a limited number of failures, even if each has another
       log.add({ key: `walk-${i}` as Key, exception, blame: undefined });
     }
   });
-  assertEquals(lines.filter((line) => line.includes("never looked at")).length, 25);
+  assertEquals(lines.filter((line) => line.includes("never checked")).length, 25);
 });

@@ -50,13 +50,15 @@ export class Pulse {
 
   #start(): void {
     if (!mayLoadPackage()) {
-      return logger.debug("No signs of life while the program is busy: threads can't load this package");
+      return logger.debug(
+        "No background heartbeats while the event loop is blocked: threads can't load this package",
+      );
     }
     if (!runtime.mayStartThreads()) {
-      return logger.debug("No signs of life while the program is busy: add --allow-worker");
+      return logger.debug("No background heartbeats while the event loop is blocked: add --allow-worker");
     }
     const thread = SharedThread.join((message) => {
-      logger.debug(`No signs of life while the program is busy: ${message}`);
+      logger.debug(`No background heartbeats while the event loop is blocked: ${message}`);
       // Withdraw only after the announcement below has arrived: the two may use different connections.
       void promised.then(() => this.#promise(false));
     });
@@ -77,7 +79,7 @@ export class Pulse {
     const { scheduler, client, secret } = this.#task;
     const request = { client, secret, ends: !isGiven };
     await this.#pool.call(scheduler, SCHEDULER_OPERATIONS.client_pulse, request).catch((error) => {
-      logger.debug(`The scheduler takes no signs of life: ${String(error)}`);
+      logger.debug(`The scheduler refused background heartbeats: ${String(error)}`);
     });
   }
 }

@@ -120,9 +120,11 @@ export class Reconnector {
   async #reconnect({ isPython, address }: SchedulerLink, cause: unknown): Promise<void> {
     const { registration, links, platform } = this.#terms;
     const performer = this.#performer;
-    const reason = `The link to the scheduler at "${address}" broke: ${messageOf(cause)}`;
-    const then = isPython ? "All Futures are cancelled, as it forgets them" : "Futures are kept";
-    logger.warning(`${reason}. ${then}. Looking for it for ${registration.reconnectMs / 1000} s`);
+    const reason = `The connection to the scheduler at "${address}" broke: ${messageOf(cause)}`;
+    const then = isPython
+      ? "All Futures are cancelled, because Dask's scheduler forgets them"
+      : "Futures are kept";
+    logger.warning(`${reason}. ${then}. Trying to reconnect for ${registration.reconnectMs / 1000} s`);
     if (isPython && this.#host.hasUnconfirmedFireAndForget()) warnOfFired(cause);
     performer.handle([{ op: "interrupt", keeps: !isPython, reason }]);
     this.#pool.dropIdle(address);
@@ -132,7 +134,7 @@ export class Reconnector {
       performer.link = this.link = this.#wrap(found);
       this.id = found.client;
       this.pending = undefined;
-      logger.warning(`Connected again to the scheduler at "${address}"`);
+      logger.warning(`Reconnected to the scheduler at "${address}"`);
       performer.handleNow([{ op: "resume", heard: found.start.heard ?? 0 }, { op: "beat" }]);
       for (const [topic, heard] of performer.listeners.heard) {
         this.#host.resubscribe({ op: "subscribe-topic", topic, ...!isPython && { heard } });

@@ -28,7 +28,7 @@ const BURSTING: ReadonlySet<string> = new Set(
 );
 
 /** Internal signal that the scheduler offers no channels. Callers never see it. */
-const NO_CHANNELS = new Error("The scheduler gives no channels");
+const NO_CHANNELS = new Error("The scheduler offers no channels");
 
 /** Options of a client's pool. */
 type Options = ConnectionPoolOptions & { readonly platform: Platform };

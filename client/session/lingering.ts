@@ -98,7 +98,7 @@ function lookLater(): void {
     if (open.values().some(isUsed)) return lookLater();
     logger.warning(
       "Nothing has used the open Client for a while. If the program is done, the Client keeps it running: call " +
-        'its close(), or declare it by "await using"',
+        'its close(), or declare it with "await using"',
     );
   });
 }

@@ -107,7 +107,7 @@ export class Performer {
   /** Handles a stimulus that creates a Future, and returns the Future's state. */
   want(stimulus: ClientStimulus): KeyState { // hot: per task
     const { wanted } = this.handle([stimulus]);
-    assert(wanted !== undefined, "Nothing is wanted after a call that makes a Future");
+    assert(wanted !== undefined, "A stimulus that creates a Future produced no key reference");
     return wanted;
   }
 

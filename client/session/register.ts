@@ -126,7 +126,7 @@ export async function register(
     const [start, ...rest] = await call(comm, SCHEDULER_OPERATIONS["register-client"], request, signal);
     const { error, warning } = start;
     if (ticket !== undefined && start.id !== ticket.scheduler) {
-      throw refused("it was started again, and knows nothing of the tasks of this client");
+      throw refused("it was restarted, and has lost this client's tasks");
     }
     if (error !== undefined && error !== "") throw refused(error);
     // Python's scheduler compares versions of Python packages, of which this client has none.
@@ -134,6 +134,6 @@ export async function register(
     return { client, comm, start, rest };
   } catch (cause) {
     if (!(cause instanceof MessageError || cause instanceof RpcError)) throw cause;
-    throw refused(`it is no scheduler, or refuses clients (${cause.message})`, { cause });
+    throw refused(`it is not a scheduler, or refuses clients (${cause.message})`, { cause });
   }
 }

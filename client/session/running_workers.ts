@@ -74,8 +74,8 @@ export async function workersOfTypescript(
 
 /** Returns the message that a scheduler has no TypeScript workers, with advice. */
 export function lackOfWorkers(scheduler: Address): string {
-  return `the scheduler at "${scheduler}" has no worker for functions of TypeScript. Start one ` +
-    "(jsr:@dask/distributed/worker), or call functions of Python by client.python";
+  return `the scheduler at "${scheduler}" has no worker for TypeScript functions. Start one ` +
+    "(jsr:@dask/distributed/worker), or call Python functions with client.python";
 }
 
 /** The kind of work that waits for a worker. */
@@ -106,14 +106,14 @@ export class WorkerLookout {
       const { isAwaited } = this.#host.use; // if nothing is awaited now, the next task triggers another check
       if (!isAwaited || waiting === "Actors") this.#lookedFor.delete(waiting);
       if (!isAwaited) return;
-      this.#warn(waiting).catch((error) => logger.debug(`Cannot look for workers: ${messageOf(error)}`));
+      this.#warn(waiting).catch((error) => logger.debug(`Cannot list the workers: ${messageOf(error)}`));
     });
     const disown = this.#host.own({ [Symbol.dispose]: cancel });
   }
 
   async #warn(waiting: Waiting): Promise<void> {
     if ((await workersOfTypescript(this.#host, undefined)).length > 0) return;
-    logger.warning(`${waiting} wait: ${lackOfWorkers(this.#host.schedulerAddress)}`);
+    logger.warning(`${waiting} are waiting: ${lackOfWorkers(this.#host.schedulerAddress)}`);
   }
 }
 

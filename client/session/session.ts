@@ -217,7 +217,7 @@ export class Session implements FutureOwner {
     if (!this.#link.isPython) return;
     throw new DistributedError(
       "PYTHON_SCHEDULER",
-      `The scheduler at "${this.schedulerAddress}" is Dask's own, which ${reason}`,
+      `The scheduler at "${this.schedulerAddress}" is Dask's Python scheduler, which ${reason}`,
     );
   }
 
@@ -235,7 +235,7 @@ export class Session implements FutureOwner {
     canceller?: AbortSignal,
   ): KeyState {
     if (annotations.retry_policy !== undefined) {
-      this.refusePython('runs failed tasks again at once, after all errors: give "retries" as a number');
+      this.refusePython('supports no retry policies: give "retries" as a number');
     }
     if (this.isPython && !(row[1] instanceof Pickled)) {
       this.#lookout.look(annotations.actor === true ? "Actors" : "Tasks");
@@ -518,7 +518,7 @@ export class Session implements FutureOwner {
   /** Handles the final loss of the connection. `failure` is why reconnecting failed. */
   #end(cause: unknown, failure?: unknown): void {
     if (this.#needsLink) {
-      const reason = cause === undefined ? "it said goodbye" : messageOf(cause);
+      const reason = cause === undefined ? "it closed the connection gracefully" : messageOf(cause);
       const why = failure === undefined ? "" : `. ${messageOf(failure)}`;
       const text = `Lost the scheduler at "${this.schedulerAddress}": ${reason}${why}`;
       logger.error(text);

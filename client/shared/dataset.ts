@@ -99,7 +99,7 @@ export class Dataset<T> {
     } catch (error) {
       if (!(error instanceof MessageTooLarge)) throw error;
       throw new MessageTooLarge(
-        `Cannot publish ${what} with ${futures.size} Futures in one request: cut it into several datasets. ` +
+        `Cannot publish ${what} with ${futures.size} Futures in one request: split it into several datasets. ` +
           error.message,
         { cause: error },
       );

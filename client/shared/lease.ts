@@ -69,7 +69,7 @@ export function holdLease(host: SharedHost, terms: LeaseTerms): Lease {
   const end = new AbortController();
   const lose = (why: string): void => {
     if (end.signal.aborted) return;
-    end.abort(new DistributedError("LEASE_LOST", `Another program may have ${terms.what} now: ${why}`));
+    end.abort(new DistributedError("LEASE_LOST", `Another client may hold ${terms.what} now: ${why}`));
   };
   const stop = terms.renewal === undefined ? () => {} : renewOften(host, terms.renewal, lose);
   const disown = host.own({
@@ -101,7 +101,7 @@ function renewOften(host: SharedHost, { seconds, ask }: Renewal, lose: (why: str
   return clock.every(Math.max(termMs / RENEWALS, 10), () => {
     const renewal = { number: ++asked, at: clock.now() };
     ask().then((hadEnded) => {
-      if (hadEnded) lose("the scheduler had ended the lease");
+      if (hadEnded) lose("the lease had expired on the scheduler");
       else if (renewal.number > confirmed.number) confirmed = renewal;
     }, () => {}); // a failed renewal stays unconfirmed
     // Count renewals, not time: this package's scheduler keeps the lease of a client that is only busy.

@@ -49,7 +49,7 @@ function take(value: unknown, path: Path): PlainValue { // hot: per value
   if (value instanceof Uint8Array) return new Uint8Array(value); // copies only the view, not its whole buffer
   const prototype = typeof value === "object" ? Object.getPrototypeOf(value) as unknown : undefined;
   if (prototype !== Object.prototype && prototype !== Array.prototype) {
-    throw refused(path, "others can read plain values and Futures alone");
+    throw refused(path, "other clients can only read plain data and Futures");
   }
   checkNames(value as object, path);
   if (Array.isArray(value)) return value.map((item, index) => takePart(item, path, index));
@@ -66,27 +66,31 @@ function takePart(part: unknown, path: Path, step: string | number): PlainValue 
 }
 
 function checkText(text: string, path: Path): void {
-  if (!text.isWellFormed()) throw refused(path, "the text has half of a surrogate pair");
-  if (text.startsWith(MARK)) throw refused(path, "a text that begins with U+0001 would be taken for a key");
+  if (!text.isWellFormed()) throw refused(path, "the string has half of a surrogate pair");
+  if (text.startsWith(MARK)) {
+    throw refused(path, "a string that starts with U+0001 would be mistaken for a key");
+  }
   if (text.length <= TEXT_BYTES / 3) return; // a UTF-16 code unit takes at most 3 bytes in UTF-8
   const bytes = new TextEncoder().encode(text).byteLength;
   if (bytes > TEXT_BYTES) {
-    throw refused(path, `the text has ${bytes} bytes, and at most ${TEXT_BYTES} are taken`);
+    throw refused(path, `the string has ${bytes} bytes, and the limit is ${TEXT_BYTES}`);
   }
 }
 
 function checkNames(object: object, path: Path): void {
   const [symbol] = Object.getOwnPropertySymbols(object);
-  if (symbol !== undefined) throw refused([...path, symbol], "names that are symbols get lost");
+  if (symbol !== undefined) throw refused([...path, symbol], "properties with symbol keys would be lost");
   // Fast path: listing the keys of a long array would take longer than everything else.
   if (Array.isArray(object) && isBareArray(object) && !object.includes(undefined)) return;
   const names = Object.keys(object);
   const marker = names.find(isMarker);
-  if (marker !== undefined) throw refused([...path, marker], "by this name Dask marks what is no object");
+  if (marker !== undefined) {
+    throw refused([...path, marker], "Dask reserves this property name as a type marker");
+  }
   if (!Array.isArray(object)) return names.forEach((name) => checkText(name, path));
   const last = names.at(-1); // named properties are listed after the elements
   if (last !== undefined && stepTo(last) !== `[${last}]`) {
-    throw refused([...path, last], "properties of an array that are no elements get lost");
+    throw refused([...path, last], "named properties of an array would be lost");
   }
   if (names.length < object.length) throw refused(path, "an array with holes would be filled with null");
 }

@@ -10,14 +10,19 @@ for (let depth = 0; depth < 10_000; depth++) deep = [deep];
 const CHANGED: readonly (readonly [what: string, value: unknown, path: string, reason: RegExp])[] = [
   ["a hole", [1, [2, , 3]], "value[1]", /an array with holes/],
   ["properties of an array", { rows: Object.assign([1], { total: 2 }) }, "value.rows.total", /properties/],
-  ["names that are symbols", [{ [Symbol("s")]: 1 }], "value[0][Symbol(s)]", /symbols/],
-  ["an array of a class of its own", new (class Rows extends Array {})(), "value", /plain values/],
+  ["names that are symbols", [{ [Symbol("s")]: 1 }], "value[0][Symbol(s)]", /symbol keys/],
+  ["an array of a class of its own", new (class Rows extends Array {})(), "value", /plain data/],
   ["half of a surrogate pair", { a: "\ud800" }, "value.a", /half of a surrogate pair/],
   ["half of a surrogate pair in a name", { "\udc00": 1 }, "value", /half of a surrogate pair/],
-  ["a text that is too long", ["é".repeat(9 * 2 ** 20)], "value[0]", /18874368 bytes, and at most 16777216/],
-  ["Dask's mark of a set", [{ "__Set__": true, "as-list": [1] }], "value[0].__Set__", /Dask marks/],
-  ["Dask's mark of a payload", { __Serialized__: 1 }, "value.__Serialized__", /Dask marks/],
-  ["undefined", { a: undefined }, "value.a", /plain values/],
+  [
+    "a text that is too long",
+    ["é".repeat(9 * 2 ** 20)],
+    "value[0]",
+    /18874368 bytes, and the limit is 16777216/,
+  ],
+  ["Dask's mark of a set", [{ "__Set__": true, "as-list": [1] }], "value[0].__Set__", /Dask reserves/],
+  ["Dask's mark of a payload", { __Serialized__: 1 }, "value.__Serialized__", /Dask reserves/],
+  ["undefined", { a: undefined }, "value.a", /plain data/],
 ];
 
 Deno.test("takePlain refuses values that would not round-trip, and gives their path", () => {

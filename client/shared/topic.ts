@@ -190,7 +190,7 @@ class News<T> implements Subscription<T> {
     this.#entries.push(value);
     if (this.#entries.size <= WAITING_MAX) return;
     this.#finish(
-      new DistributedError("TOPIC_BEHIND", `${WAITING_MAX} events of topic "${topic}" wait to be read`),
+      new DistributedError("TOPIC_BEHIND", `${WAITING_MAX} events of topic "${topic}" are still unread`),
     );
   }
 

@@ -40,18 +40,18 @@ export class Cancellations {
 
   /** Adds a cancellation. Waiters of `keyRefs` are notified when it is confirmed. */
   add(number: number, wants: readonly Want[]): void {
-    assert(number > this.last, "Cancellations are numbered in another order than they are sent");
+    assert(number > this.last, "Cancellations must have increasing sequence numbers");
     this.last = number;
     this.#open.push({ number, wants, doubts: [] });
   }
 
   /** Records that a task has inputs that may turn out to be cancelled. */
   doubt(want: Want, inputs: readonly Want[]): void {
-    assert(this.last > 0, "A task may take something cancelled, and nothing was");
+    assert(this.last > 0, "Possibly cancelled inputs are tracked, but there was no cancellation");
     const last = this.#open.at(-1);
     if (last === undefined) return;
     for (const input of inputs) {
-      assert(input !== want, "A task takes its own result");
+      assert(input !== want, "A task depends on itself");
       const doubt = { want, input };
       last.doubts.push(doubt);
       this.#doubts.set(input.key, (this.#doubts.get(input.key) ?? new Set<Doubt>()).add(doubt));
@@ -86,7 +86,10 @@ export class Cancellations {
       over.push(one);
       for (const doubt of one.doubts) this.#forget(doubt);
     }
-    assert(this.#open.size > 0 || this.#doubts.size === 0, "Tasks are in doubt for no reason");
+    assert(
+      this.#open.size > 0 || this.#doubts.size === 0,
+      "Possibly cancelled inputs are tracked without a pending cancellation",
+    );
     return over.flatMap(({ wants }) => wants);
   }
 

@@ -38,7 +38,7 @@ import { validate } from "./validate.ts";
 const NONE: readonly never[] = [];
 
 const RESTARTED = "the cluster was restarted";
-const MISSED = "it was cancelled while the link to the scheduler was broken";
+const MISSED = "it was cancelled while the client was disconnected from the scheduler";
 
 /** Options of the client's state machine. */
 export interface ClientStateOptions {
@@ -120,9 +120,9 @@ export class ClientState {
 
   /** Creates a state without any keys. */
   constructor(options: ClientStateOptions) {
-    assert(options.heartbeat > 0, "A client's heartbeats need time between them");
+    assert(options.heartbeat > 0, "The heartbeat interval must be above 0");
     const { tellsNumbers = true, mayResume = false } = options;
-    assert(tellsNumbers || !mayResume, "It is unknown what would have to be said again");
+    assert(tellsNumbers || !mayResume, "Resuming needs a scheduler that acknowledges messages");
     this.#mayResume = mayResume;
     this.#client = options.client;
     this.#heartbeat = options.heartbeat;
@@ -301,7 +301,7 @@ export class ClientState {
     this.#functions.send(fn.hash);
     this.#functions.add(fn.hash);
     const want = this.#want(key, fn.hash);
-    assert(this.#outbox.size > 0, "A task was submitted, and no message has it");
+    assert(this.#outbox.size > 0, "A submitted task is missing from the outbox");
     if (this.#isCancelling) {
       this.#cancellations.doubt(want, inputs.flatMap((input) => this.#current(input) ?? []));
     }
@@ -317,7 +317,7 @@ export class ClientState {
   }
 
   #announce({ key, workers, nbytes, frees }: Announce): void {
-    assert(workers.length > 0, () => `"${key}" is announced, and no worker took it`);
+    assert(workers.length > 0, () => `"${key}" is announced without a worker that holds it`);
     if (this.#disconnected !== undefined) return this.#refuse(key, this.#disconnected);
     this.#outbox.pushNumbered({
       op: "update-data",
@@ -343,7 +343,7 @@ export class ClientState {
       this.#fence = this.#outbox.last;
       return false;
     }
-    assert(want.futures > 0, "A want without Futures gets another one");
+    assert(want.futures > 0, "A Future is added to a released key reference");
     want.futures++;
     this.#wanted = want;
     return true;
@@ -355,7 +355,7 @@ export class ClientState {
    */
   #want(key: Key, functionHash: FunctionHash | undefined): Want { // hot: per task
     const since = this.#outbox.last;
-    assert(since > 0, "A key is wanted, and no message asked for it");
+    assert(since > 0, "A key reference has no message that requested the key");
     let record = this.#keys.get(key);
     if (record === undefined) this.#keys.set(key, record = new KeyRecord(key, since));
     // The task may have been cancelled meanwhile.
@@ -377,7 +377,7 @@ export class ClientState {
   #release(ref: WantRef): void { // hot: per task
     const want = this.#current(ref);
     if (want === undefined || --want.futures > 0) return;
-    assert(want.futures === 0, "A want was released more often than it had Futures");
+    assert(want.futures === 0, "A key reference was released more often than it had Futures");
     this.#giveUp(want);
     if (!want.ended) this.#cancelAlone(want, undefined);
   }
@@ -385,7 +385,7 @@ export class ClientState {
   /** Removes a key reference. Removing the last one releases the key. */
   #giveUp(want: Want): void { // hot: per task
     const { record } = want;
-    assert(record.count > 0, "A want is given up that its key does not have");
+    assert(record.count > 0, "A key reference is removed from a record that has none");
     if (want.functionHash !== undefined) this.#functions.remove(want.functionHash);
     if (record.count > 1) record.remove(want);
     else {
@@ -396,7 +396,7 @@ export class ClientState {
 
   /** Cancels one key reference, but not the other references to its key. */
   #cancelAlone(want: Want, reason: string | undefined): void {
-    assert(this.#keys.get(want.key) !== want.record, "A want is cancelled alone, and was not given up");
+    assert(this.#keys.get(want.key) !== want.record, "A key reference must be removed before it is cancelled on its own");
     const hadEnded = want.ended;
     if (want.status === "finished") (this.#changed ??= []).push(want);
     want.record.cancel(reason);
@@ -450,7 +450,7 @@ export class ClientState {
   #lack(ref: WantRef): void {
     const want = this.#current(ref);
     if (want?.status !== "finished") return; // a newer report has arrived, or will
-    assert(this.#keys.get(want.key) === want.record, "A want has another record than its key");
+    assert(this.#keys.get(want.key) === want.record, "A key reference does not point to its key's current record");
     this.#changing(want.record)?.lose();
     this.#outbox.push({ op: "report-key", key: want.key });
   }
@@ -469,7 +469,7 @@ export class ClientState {
 
   #tick(): void {
     if (this.#now < this.#nextHeartbeat) return;
-    assert(this.#disconnected === undefined, "There is no deadline without a scheduler");
+    assert(this.#disconnected === undefined, "A heartbeat is due after the final disconnect");
     this.#nextHeartbeat = this.#now + this.#heartbeat;
     const idle = this.#functions.takeIdle();
     if (idle.length > 0) this.#outbox.push({ op: "client-releases-functions", functions: idle });
@@ -477,7 +477,7 @@ export class ClientState {
   }
 
   #interrupt({ keeps, reason }: Interrupt): void {
-    assert(!this.#isCutOff && this.#disconnected === undefined, "A link breaks that is not there");
+    assert(!this.#isCutOff && this.#disconnected === undefined, "Received "interrupt" while already disconnected");
     this.#isCutOff = true;
     this.#nextHeartbeat = Infinity;
     this.#unnamed = undefined;
@@ -489,8 +489,8 @@ export class ClientState {
    * all keys that it has for this client.
    */
   #resume(heard: number): void {
-    assert(this.#isCutOff, "A link is there again that did not break");
-    assert(this.#unnamed === undefined, "Keys are still to be named on a link that broke");
+    assert(this.#isCutOff, "Received "resume" without an earlier "interrupt"");
+    assert(this.#unnamed === undefined, "The key list of an earlier reconnect was not cleared");
     this.#isCutOff = false;
     this.#nextHeartbeat = this.#now + this.#heartbeat;
     if (!this.#mayResume) return;
@@ -523,7 +523,7 @@ export class ClientState {
   }
 
   #disconnect(reason: string): void {
-    assert(this.#disconnected === undefined, "A client is disconnected once");
+    assert(this.#disconnected === undefined, "Received "disconnect" twice");
     this.#disconnected = reason;
     this.#nextHeartbeat = Infinity;
     this.#hear(Infinity);
@@ -581,9 +581,9 @@ export class ClientState {
   /** Moves key references (oldest first) to a new record. For `last`, see {@linkcode KeyRecord.last}. */
   #beginAnew(wants: readonly Want[], last: number): void {
     const [first] = wants;
-    assert(first !== undefined, "A key begins anew, and nobody wants it");
-    assert(last >= first.since, "A key was asked for last before it was asked for first");
-    assert(!this.#keys.has(first.key), "A key begins anew, and its old record is kept");
+    assert(first !== undefined, "A new record needs at least one key reference");
+    assert(last >= first.since, "A key's last request is older than its first");
+    assert(!this.#keys.has(first.key), "A key gets a new record while its old one still exists");
     const record = new KeyRecord(first.key, first.since);
     record.last = last;
     record.wants = wants;
@@ -593,7 +593,7 @@ export class ClientState {
 
   /** Returns the key reference that a stimulus names, if it still has Futures and was not cancelled. */
   #current({ key, want }: WantRef): Want | undefined { // hot: per task
-    assert(want < this.#wants, "A want is named that was never made");
+    assert(want < this.#wants, "A stimulus names a key reference that was never created");
     return this.#keys.get(key)?.find(want);
   }
 
@@ -621,7 +621,7 @@ export class ClientState {
   #end(record: KeyRecord, status: FutureStatus): void { // hot: per task
     const hadEnded = record.ended;
     record.status = status;
-    assertTask(record.ended, record, "ends with a status that is no end");
+    assertTask(record.ended, record, "ends with a status that is not final");
     if (!hadEnded) this.#tell(record.wants);
   }
 

@@ -544,7 +544,7 @@ Deno.test("ClientState throws if time goes backwards, or a stimulus names an unk
   client.now = 0;
   assertThrows(() => client.do(), AssertionError, "went back");
   const a = new Client().submit(INC, "a");
-  assertThrows(() => new Client().release(a), AssertionError, "never made");
+  assertThrows(() => new Client().release(a), AssertionError, "never created");
 });
 
 Deno.test("A key that is submitted twice during a pending cancellation gets two messages", () => {

@@ -24,14 +24,14 @@ export class FunctionUses {
   /** Counts one more key reference that uses the function. */
   add(hash: FunctionHash): void { // hot: per task
     const keys = this.#keys.get(hash);
-    assert(keys !== undefined, "A task needs a function that the scheduler has not got");
+    assert(keys !== undefined, "A task uses a function that was not sent to the scheduler");
     this.#keys.set(hash, keys + 1);
   }
 
   /** Counts one key reference less for the function. */
   remove(hash: FunctionHash): void { // hot: per task
     const keys = this.#keys.get(hash);
-    assert(keys !== undefined && keys > 0, "A function is given up that no wanted key needs");
+    assert(keys !== undefined && keys > 0, "A function's reference count would become negative");
     this.#keys.set(hash, keys - 1);
   }
 
@@ -45,7 +45,10 @@ export class FunctionUses {
 
   /** Removes all functions. */
   clear(): void {
-    assert(this.#keys.values().every((keys) => keys === 0), "Functions are forgotten that wanted keys need");
+    assert(
+      this.#keys.values().every((keys) => keys === 0),
+      "Functions are cleared while keys still use them",
+    );
     this.#keys.clear();
   }
 

@@ -90,7 +90,7 @@ Deno.test("ClientState learns the status of its tasks from the scheduler after a
   );
   assertEquals(finished?.result, result, "what is known stays known");
   assertEquals(ended, [cancelled as KeyState]);
-  assertEquals(cancelled?.reason, "it was cancelled while the link to the scheduler was broken");
+  assertEquals(cancelled?.reason, "it was cancelled while the client was disconnected from the scheduler");
   assertEquals(client.flush(), [{ op: "report-key", key: "failed" as Key }]);
 });
 

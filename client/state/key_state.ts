@@ -59,7 +59,7 @@ export class Want implements KeyState {
   ends = 0;
 
   constructor(record: KeyRecord, want: number, since: number, functionHash: FunctionHash | undefined) {
-    assert(since >= record.since, "A want is older than what is known of its key");
+    assert(since >= record.since, "A key reference is older than its record");
     this.record = record;
     this.want = want;
     this.since = since;
@@ -177,7 +177,7 @@ export class KeyRecord {
    * Removes one of several references. It gets a snapshot of this record, since it receives no more updates.
    */
   remove(want: Want): void {
-    assert(this.#count > 1, "The only want of a key is removed from its record");
+    assert(this.#count > 1, "The only reference to a key is removed from its record");
     want.record = Object.assign(new KeyRecord(this.key, this.since), this);
     this.#count--;
     while (this.newest?.record !== this) (this.#wants as Want[]).pop();
@@ -225,7 +225,7 @@ export class KeyRecord {
   }
 
   #forget(status: FutureStatus): void {
-    assertTask(this.status !== "cancelled", this, "was cancelled, and gets another status");
+    assertTask(this.status !== "cancelled", this, "changes its status after it was cancelled");
     this.status = status;
     this.workers = NO_WORKERS;
     this.result = undefined;

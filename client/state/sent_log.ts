@@ -53,7 +53,7 @@ export class SentLog {
     this.clear();
     this.add(again);
     const isHandled = (message: ClientStreamMessage) => (numberOf(message) ?? Infinity) <= handled;
-    assert(!again.some(isHandled), "A message is sent again that was handled");
+    assert(!again.some(isHandled), "An acknowledged message would be sent again");
     return again;
   }
 

@@ -168,7 +168,10 @@ export class Delayed<out T> implements Disposable {
 }
 
 showAs(Delayed.prototype, ({ name }) => ({ name }));
-adviseAgainstSending(Delayed.prototype, "a delayed task is no value; client.compute(task) gives its Future");
+adviseAgainstSending(
+  Delayed.prototype,
+  "a delayed task is not a value; client.compute(task) gives its Future",
+);
 
 /**
  * Wraps `fn`, so that calling it returns a task of a graph. Nothing runs, and nothing is sent, until the

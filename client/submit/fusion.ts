@@ -68,10 +68,10 @@ export function fuseChains(
 
 /** Returns why `next` can't join the chain that ends with `last`; undefined if it can. */
 function whyApart({ first, later, nbytes }: Chain, last: GraphNode, next: GraphNode): string | undefined {
-  if (last.uses.count > 1) return "that result is wanted, or other tasks take it, too";
+  if (last.uses.count > 1) return "that result was requested, or has other dependents";
   if (!haveSameOptions(first.options, next.options)) return "their options differ";
   if (next.options.key !== undefined) return "they have a key";
-  if ((next.options.timeout ?? Infinity) !== Infinity) return "a time-out counts for each of them";
+  if ((next.options.timeout ?? Infinity) !== Infinity) return "each has its own timeout";
   if (1 + later.length === STEPS_MAX) return `the chain has ${STEPS_MAX} steps`;
   if (nbytes + (next.inlineArgs?.length ?? Infinity) > ARGUMENT_BYTES_MAX) {
     return "its arguments are too large, or contain an actor";

@@ -67,7 +67,7 @@ export class KnownTasks {
     this.#told.add(kind);
     const cure = status === "error" ? "run it again by retry(), release them" : "release them";
     logger.warning(
-      `Task "${key}" was submitted before with ${what}, which count while its Futures are held: ${cure}, or ` +
+      `Task "${key}" was submitted before with ${what}, which still apply while its Futures are held: ${cure}, or ` +
         `use another key, or client.with({ pure: false }), for a task of its own`,
     );
   }

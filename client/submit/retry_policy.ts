@@ -52,7 +52,7 @@ export interface RetryPolicy {
 }
 
 const ERROR: Kind = {
-  wanted: "a class of errors, or the name of one",
+  wanted: "an error class, or its name",
   accepts: (value) => text(1, 200).accepts(value) || (typeof value === "function" && value.name !== ""),
 };
 
@@ -85,7 +85,7 @@ export function checkRetries(retries: number | RetryPolicy | undefined): void {
   if (typeof retries !== "object") return;
   checkOptions("retries", retries, POLICY);
   if (retries.times === undefined) {
-    throw wrongArgument('"retries" needs "times": how often a task runs again');
+    throw wrongArgument('"retries" needs "times": the maximum number of retries');
   }
 }
 

@@ -37,7 +37,7 @@ export function checkTaskSize(
 
 function tooLarge(key: Key, what: keyof MessageLimits, has: number, most: number): MessageTooLarge {
   return new MessageTooLarge(
-    `Cannot submit "${key}": it has ${has} ${what}, and the scheduler takes ${most} in one message. Scatter ` +
+    `Cannot submit "${key}": it has ${has} ${what}, and the scheduler accepts at most ${most} in one message. Scatter ` +
       `large arguments and pass their Futures, let the task read a file, or pass smaller pieces`,
   );
 }

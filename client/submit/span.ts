@@ -41,7 +41,7 @@ const NAME: Kind = text(1, 200);
 
 /** Validator for the `span` option. */
 export const SPAN: Kind = {
-  wanted: 'what span("name") returns',
+  wanted: 'a span from span("name")',
   accepts: (value) => value instanceof TaskSpan,
 };
 

@@ -242,10 +242,8 @@ class Walk<Handle extends object> {
   #misplaced(handle: object, path: readonly PathStep[], where: string): TypeError {
     const what = isFuture(handle) ? `Future "${handle.key}"` : handle.constructor.name;
     return wrongArgument(
-      `Cannot put a value in the place of the ${what} at "${
-        pathText(this.#root, path)
-      }", as it is ${where}: ` +
-        `Futures may stand in arrays, plain objects, and values of Maps`,
+      `Cannot substitute the result of the ${what} at "${pathText(this.#root, path)}", as it is ${where}: ` +
+        `Futures may be in arrays, plain objects, and values of Maps`,
     );
   }
 

@@ -56,7 +56,7 @@ export function warnOfImpurity(fn: NamedFunctionBody): void { // hot: per task
   warnedOfImpurity.add(fn);
   logger.warning(
     `"${fn.name}" calls ${call}, but the same function with the same arguments runs once, and all its Futures ` +
-      `have that result. Use client.with({ pure: false }) to run it each time, or { pure: true } if this is meant`,
+      `have that result. Use client.with({ pure: false }) to run it each time, or { pure: true } if this is intended`,
   );
 }
 
@@ -188,13 +188,13 @@ export class TaskSubmitter {
     this.#checkOpen();
     if (this.#annotations.timeout !== undefined) {
       throw wrongArgument(
-        "Client.with can't give a \"timeout\" to a Python function: Python can't stop what runs in a thread. Let " +
-          "the function look at the time itself",
+        "Client.with can't give a \"timeout\" to a Python function: Python can't stop a running thread. Let " +
+          "the function check the time itself",
       );
     }
     if (this.#annotations.permissions !== undefined) {
       throw wrongArgument(
-        'Client.with can\'t give "permissions" to a Python function: it may do all that its worker may',
+        'Client.with can\'t give "permissions" to a Python function: it always has all permissions of its worker',
       );
     }
     let count = 0;

@@ -95,7 +95,7 @@ export interface TaskOptions {
 
 const RUN_TIMEOUT: Kind = {
   ...TIMEOUT,
-  wanted: 'milliseconds above 0, a text such as "30s", or Infinity',
+  wanted: 'milliseconds above 0, a string such as "30s", or Infinity',
   accepts: (value) => TIMEOUT.accepts(value) && timeoutMs(value as number | string) > 0,
 };
 
@@ -123,7 +123,7 @@ export function checkTaskOptions(options: TaskOptions, what = "Client.with"): vo
   checkOptions(what, options, OPTIONS);
   checkRetries(options.retries);
   if (options.allowOtherWorkers === true && options.workers === undefined) {
-    throw wrongArgument(`"allowOtherWorkers" of ${what} needs "workers" beside it`);
+    throw wrongArgument(`"allowOtherWorkers" of ${what} also needs "workers"`);
   }
 }
 

@@ -178,15 +178,18 @@ Deno.test("a task that is too large for any message fails alone, with its size, 
     assertMatch(error.message, text);
     assertMatch(error.message, /Scatter large arguments/);
   };
-  refused(() => client.submit(count, many), /19 frames, and the scheduler takes 16/);
+  refused(() => client.submit(count, many), /19 frames, and the scheduler accepts at most 16/);
   refused(
     () => client.submit(sum, new Uint8Array(600_000)),
-    /6000\d\d bytes, and the scheduler takes 500000/,
+    /6000\d\d bytes, and the scheduler accepts at most 500000/,
   );
-  refused(() => client.submit(count, ["x".repeat(600_000)]), / bytes, and the scheduler takes 500000/);
+  refused(
+    () => client.submit(count, ["x".repeat(600_000)]),
+    / bytes, and the scheduler accepts at most 500000/,
+  );
   refused(
     () => client.submit(new Function(`return ${JSON.stringify("y".repeat(600_000))}.length`) as () => number),
-    / bytes, and the scheduler takes 500000/,
+    / bytes, and the scheduler accepts at most 500000/,
   );
   const error = await assertRejects(() => client.scatter(many), MessageTooLarge, "takes 16");
   assertEquals(error.code, "MESSAGE_TOO_LARGE");

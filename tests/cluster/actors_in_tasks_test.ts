@@ -78,7 +78,7 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
     );
     assertEquals([await outer.next(), await outer.next()], [1, 2]);
     await outer.useLate();
-    await assertRejects(() => outer.useLate(), Error, "when it is made");
+    await assertRejects(() => outer.useLate(), Error, "while it is being constructed");
     outer[Symbol.dispose]();
     while (Object.values(await client.hasWhat()).flat().some((key) => key === "inner"));
   });

@@ -36,7 +36,7 @@ Deno.test("Graphs of delayed tasks", async (t) => {
     const a = inc(1);
     const { a: first, b } = client.graph({ a, b: add(a, 2) });
     assertEquals([first.key.startsWith("a-"), b.key.startsWith("b-"), await b.result()], [true, true, 4]);
-    assertThrows(() => client.graph({ a: 5 as never }), TypeError, "a task that delayed(fn)(…) made");
+    assertThrows(() => client.graph({ a: 5 as never }), TypeError, "a delayed task from delayed(fn)(…)");
     assertThrows(() => client.with({ key: "k" }).graph({ a }), TypeError, "client.graph({ name: task })");
     assertThrows(() => delayed((x: number) => x, { retry: 1 } as never), TypeError, `no option "retry"`);
   });

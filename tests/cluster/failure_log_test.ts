@@ -36,7 +36,7 @@ Deno.test("The failure of a forgotten Future is logged, unless the program has s
     command: [Deno.execPath(), "run", "-A", "--no-check", "--v8-flags=--expose-gc", script],
   });
   assertEquals(code, 0, stderr);
-  const told = stderr.match(/Task "(\w+)-\w+" failed, and the program never looked at its Future: \w+: \w+/g);
+  const told = stderr.match(/Task "(\w+)-\w+" failed, and the program never checked its Future: \w+: \w+/g);
   assertEquals(told?.length, 1, stderr);
   assertMatch(told?.[0] ?? "", /^Task "unseen-.*RangeError: unseen$/);
 });
@@ -56,7 +56,7 @@ Deno.test("A client that closes logs what failed and was never looked at, once f
     await seen.exception();
     await client.close();
   }
-  const told = log.lines.filter((line) => line.includes("never looked at its Future"));
+  const told = log.lines.filter((line) => line.includes("never checked its Future"));
   assertEquals(told.length, 1, told.join("\n"));
   assertMatch(told[0] ?? "", /RangeError: unseen$/);
 });
@@ -72,7 +72,7 @@ Deno.test("A Future that is released tells of a failure that the program did not
   const [, seen] = futures;
   assertEquals(seen?.status, "error");
   for (const future of futures) future.release();
-  const told = log.lines.filter((line) => line.includes("never looked at its Future"));
+  const told = log.lines.filter((line) => line.includes("never checked its Future"));
   assertEquals(told.length, 1, told.join("\n"));
   assertMatch(told[0] ?? "", /RangeError: unseen/);
 });
@@ -84,7 +84,7 @@ Deno.test("A task that fails again is a new failure, though the program saw the 
   const fail = () => {
     throw new RangeError("again");
   };
-  const told = () => log.lines.filter((line) => line.includes("never looked at its Future")).length;
+  const told = () => log.lines.filter((line) => line.includes("never checked its Future")).length;
   for (const seen of [true, false]) {
     using future = client.submit(fail);
     await wait([future]);
@@ -134,7 +134,7 @@ Deno.test("A client logs the first unseen failures of each kind, and counts the 
   await wait(dependents);
   for (const future of futures.slice(0, 10)) future.release();
   await client.close();
-  const told = log.lines.filter((line) => line.includes("never looked at its Future"));
+  const told = log.lines.filter((line) => line.includes("never checked its Future"));
   assertEquals(told.map((line) => line.match(/\w+Error/)?.[0]), [
     ...Array(5).fill("RangeError"),
     "TypeError",

@@ -112,7 +112,7 @@ Deno.test("Client.with refuses options that it does not know or can't use, by na
     [{ priority: NaN }, `"priority" of Client.with must be a finite number`],
     [{ workers: [] }, `"workers" of Client.with`],
     [{ key: "" }, `"key" of Client.with`],
-    [{ allowOtherWorkers: true }, `needs "workers" beside it`],
+    [{ allowOtherWorkers: true }, `also needs "workers"`],
   ];
   for (const [options, reason] of refused) {
     assertThrows(() => cluster.client.with(options as TaskOptions), TypeError, reason);

@@ -169,7 +169,7 @@ Deno.test("Client.registerPlugin tells where a plugin failed, and its worker goe
   assertInstanceOf(error, DistributedError);
   assertMatch(
     error.message,
-    /^Plugin "broken" failed to set up at tls:.*: RangeError: too far\. Other workers have it/,
+    /^Plugin "broken" failed to set up at tls:.*: RangeError: too far\. It stays registered/,
   );
   assertEquals(await client.submit((x: number) => x + 1, 1).result(), 2);
 });

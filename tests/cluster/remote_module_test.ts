@@ -59,7 +59,7 @@ Deno.test("remoteModule: what can't be imported, or is not there, fails the task
 Deno.test("remoteModule refuses URLs that workers can't resolve, and calls here", () => {
   assertThrows(() => remoteModule("./tasks.ts"), TypeError, `import.meta.resolve("./tasks.ts")`);
   assertThrows(() => remoteModule("blob:null/1"), TypeError, "not from blob:");
-  assertThrows(() => remoteModule("npm:ms"), TypeError, "Write the exact one, such as npm:ms@1.2.3");
+  assertThrows(() => remoteModule("npm:ms"), TypeError, "Give the exact version, such as npm:ms@1.2.3");
   const tasks = remoteModule<typeof import("../support/fixtures/tasks.ts")>(URL_OF_TASKS);
   assertThrows(() => tasks.norm(1), TypeError, `Cannot call "norm"`);
   assertEquals((tasks as { then?: unknown }).then, undefined);

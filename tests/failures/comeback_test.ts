@@ -59,9 +59,11 @@ Deno.test("A client whose link breaks keeps its Futures; no task is lost or runs
   await running[0]?.result();
   proxy.cut();
   const late = counted.map(count, [30, 31]); // said while the link is broken, or just before that is known
-  await log.line(/WARNING - The link to the scheduler at "tls:.*" broke: .*Futures are kept.* for 30 s/);
+  await log.line(
+    /WARNING - The connection to the scheduler at "tls:.*" broke: .*Futures are kept.* for 30 s/,
+  );
   assertEquals(await client.gather([...running, ...late]), [...Array(32).keys()]);
-  await log.line(/WARNING - Connected again to the scheduler/);
+  await log.line(/WARNING - Reconnected to the scheduler/);
   const runs = await client.submit(() => (globalThis as { runs?: number[] }).runs).result();
   assertEquals(runs?.toSorted((a, b) => a - b), [-3, -2, -1, ...Array(32).keys()], "each ran once");
   assertEquals(before.map(({ status }) => status), ["finished", "finished", "finished"]);
@@ -111,7 +113,7 @@ Deno.test("A client tells that its scheduler was started again", async () => {
   proxy.turnTo(cluster.scheduler.address);
   proxy.cut();
   const error = await assertRejects(() => future.result(), SchedulerClosed);
-  assertMatch(error.message, /was started again, and knows nothing of the tasks of this client/);
+  assertMatch(error.message, /was restarted, and has lost this client's tasks/);
   await first.close();
 });
 
@@ -152,7 +154,7 @@ Deno.test("A client that closes does not look for a scheduler that has all that 
   await future.result();
   proxy.turnTo("tls://127.0.0.1:9");
   proxy.cut();
-  await log.line(/The link to the scheduler .* broke/);
+  await log.line(/The connection to the scheduler .* broke/);
   await client.close();
 });
 

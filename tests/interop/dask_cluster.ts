@@ -127,7 +127,7 @@ Deno.test("client explain says that Dask's own scheduler can't, and what can", a
   await assertRejects(
     () => fetchExplanation(asked, "x"),
     DistributedError,
-    "story tells what happened to it",
+    "use client.story for its history",
   );
 });
 
@@ -195,7 +195,7 @@ Deno.test("Client.run refuses and tasks wait where there are only workers of Pyt
     await using _worker = await startDaskWorker(address);
     await using client = await Client.connect(address);
     await client.waitForWorkers(1, LONG);
-    await assertRejects(() => client.run(() => 1), DistributedError, "no worker for functions of TypeScript");
+    await assertRejects(() => client.run(() => 1), DistributedError, "no worker for TypeScript functions");
     const loose = client.with({ workers: ["tcp://127.0.0.1:1"], allowOtherWorkers: true });
     for (const round of [1, 2]) { // before any TypeScript worker has joined, and after the last has left
       using waiting = loose.submit((x: number) => x, round);
@@ -212,9 +212,9 @@ Deno.test("Client.actor says that it waits for a worker on Dask's own scheduler,
   await using client = await Client.connect(address);
   using log = new LogWatch();
   const task = client.submit(() => 1).result(LONG);
-  await log.line(/Tasks wait: .* no worker for functions of TypeScript/);
+  await log.line(/Tasks are waiting: .* no worker for TypeScript functions/);
   const made = client.actor(() => ({ two: () => 2 }));
-  await log.line(/Actors wait: .* no worker for functions of TypeScript/);
+  await log.line(/Actors are waiting: .* no worker for TypeScript functions/);
   await using _worker = await Worker.start(address, { nthreads: 1 });
   using actor = await made;
   assertEquals([await task, await actor.two()], [1, 2]);
@@ -419,7 +419,11 @@ Deno.test("Client refuses to tell of consoles and links, which Dask's own schedu
   await using _ = scheduler;
   await using client = await Client.connect(address);
   await assertRejects(() => client.consoleLines(), DistributedError, "getWorkerLogs");
-  await assertRejects(() => client.links(client.schedulerAddress), DistributedError, "is Dask's own");
+  await assertRejects(
+    () => client.links(client.schedulerAddress),
+    DistributedError,
+    "is Dask's Python scheduler",
+  );
 });
 
 Deno.test("Client.shutdown ends Dask's own scheduler, which does not answer, and the client", async () => {
@@ -503,13 +507,13 @@ Deno.test("programs watch what they do on Dask's own scheduler, too", async () =
   assertEquals((await stream.runs()).map(({ status }) => status), ["OK", "OK"]);
   assertMatch(pages[0] ?? "", /2 ran, 0 of them failed/);
   assert((sampler.samples["all"]?.length ?? 0) > 0);
-  await assertRejects(() => client.performanceMetrics(), Error, "is Dask's own");
+  await assertRejects(() => client.performanceMetrics(), Error, "is Dask's Python scheduler");
   const plugin = environ({ ADDED: "1" });
-  await assertRejects(() => client.registerPlugin(plugin), DistributedError, "knows plugins in Python alone");
+  await assertRejects(() => client.registerPlugin(plugin), DistributedError, "supports only Python plugins");
   await assertRejects(
     () => client.unregisterPlugin(plugin),
     DistributedError,
-    "knows plugins in Python alone",
+    "supports only Python plugins",
   );
 });
 
