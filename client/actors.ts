@@ -36,7 +36,7 @@ import { RpcError } from "../comm/rpc/errors.ts";
 import { isFailedDial, SHORT_DIAL } from "./fetch/worker_routes.ts";
 import { CancelledError } from "./futures/errors.ts";
 import { taskError } from "./futures/task_error.ts";
-import { type Future, isReleased, keyOfFuture, noteWaitedFor, stateOf } from "./futures/future.ts";
+import { type Future, isReleased, keyOfFuture, markAwaited, stateOf } from "./futures/future.ts";
 import type { Session } from "./session/session.ts";
 import { extractFutures } from "./submit/arguments.ts";
 import { argumentsToSend } from "./submit/isolate.ts";
@@ -45,7 +45,7 @@ import { argumentsToSend } from "./submit/isolate.ts";
  * Milliseconds for which replies are still accepted after an actor is reported lost. Replies use a different
  * connection than the scheduler's report, and show which calls finished and which never started.
  */
-const LAST_ANSWERS_MS = 50;
+const LAST_REPLIES_MS = 50;
 /** Milliseconds before an unreachable worker is tried again. */
 const RETRY_MS = 50;
 
@@ -197,7 +197,7 @@ export class RemoteActor implements ActorCaller {
     sentActors.get(this.#session)?.delete(this);
     this.#future.release();
     // The state machine does not report releases by this client as changes.
-    this.#session.changes.tell([stateOf(this.#future)]);
+    this.#session.changes.notify([stateOf(this.#future)]);
   }
 
   /** Calls a method after all earlier calls. The arguments are serialized immediately. */
@@ -255,7 +255,7 @@ export class RemoteActor implements ActorCaller {
       replies.forEach((reply, i) => this.#settle(worker, answered[i], reply));
     };
     try {
-      settle(await this.#ask(worker, calls.map(({ args }) => args), LAST_ANSWERS_MS, settle));
+      settle(await this.#ask(worker, calls.map(({ args }) => args), LAST_REPLIES_MS, settle));
     } catch (cause) {
       for (const { method, reject } of calls) {
         reject(isLinkFailure(cause) ? this.#lost(worker, method, cause) : cause);
@@ -350,7 +350,7 @@ export class RemoteActor implements ActorCaller {
     const isClosing = this.#session.status === "closed" && this.#future.status === "cancelled";
     if (isClosing) return this.#session.errorOf(stateOf(this.#future));
     this.#isLost = true;
-    noteWaitedFor([this.#future]); // the caller gets this error, so don't log it as unobserved
+    markAwaited([this.#future]); // the caller gets this error, so don't log it as unobserved
     return new ActorLostError(this.key, worker, method, cause && { cause });
   }
 

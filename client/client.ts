@@ -68,7 +68,7 @@ import { Semaphore } from "./shared/semaphore.ts";
 import { type Subscription, type TaskLine, Topic } from "./shared/topic.ts";
 import type { PlainValue } from "./shared/plain.ts";
 import { Queue, Variable } from "./shared/values.ts";
-import { noteOpen } from "./session/lingering.ts";
+import { registerOpenClient } from "./session/lingering.ts";
 import "./own_errors.ts";
 import { Session } from "./session/session.ts";
 import type { KeyState } from "./state/key_state.ts";
@@ -160,7 +160,7 @@ export class Client implements Submitter, AsyncDisposable {
     this.#submitter = new SessionSubmitter(session, this.#scatterer, {});
     this.#queries = new ClusterQueries(session);
     this.#admin = new ClusterAdmin(session);
-    session.own({ [Symbol.dispose]: noteOpen(session.use) });
+    session.own({ [Symbol.dispose]: registerOpenClient(session.use) });
     this.#noteClosed.defer(noteCurrent(this));
   }
 
@@ -468,10 +468,10 @@ export class Client implements Submitter, AsyncDisposable {
    * await using client = await Client.connect();
    * using best = await client.actor((least: number) => {
    *   let highest = least;
-   *   return { tell: (score: number) => highest = Math.max(highest, score) };
+   *   return { report: (score: number) => highest = Math.max(highest, score) };
    * }, 10);
-   * await best.tell(42);
-   * console.log(await best.tell(7)); // 42
+   * await best.report(42);
+   * console.log(await best.report(7)); // 42
    * ```
    *
    * @throws {FunctionSourceError} If `make` can't be sent.
@@ -711,7 +711,7 @@ export class Client implements Submitter, AsyncDisposable {
    * console.log(durations["square"]?.run.count); // 3
    * ```
    *
-   * @throws {DistributedError} With code `PYTHON_SCHEDULER`, if the scheduler is Dask's own.
+   * @throws {DistributedError} With code `PYTHON_SCHEDULER`, if the scheduler is Dask's Python scheduler.
    */
   performanceMetrics(options?: WaitOptions): Promise<PerformanceMetrics> {
     return this.#queries.performanceMetrics(options);
@@ -770,7 +770,7 @@ export class Client implements Submitter, AsyncDisposable {
    * ```
    *
    * @param about A Future, or the key of a task.
-   * @throws {DistributedError} With code `PYTHON_SCHEDULER`, if the scheduler is Dask's own.
+   * @throws {DistributedError} With code `PYTHON_SCHEDULER`, if the scheduler is Dask's Python scheduler.
    */
   explain(about: Future<unknown> | string, options?: WaitOptions): Promise<TaskExplanation> {
     return this.#queries.explain(about, options);
@@ -860,7 +860,7 @@ export class Client implements Submitter, AsyncDisposable {
    */
   async consoleLines(options?: WaitOptions): Promise<Subscription<TaskLine>> {
     checkOptions("Client.consoleLines", options, WAIT_OPTIONS);
-    this.#session.refusePython("does not forward the console output of tasks: use getWorkerLogs");
+    this.#session.refuseOnDask("does not forward the console output of tasks: use getWorkerLogs");
     return await new Topic<TaskLine>(this.#session, CONSOLE_TOPIC).subscribe(options);
   }
 

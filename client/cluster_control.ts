@@ -19,7 +19,7 @@ import {
   unregisterPlugin,
 } from "./plugins.ts";
 import type { Session } from "./session/session.ts";
-import { askWithin, withPatience } from "./shared/host.ts";
+import { askWithTimeout, withGracePeriod } from "./shared/host.ts";
 
 /**
  * Selects the workers for {@linkcode Client.retireWorkers}: by address, by name, or the `n` workers that are
@@ -83,7 +83,7 @@ export class ClusterAdmin {
       ...this.#cause("restart-workers"),
     };
     const { restart_workers: operation } = SCHEDULER_OPERATIONS;
-    const outcomes = await askWithin(this.#session, operation, request, limits, "workers to restart");
+    const outcomes = await askWithTimeout(this.#session, operation, request, limits, "workers to restart");
     return { ...outcomes } as Record<Address, string>;
   }
 
@@ -93,7 +93,7 @@ export class ClusterAdmin {
    */
   async #addressesToRestart(workers: readonly string[], limits: WaitOptions): Promise<string[]> {
     const { identity } = SCHEDULER_OPERATIONS;
-    const info = await this.#session.ask(identity, { n_workers: -1 }, withPatience(limits), "identity");
+    const info = await this.#session.ask(identity, { n_workers: -1 }, withGracePeriod(limits), "identity");
     const addresses = new Map<string, string>();
     for (const [address, { name }] of Object.entries(info.workers)) addresses.set(String(name), address);
     return workers.map((worker) => {
@@ -131,7 +131,13 @@ export class ClusterAdmin {
     void this.#session.cancel([]);
     await this.#session.waitFor([], limits);
     try {
-      await askWithin(this.#session, SCHEDULER_OPERATIONS.restart, request, limits, "all workers to restart");
+      await askWithTimeout(
+        this.#session,
+        SCHEDULER_OPERATIONS.restart,
+        request,
+        limits,
+        "all workers to restart",
+      );
       // The restart report of Dask's scheduler cancels all Futures, so wait for it before new ones are made.
       if (this.#session.isPython) await this.#session.caughtUp(limits);
     } catch (error) {

@@ -204,7 +204,7 @@ export class ClusterQueries {
     if (address === undefined) return linksOf([], this.#session.openComms);
     checkArgument("Client.links", "address", address, PLACE);
     if (address === this.#session.schedulerAddress) {
-      this.#session.refusePython("does not report its connections");
+      this.#session.refuseOnDask("does not report its connections");
     }
     this.#session.checkOpen();
     using deadline = this.#session.deadline(options, `links of ${address}`);
@@ -303,7 +303,7 @@ export class ClusterQueries {
 
   async performanceMetrics(options?: WaitOptions): Promise<PerformanceMetrics> {
     checkOptions("Client.performanceMetrics", options, WAIT_OPTIONS);
-    this.#session.refusePython("shows its metrics only on its dashboard");
+    this.#session.refuseOnDask("shows its metrics only on its dashboard");
     return metricsFrom(await this.#ask("performanceMetrics", SCHEDULER_OPERATIONS.performance, {}, options));
   }
 
@@ -344,7 +344,7 @@ export class ClusterQueries {
 
   async explain(about: Future<unknown> | string, options?: WaitOptions): Promise<TaskExplanation> {
     const keys = keysOf("Client.explain", about);
-    this.#session.refusePython("can't explain a task: use client.story for its history");
+    this.#session.refuseOnDask("can't explain a task: use client.story for its history");
     const { explain: operation } = SCHEDULER_OPERATIONS;
     const found = await this.#askAfterSubmits("explain", operation, { keys }, options);
     const explanation = found.find(({ state }) => state !== null) ?? found[0];

@@ -82,7 +82,7 @@ export function workerPlugin<Args extends readonly unknown[]>(
  * ```ts
  * import { nannyPlugin } from "jsr:@dask/distributed";
  *
- * const plugin = nannyPlugin("tell-home", () => ({ setup: ({ env }) => void (env["HOME"] = "/tmp") }));
+ * const plugin = nannyPlugin("set-home", () => ({ setup: ({ env }) => void (env["HOME"] = "/tmp") }));
  * console.log(plugin.kind); // nanny
  * ```
  */
@@ -200,7 +200,7 @@ export async function registerPlugin(
 ): Promise<void> {
   checkArgument("Client.registerPlugin", "plugin", plugin, PLUGIN);
   checkOptions("Client.registerPlugin", options, REGISTER_OPTIONS);
-  session.refusePython(NO_PLUGINS);
+  session.refuseOnDask(NO_PLUGINS);
   const { kind, name, content } = plugin;
   const { idempotent = false, ...wait } = options;
   const operation = untyped(`register_${kind}_plugin`);
@@ -216,7 +216,7 @@ export async function unregisterPlugin(
 ): Promise<void> {
   checkArgument("Client.unregisterPlugin", "plugin", plugin, PLUGIN);
   checkOptions("Client.unregisterPlugin", options, WAIT_OPTIONS);
-  session.refusePython(NO_PLUGINS);
+  session.refuseOnDask(NO_PLUGINS);
   const operation = untyped(`unregister_${plugin.kind}_plugin`);
   const request = { name: plugin.name, runtime: "deno" };
   check(plugin.name, "tear down", await session.ask(operation, request, options, operation.op));

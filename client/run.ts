@@ -17,7 +17,7 @@ import { deserializeValue, serializeArguments } from "../protocol/values/values.
 import { functionBody } from "./functions/function_source.ts";
 import { taskError } from "./futures/task_error.ts";
 import type { Session } from "./session/session.ts";
-import { lackOfWorkers, workersOfTypescript } from "./session/running_workers.ts";
+import { noWorkersMessage, typescriptWorkers } from "./session/running_workers.ts";
 import { extractFutures } from "./submit/arguments.ts";
 import { argumentsToSend } from "./submit/isolate.ts";
 import { annotationsOf, type TaskOptions } from "./submit/task_options.ts";
@@ -90,8 +90,8 @@ export async function runOnWorkers(
   let chosen = workers === undefined ? null : await workersNamed(session, workers, deadline);
   if (session.isPython) {
     // Dask's scheduler would send the call to Python workers too.
-    const able = await workersOfTypescript(session, deadline);
-    if (able.length === 0) throw refuse(lackOfWorkers(session.schedulerAddress));
+    const able = await typescriptWorkers(session, deadline);
+    if (able.length === 0) throw refuse(noWorkersMessage(session.schedulerAddress));
     chosen ??= able;
   }
   const request = { msg, workers: chosen, hosts: null, nanny: false, on_error: "return" } as const;
@@ -102,7 +102,7 @@ export async function runOnWorkers(
     const { workers: all } = await session.ask(identity, { n_workers: 1 }, deadline, "identity");
     // Workers exist but none replied: they are Python workers, unless one has just joined. Ask once more.
     if (!isEmpty(all) && isEmpty(answers = await ask())) {
-      throw refuse(lackOfWorkers(session.schedulerAddress));
+      throw refuse(noWorkersMessage(session.schedulerAddress));
     }
   }
   const results: Record<Address, unknown> = Object.create(null);

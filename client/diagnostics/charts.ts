@@ -101,7 +101,13 @@ function marksOf(
     if (last?.style === style && to - last.from < gap) {
       last.to = Math.max(last.to, to);
       last.count++;
-    } else marks.push({ style, from, to, label: `${run.key}: ${action}, ${secondsText(seconds)}`, count: 1 });
+    } else {marks.push({
+        style,
+        from,
+        to,
+        label: `${run.key}: ${action}, ${formatSeconds(seconds)}`,
+        count: 1,
+      });}
   }
   return marks;
 }
@@ -146,7 +152,7 @@ function pointsOf(
 }
 
 /** Formats a duration, such as `"12 ms"`, `"3.4 s"` or `"120 s"`. */
-export function secondsText(seconds: number): string {
+export function formatSeconds(seconds: number): string {
   if (seconds < 0.001) return `${Math.round(seconds * 1e6)} µs`;
   if (seconds < 1) return `${Number((seconds * 1000).toPrecision(3))} ms`;
   return `${Number(seconds.toPrecision(3))} s`;

@@ -20,7 +20,7 @@ import { WATCH_OPTIONS, type WatchOptions } from "./which_client.ts";
 /** The memory measures that the report shows. */
 const MEASURES = ["process", "managed", "spilled"] as const;
 /** Minimum milliseconds between two polls of the workers' memory. */
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 /** Maximum fraction of the time that is spent on polling. */
 const SHARE_MAX = 0.02;
 /**
@@ -74,18 +74,18 @@ export async function performanceReport(
   }
   if (typeof target === "string") checkFolder(target);
   const start = timeOf(client);
-  const looks = new Looks(client);
+  const poller = new MemoryPoller(client);
   const sampler = new MemorySampler();
   await using starting = new AsyncDisposableStack();
   const stream = starting.use(await getTaskStream({ client, ...wait }));
   for (const measure of MEASURES) starting.use(await sampler.sample(measure, { client, measure, ...wait }));
-  starting.use(looks);
-  await looks.look();
+  starting.use(poller);
+  await poller.poll();
   const watching = starting.move();
   return {
     async [Symbol.asyncDispose]() {
       if (watching.disposed) return;
-      const cluster = await looks.look();
+      const cluster = await poller.poll();
       await watching.disposeAsync();
       const memory = Object.fromEntries(
         Object.entries(sampler.samples).map(([measure, samples]) => {
@@ -93,7 +93,7 @@ export async function performanceReport(
         }),
       );
       const runs = await stream.runs();
-      const { series: ofWorkers } = looks;
+      const { series: ofWorkers } = poller;
       const page = reportPage({ cluster, runs, start, stop: timeOf(client), memory, ofWorkers });
       if (typeof target === "string") await runtime.writeText(target, page);
       else await target(page);
@@ -123,21 +123,21 @@ function timeOf(client: Client): number {
 }
 
 /** Polls the process memory of each worker. */
-class Looks implements AsyncDisposable {
+class MemoryPoller implements AsyncDisposable {
   /** Memory samples by worker address. */
   readonly series = new Map<string, [time: number, bytes: number][]>();
   readonly #client: Client;
   readonly #closed = new AbortController();
-  #pause = LOOK_MS;
+  #pause = POLL_MS;
   #cancelTimer: (() => void) | undefined;
-  #looking: Promise<unknown> = Promise.resolve();
+  #polling: Promise<unknown> = Promise.resolve();
 
   constructor(client: Client) {
     this.#client = client;
   }
 
   /** Polls now, and schedules the next poll. */
-  async look(): Promise<SchedulerInfo> {
+  async poll(): Promise<SchedulerInfo> {
     this.#cancelTimer?.();
     const { clock } = sessionOf(this.#client).platform;
     const begin = clock.now();
@@ -153,7 +153,7 @@ class Looks implements AsyncDisposable {
     if (this.#closed.signal.aborted) return info;
     const pause = Math.max(this.#pause, (clock.now() - begin) / SHARE_MAX);
     this.#cancelTimer = clock.timer(pause, () => {
-      this.#looking = this.look().catch(() => {}); // User code learns of a lost scheduler from its own calls.
+      this.#polling = this.poll().catch(() => {}); // User code learns of a lost scheduler from its own calls.
     });
     return info;
   }
@@ -171,6 +171,6 @@ class Looks implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed.abort();
     this.#cancelTimer?.();
-    await this.#looking;
+    await this.#polling;
   }
 }

@@ -11,7 +11,7 @@ import { keySplit } from "../../protocol/messages/types/key_split.ts";
 import { keyText } from "../../protocol/msgpack/keys.ts";
 import type { SchedulerInfo, TaskRun } from "../cluster_view.ts";
 import * as charts from "./charts.ts";
-import { highest, secondsText, type Series } from "./charts.ts";
+import { formatSeconds, highest, type Series } from "./charts.ts";
 
 /** Maximum number of rows in a table. */
 const ROWS_MAX = 1000;
@@ -21,7 +21,7 @@ const LISTED = 20;
 const NAMED = 12;
 
 /** The data that a report is rendered from. */
-export interface ReportFacts extends charts.Period {
+export interface ReportData extends charts.Period {
   /** The scheduler and its workers at the end of the period. */
   readonly cluster: SchedulerInfo;
   /** The task runs in the period. */
@@ -46,7 +46,7 @@ interface Total {
 }
 
 /** Returns the report's HTML. */
-export function reportPage(facts: ReportFacts): string {
+export function reportPage(facts: ReportData): string {
   const totals = totalsOf(facts.runs);
   return markup`<!doctype html>
 <html lang="en">
@@ -71,24 +71,24 @@ ${failedTable(facts.runs)}
 `.text;
 }
 
-function summary({ cluster, runs, start, stop }: ReportFacts, totals: readonly Total[]): Markup {
+function summary({ cluster, runs, start, stop }: ReportData, totals: readonly Total[]): Markup {
   const seconds = (stop - start) / 1000;
   const compute = sum(totals, (total) => total.compute);
   const { totalThreads: threads, nWorkers: workers } = cluster;
   const share = threads * seconds === 0 ? 0 : Math.min(compute / threads / seconds, 1);
   const facts = {
     "From": new Date(start).toISOString(),
-    "Duration": secondsText(seconds),
+    "Duration": formatSeconds(seconds),
     "Scheduler": cluster.address,
     "Workers": `${workers}, with ${threads} threads`,
     "Tasks": `${runs.length} ran, ${sum(totals, ({ failed }) => failed)} of them failed`,
-    "Compute time": `${secondsText(compute)}, ${Math.round(share * 100)} % of the threads' capacity`,
-    "Transfer time": secondsText(sum(totals, ({ transfer }) => transfer)),
+    "Compute time": `${formatSeconds(compute)}, ${Math.round(share * 100)} % of the threads' capacity`,
+    "Transfer time": formatSeconds(sum(totals, ({ transfer }) => transfer)),
   };
   return markup`<dl>${Object.entries(facts).map(([name, fact]) => markup`<dt>${name}<dd>${fact}\n`)}</dl>`;
 }
 
-function taskStream({ cluster, runs, start, stop }: ReportFacts, totals: readonly Total[]): Markup {
+function taskStream({ cluster, runs, start, stop }: ReportData, totals: readonly Total[]): Markup {
   const styles = charts.stylesOf(totals.map(({ prefix }) => prefix));
   const names = new Map(
     Object.entries(cluster.workers).map(([address, { name }]) => [address, String(name)]),
@@ -126,16 +126,16 @@ function prefixTable(totals: readonly Total[]): Markup {
       total.prefix,
       total.runs,
       total.failed,
-      secondsText(total.compute),
-      secondsText(total.compute / total.runs),
-      secondsText(total.longest),
-      secondsText(total.transfer),
+      formatSeconds(total.compute),
+      formatSeconds(total.compute / total.runs),
+      formatSeconds(total.longest),
+      formatSeconds(total.transfer),
       bytesText(total.nbytes),
     ]),
   );
 }
 
-function workerTable({ cluster, ofWorkers, start, stop }: ReportFacts): Markup {
+function workerTable({ cluster, ofWorkers, start, stop }: ReportData): Markup {
   const most = ofWorkers.values().reduce((top, series) => Math.max(top, highest(series)), 1);
   return table(
     ["name", "address", "threads", "memory", "at most", "limit", "results", "on disk", "over time"],
@@ -160,7 +160,7 @@ function longestTable(runs: readonly TaskRun[]): Markup {
   if (runs.length === 0) return markup``;
   const timed = runs.map((run) => ({ run, seconds: secondsIn(run, "compute") }));
   const longest = timed.sort((a, b) => b.seconds - a.seconds).slice(0, LISTED);
-  const rows = longest.map(({ run, seconds }) => [run.key, secondsText(seconds), run.worker]);
+  const rows = longest.map(({ run, seconds }) => [run.key, formatSeconds(seconds), run.worker]);
   return markup`<h2>Longest runs</h2>\n${table(["task", "compute", "worker"], rows)}`;
 }
 

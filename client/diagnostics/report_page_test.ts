@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import type { SchedulerInfo, TaskRun } from "../cluster_view.ts";
-import { type ReportFacts, reportPage, totalsOf } from "./report_page.ts";
+import { type ReportData, reportPage, totalsOf } from "./report_page.ts";
 
 const WORKER = "tls://10.0.0.2:1" as Address;
 const START = 1_700_000_000_000;
@@ -23,7 +23,7 @@ function run(key: string, begin: number, ms: number, more: Partial<TaskRun> = {}
   };
 }
 
-function facts(runs: readonly TaskRun[], name = "w"): ReportFacts {
+function facts(runs: readonly TaskRun[], name = "w"): ReportData {
   const worker = { name, nthreads: 2, memoryLimit: null, metrics: { memory: 2048 } };
   const cluster = { address: "tls://h:1", nWorkers: 1, totalThreads: 2, workers: { [WORKER]: worker } };
   return {

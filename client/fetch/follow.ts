@@ -15,14 +15,14 @@ import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { type ProgressReport, reportOf, type TaskCounts } from "../futures/progress_report.ts";
 import type { KeyState } from "../state/key_state.ts";
-import { Rounds } from "./rounds.ts";
+import { FetchRetries } from "./rounds.ts";
 
 /** Maximum number of tasks in one feed. With more, progress is computed from the client's own state. */
 const FOLLOWED_MAX = 50_000;
 /** Maximum number of open feeds per client. Further calls compute progress from the client's own state. */
 const FEEDS_MAX = 32;
 /** Maximum milliseconds between checks for released tasks. */
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
 /** Number of open feed connections, by client. */
 const feeds = new WeakMap<FollowHost, number>();
@@ -60,7 +60,7 @@ export async function* follow(
   { links, intervalMs, signal }: FollowOptions,
 ): AsyncGenerator<ProgressReport, undefined> {
   const { clock, ids, network } = host.platform;
-  const rounds = new Rounds();
+  const retries = new FetchRetries();
   const count = (step: number) => feeds.set(host, (feeds.get(host) ?? 0) + step);
   while (links !== undefined && states.length <= FOLLOWED_MAX && (feeds.get(host) ?? 0) < FEEDS_MAX) {
     count(1);
@@ -86,13 +86,13 @@ export async function* follow(
       if (error instanceof MessageTooLarge) break; // fall back, as with more than `FOLLOWED_MAX` tasks
       if (!(error instanceof CommClosed) || signal?.aborted === true) throw error;
       host.checkOpen();
-      await clock.sleep(rounds.broke(error), signal);
+      await clock.sleep(retries.broke(error), signal);
     } finally {
       comm?.abort();
       count(-1);
     }
   }
-  using pause = new OutcomePause(host, states);
+  using pause = new ProgressSleep(host, states);
   const named = Map.groupBy(states, ({ key }) => nameOf(key));
   for (;;) {
     const report = checked(host, ownReport(named));
@@ -119,7 +119,7 @@ async function givenUp(
 ): Promise<void> {
   await host.waitFor(states, { signal });
   while (states.every(({ key }) => host.get(key) !== undefined)) {
-    await host.platform.clock.sleep(Math.min(intervalMs, LOOK_MS), signal);
+    await host.platform.clock.sleep(Math.min(intervalMs, POLL_MS), signal);
   }
 }
 
@@ -168,7 +168,7 @@ interface EndWatch {
 }
 
 /** The sleep between two progress reports. It ends early when all tasks finish, or one fails. */
-class OutcomePause implements Disposable {
+class ProgressSleep implements Disposable {
   readonly #host: EndWatch;
   readonly #watchers = new Map<KeyState, () => void>();
   #due = new AbortController();

@@ -9,7 +9,7 @@ import { oneOf } from "../../internal/options/kinds.ts";
 import type { Kinds } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { CancelledError, TaskError } from "../futures/errors.ts";
-import { type Future, type FutureOwner, noteWaitedFor, ownerOf, stateOf } from "../futures/future.ts";
+import { type Future, type FutureOwner, markAwaited, ownerOf, stateOf } from "../futures/future.ts";
 import { Source } from "../submit/source.ts";
 import { replaceFutures, WITHOUT_PATHS } from "../submit/structure.ts";
 
@@ -36,10 +36,10 @@ export async function gather(
   replaceFutures(given, (future) => futures.push(future), WITHOUT_PATHS);
   const skipped = new Set<unknown>();
   const fetching = errors === "skip"
-    ? valuesOfFine(futures, skipped, deadline)
+    ? valuesOfSuccessful(futures, skipped, deadline)
     : valuesOfAll(futures, deadline);
   const values = await fetching.catch((error) => {
-    if (error instanceof TaskError) noteWaitedFor(futures);
+    if (error instanceof TaskError) markAwaited(futures);
     throw error;
   });
   if (errors === "skip" && Array.isArray(given)) given = given.filter((item) => !skipped.has(item));
@@ -48,14 +48,14 @@ export async function gather(
 }
 
 /** Fetches the results of the Futures that succeed, and adds the other Futures to `skipped`. */
-async function valuesOfFine(
+async function valuesOfSuccessful(
   futures: readonly Future<unknown>[],
   skipped: Set<unknown>,
   deadline: Deadline,
 ): Promise<unknown[]> {
   const hasFailed = (future: Future<unknown>) => future.done() && future.status !== "finished";
   await waitForAll(futures, deadline);
-  noteWaitedFor(futures);
+  markAwaited(futures);
   for (;;) {
     for (const future of futures.filter(hasFailed)) {
       ownerOf(future).checkOpen(); // closing a client cancels its tasks; throw instead of skipping them

@@ -14,13 +14,13 @@ import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { KeyState } from "../state/key_state.ts";
 
 /** Number of concurrent fetches before coalescing starts. Below it, no result waits for a much larger one. */
-const ALONE_MAX = 8;
+const UNBATCHED_MAX = 8;
 /** Results of up to this size in bytes are coalesced as soon as one other fetch is in flight. */
 const SMALL_BYTES = 2 ** 14;
 /** A call for more than this number of results gets its own requests. */
-const FEW_MAX = 32;
+const BATCHED_CALL_MAX = 32;
 /** Maximum number of results in one batch. */
-const JOINT_MAX = 256;
+const BATCH_MAX = 256;
 /**
  * Maximum bytes in a batch whose callers have different signals: each may wait for data that others aborted.
  */
@@ -34,20 +34,20 @@ export type Fetched = Map<KeyState, Serialized>;
 /**
  * Adds the results of finished tasks to `fetched`. Returns the tasks whose results could not be fetched.
  *
- * @param isGivenUp Whether all callers of a key have aborted, while callers of other keys still wait.
+ * @param isAbandoned Whether all callers of a key have aborted, while callers of other keys still wait.
  */
 export type Fetch = (
   states: readonly KeyState[],
   fetched: Fetched,
   signal: AbortSignal | undefined,
-  isGivenUp?: (key: Key) => boolean,
+  isAbandoned?: (key: Key) => boolean,
 ) => Promise<KeyState[]>;
 
 /** A batch of results on one worker that were requested in the same microtask. */
-interface Joint {
+interface Batch {
   readonly states: Set<KeyState>;
   /** Number of callers that have not received their result yet, by key. */
-  readonly takers: Map<Key, number>;
+  readonly waiters: Map<Key, number>;
   /** The signal of all callers; null if they have different ones. */
   signal: AbortSignal | undefined | null;
   /** Aborted when all callers have aborted. */
@@ -62,10 +62,10 @@ interface Joint {
 }
 
 /** Batches small fetches while many fetches are in flight. */
-export class JointFetches {
+export class FetchBatcher {
   readonly #fetch: Fetch;
   /** The batches that start in the next microtask, by worker. */
-  readonly #open = new Map<Address | undefined, Joint>();
+  readonly #open = new Map<Address | undefined, Batch>();
   #alone = 0;
 
   /** @param fetch Performs one fetch. */
@@ -81,7 +81,7 @@ export class JointFetches {
     isSmall = false,
   ): Promise<KeyState[]> => {
     const [state] = states;
-    if (state !== undefined && states.length <= FEW_MAX && (isSmall || this.#shouldJoin(states))) {
+    if (state !== undefined && states.length <= BATCHED_CALL_MAX && (isSmall || this.#shouldJoin(states))) {
       const missing = states.length === 1
         ? await this.#join(state, fetched, signal)
         : await this.#joinEach(states, fetched, signal);
@@ -96,7 +96,7 @@ export class JointFetches {
   };
 
   #shouldJoin(states: readonly KeyState[]): boolean {
-    return this.#alone >= (states.every(({ nbytes }) => nbytes <= SMALL_BYTES) ? 1 : ALONE_MAX);
+    return this.#alone >= (states.every(({ nbytes }) => nbytes <= SMALL_BYTES) ? 1 : UNBATCHED_MAX);
   }
 
   /** Adds each result to a batch. Resolves to undefined if one of them must be fetched separately. */
@@ -112,50 +112,50 @@ export class JointFetches {
 
   /** Adds a result to a batch. Resolves to undefined if it must be fetched separately. */
   async #join(state: KeyState, fetched: Fetched, signal?: AbortSignal): Promise<KeyState[] | undefined> {
-    const joint = this.#jointFor(state, signal);
+    const batch = this.#batchFor(state, signal);
     const { key } = state;
-    const others = joint.takers.get(key) ?? 0;
-    joint.takers.set(key, others + 1);
-    joint.states.add(state);
-    if (joint.signal !== signal) joint.signal = null;
-    joint.callers++;
-    if (others === 0) joint.nbytes += state.nbytes;
+    const others = batch.waiters.get(key) ?? 0;
+    batch.waiters.set(key, others + 1);
+    batch.states.add(state);
+    if (batch.signal !== signal) batch.signal = null;
+    batch.callers++;
+    if (others === 0) batch.nbytes += state.nbytes;
     try {
-      const missing = await orAborted(joint.missing, signal);
-      const value = joint.fetched.get(state);
-      const left = removeTaker(joint, key);
+      const missing = await orAborted(batch.missing, signal);
+      const value = batch.fetched.get(state);
+      const left = removeWaiter(batch, key);
       if (value === undefined) return missing.includes(state) ? [state] : [];
       // Each caller may mutate its buffer, so all but the last need a copy.
-      if (left > 0) joint.copied += value.nbytes;
-      if (left > 0 && joint.copied > COPIED_BYTES) return undefined;
+      if (left > 0) batch.copied += value.nbytes;
+      if (left > 0 && batch.copied > COPIED_BYTES) return undefined;
       fetched.set(state, left === 0 ? value : isolated(value));
       return [];
     } catch (error) {
       if (signal?.aborted === true) {
-        removeTaker(joint, key);
-        if (--joint.callers === 0) joint.givenUp.abort(signal.reason);
+        removeWaiter(batch, key);
+        if (--batch.callers === 0) batch.givenUp.abort(signal.reason);
         throw error;
       }
-      if (joint.takers.size === 1 || error instanceof CommTimeoutError) throw error;
+      if (batch.waiters.size === 1 || error instanceof CommTimeoutError) throw error;
       return undefined; // the error may belong to another result in the batch
     }
   }
 
-  #jointFor({ nbytes, workers: [worker] }: KeyState, signal: AbortSignal | undefined): Joint {
+  #batchFor({ nbytes, workers: [worker] }: KeyState, signal: AbortSignal | undefined): Batch {
     const open = this.#open.get(worker);
-    const hasRoom = open !== undefined && open.states.size < JOINT_MAX &&
+    const hasRoom = open !== undefined && open.states.size < BATCH_MAX &&
       (open.signal === signal || open.nbytes + nbytes <= SHARED_BYTES);
     if (hasRoom) return open;
     const missing = Promise.resolve().then(() => {
-      if (this.#open.get(worker) === joint) this.#open.delete(worker);
-      const isGivenUp = (key: Key) => joint.takers.get(key) === 0;
-      return this.#fetch([...joint.states], joint.fetched, joint.givenUp.signal, isGivenUp);
+      if (this.#open.get(worker) === batch) this.#open.delete(worker);
+      const isAbandoned = (key: Key) => batch.waiters.get(key) === 0;
+      return this.#fetch([...batch.states], batch.fetched, batch.givenUp.signal, isAbandoned);
     });
     missing.catch(() => {}); // all callers may have aborted
     const givenUp = new AbortController();
-    const joint: Joint = {
+    const batch: Batch = {
       states: new Set(),
-      takers: new TextMap(),
+      waiters: new TextMap(),
       signal,
       givenUp,
       callers: 0,
@@ -164,14 +164,14 @@ export class JointFetches {
       fetched: new Map(),
       missing,
     };
-    this.#open.set(worker, joint);
-    return joint;
+    this.#open.set(worker, batch);
+    return batch;
   }
 }
 
 /** Removes one caller of `key`, and returns the number of callers that still wait for it. */
-function removeTaker({ takers }: Joint, key: Key): number {
-  const left = (takers.get(key) as number) - 1;
-  takers.set(key, left);
+function removeWaiter({ waiters }: Batch, key: Key): number {
+  const left = (waiters.get(key) as number) - 1;
+  waiters.set(key, left);
   return left;
 }

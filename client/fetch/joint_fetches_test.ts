@@ -4,7 +4,7 @@ import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "../../protocol/values/values.ts";
 import type { KeyState } from "../state/key_state.ts";
-import { type Fetched, JointFetches } from "./joint_fetches.ts";
+import { FetchBatcher, type Fetched } from "./joint_fetches.ts";
 
 /** A fetch that ends when the test says so. */
 interface Asked {
@@ -22,7 +22,7 @@ function stateOf(key: string, nbytes = 9): KeyState {
 /** Fetches of which so many are under way that further ones are joined. */
 function busyFetches(underWay = 8) {
   const asked: Asked[] = [];
-  const joint = new JointFetches((states, fetched, signal) => {
+  const batch = new FetchBatcher((states, fetched, signal) => {
     const { promise, resolve, reject: fail } = Promise.withResolvers<KeyState[]>();
     const end = (missing?: string, value?: Serialized) => {
       const values = new Map(states.map(({ key }) => [key, value ?? serializeValue(key)]));
@@ -37,7 +37,7 @@ function busyFetches(underWay = 8) {
   const fetch = async (key: string, signal?: AbortSignal, nbytes = 1e7) => {
     const state = stateOf(key, nbytes);
     const fetched: Fetched = new Map();
-    const missing = await joint.fetch([state], fetched, signal);
+    const missing = await batch.fetch([state], fetched, signal);
     return missing.length > 0 ? "missing" : fetched.get(state);
   };
   for (let i = 0; i < underWay; i++) void fetch(`z${i}`);
@@ -46,10 +46,10 @@ function busyFetches(underWay = 8) {
     await nextTurn(); // fetches begin in microtasks, which have all run by then
     return asked.splice(0);
   };
-  return { joint, fetch, news };
+  return { batch, fetch, news };
 }
 
-Deno.test("JointFetches sends one request per worker for all results requested in a turn", async () => {
+Deno.test("FetchBatcher sends one request per worker for all results requested in a turn", async () => {
   const { fetch, news } = busyFetches();
   const all = Promise.all(["a1", "b1", "a2", "a3"].map((key) => fetch(key)));
   const asked = await news();
@@ -59,7 +59,7 @@ Deno.test("JointFetches sends one request per worker for all results requested i
   assertEquals(values.map((value) => value === "missing"), [false, false, true, false]);
 });
 
-Deno.test("JointFetches fetches a result once for all callers, and gives each its own copy", async () => {
+Deno.test("FetchBatcher fetches a result once for all callers, and gives each its own copy", async () => {
   const { fetch, news } = busyFetches();
   const spoil = async (key: string, signal?: AbortSignal) => {
     const value = await fetch(key, signal, 9);
@@ -76,7 +76,7 @@ Deno.test("JointFetches fetches a result once for all callers, and gives each it
   assertEquals(await all, ["a1", "missing", "a1", "missing", "a1"]);
 });
 
-Deno.test("JointFetches copies a large result for a few callers only, as all copies are made at once", async () => {
+Deno.test("FetchBatcher copies a large result for a few callers only, as all copies are made at once", async () => {
   const { fetch, news } = busyFetches();
   const large = new Serialized({}, [new Uint8Array(30e6)]);
   const all = Promise.all(Array.from({ length: 6 }, () => fetch("a1", undefined, Infinity)));
@@ -87,7 +87,7 @@ Deno.test("JointFetches copies a large result for a few callers only, as all cop
   assertEquals((await all).map((value) => value === large), [false, false, false, false, false, true]);
 });
 
-Deno.test("JointFetches does not pass the error of one result to other callers", async () => {
+Deno.test("FetchBatcher does not pass the error of one result to other callers", async () => {
   const { fetch, news } = busyFetches();
   const [good, bad] = [fetch("a1"), fetch("a2")];
   (await news())[0]?.fail(new Error("a2 is too large"));
@@ -98,7 +98,7 @@ Deno.test("JointFetches does not pass the error of one result to other callers",
   assertEquals(await good, serializeValue("a1"));
 });
 
-Deno.test("JointFetches batches large results only for callers with the same signal", async () => {
+Deno.test("FetchBatcher batches large results only for callers with the same signal", async () => {
   const { fetch, news } = busyFetches();
   const [one, other] = [new AbortController(), new AbortController()];
   const ends = Promise.allSettled([fetch("a1", one.signal), fetch("a2", one.signal)]);
@@ -111,7 +111,7 @@ Deno.test("JointFetches batches large results only for callers with the same sig
   asked[0]?.fail(one.signal.reason);
 });
 
-Deno.test("JointFetches batches small results of callers with different signals", async () => {
+Deno.test("FetchBatcher batches small results of callers with different signals", async () => {
   const { fetch, news } = busyFetches();
   const [one, other] = [new AbortController(), new AbortController()];
   const [first, second] = [fetch("a1", one.signal, 9), fetch("a3", other.signal, 9), fetch("a2")];
@@ -124,11 +124,11 @@ Deno.test("JointFetches batches small results of callers with different signals"
   assertEquals(await second, serializeValue("a3"));
 });
 
-Deno.test("JointFetches batches calls for a few results, and fetches the rest separately after an error", async () => {
-  const { joint, news } = busyFetches();
+Deno.test("FetchBatcher batches calls for a few results, and fetches the rest separately after an error", async () => {
+  const { batch, news } = busyFetches();
   const gather = async (...keys: string[]) => {
     const fetched: Fetched = new Map();
-    const missing = await joint.fetch(keys.map((key) => stateOf(key)), fetched, undefined);
+    const missing = await batch.fetch(keys.map((key) => stateOf(key)), fetched, undefined);
     return [[...fetched.keys()], missing].map((states) => states.map(({ key }) => key).sort().join(" "));
   };
   const all = Promise.all([gather("a1", "a2"), gather("a3", "b1"), gather("b2", "a4")]);
@@ -140,7 +140,7 @@ Deno.test("JointFetches batches calls for a few results, and fetches the rest se
   assertEquals(await all, [["a1", "a2"], ["a3 b1", ""], ["a4 b2", ""]]);
 });
 
-Deno.test("JointFetches batches small results as soon as one fetch is in flight", async () => {
+Deno.test("FetchBatcher batches small results as soon as one fetch is in flight", async () => {
   const { fetch, news } = busyFetches(0);
   for (const [i, nbytes] of [2000, 2000, 1e7, 2000].entries()) void fetch(`a${i}`, undefined, nbytes);
   assertEquals((await news()).map(({ keys }) => keys), ["a0", "a2", "a1 a3"]);

@@ -11,10 +11,10 @@ import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { Values } from "../../comm/rpc/scatter_to_workers.ts";
 
 /** Maximum number of values in one request. */
-const JOINT_MAX = 256;
+const BATCH_MAX = 256;
 
 /** A batch of values that were scattered in the same microtask. */
-interface Joint<Reply> {
+interface Batch<Reply> {
   readonly data: Record<Key, Serialized>;
   count: number;
   nbytes: number;
@@ -22,11 +22,11 @@ interface Joint<Reply> {
 }
 
 /** Batches values that go to the same target, such as a worker. */
-export class JointScatters<Target, Reply> {
+export class ScatterBatcher<Target, Reply> {
   readonly #send: (target: Target, data: Values) => Promise<Reply>;
   readonly #bytesMax: number;
   /** The requests that are sent in the next microtask. */
-  readonly #open = new Map<Target, Joint<Reply>>();
+  readonly #open = new Map<Target, Batch<Reply>>();
 
   /**
    * @param send Sends one request.
@@ -40,29 +40,29 @@ export class JointScatters<Target, Reply> {
   /** Sends a value. Resolves to the reply for its whole batch. */
   async store(target: Target, key: Key, payload: Serialized): Promise<Reply> {
     const open = this.#open.get(target);
-    const hasRoom = open !== undefined && open.count < JOINT_MAX &&
+    const hasRoom = open !== undefined && open.count < BATCH_MAX &&
       open.nbytes + payload.nbytes <= this.#bytesMax;
-    const joint = hasRoom ? open : this.#begin(target);
-    joint.data[key] = payload;
-    joint.count++;
-    joint.nbytes += payload.nbytes;
+    const batch = hasRoom ? open : this.#begin(target);
+    batch.data[key] = payload;
+    batch.count++;
+    batch.nbytes += payload.nbytes;
     try {
-      return await joint.stored;
+      return await batch.stored;
     } catch (error) {
-      if (error instanceof MessageTooLarge && joint.count > 1) {
+      if (error instanceof MessageTooLarge && batch.count > 1) {
         return await this.#send(target, { [key]: payload });
       }
       throw error;
     }
   }
 
-  #begin(target: Target): Joint<Reply> {
+  #begin(target: Target): Batch<Reply> {
     const stored = Promise.resolve().then(() => {
-      if (this.#open.get(target) === joint) this.#open.delete(target);
-      return this.#send(target, joint.data);
+      if (this.#open.get(target) === batch) this.#open.delete(target);
+      return this.#send(target, batch.data);
     });
-    const joint: Joint<Reply> = { data: {}, count: 0, nbytes: 0, stored };
-    this.#open.set(target, joint);
-    return joint;
+    const batch: Batch<Reply> = { data: {}, count: 0, nbytes: 0, stored };
+    this.#open.set(target, batch);
+    return batch;
   }
 }

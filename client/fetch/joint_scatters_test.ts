@@ -2,15 +2,15 @@ import { assertEquals } from "@std/assert";
 import type { Key } from "../../protocol/messages/types/common.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import { serializeValue } from "../../protocol/values/values.ts";
-import { JointScatters } from "./joint_scatters.ts";
+import { ScatterBatcher } from "./joint_scatters.ts";
 
-Deno.test("JointScatters batches by target, and fails only the value that is too large by itself", async () => {
-  const joint = new JointScatters((_: number, data) => {
+Deno.test("ScatterBatcher batches by target, and fails only the value that is too large by itself", async () => {
+  const batch = new ScatterBatcher((_: number, data) => {
     const keys = Object.keys(data).join();
     return "large" in data ? Promise.reject(new MessageTooLarge(keys)) : Promise.resolve(keys);
   }, 1000);
   const replies = ["a", "b", "c", "large"].map((key, i) =>
-    joint.store(i % 2, key as Key, serializeValue(i)).catch(() => "refused")
+    batch.store(i % 2, key as Key, serializeValue(i)).catch(() => "refused")
   );
   assertEquals(await Promise.all(replies), ["a,c", "b", "a,c", "refused"]);
 });

@@ -14,7 +14,7 @@ type Follower<Hold> = (hold: Hold | undefined) => void;
 type Store<Hold> = () => Promise<Hold>;
 
 /** The uploads in flight. Each call resolves to a `Hold`: a reference to the value, such as a Future. */
-export class JointStores<Hold> {
+export class SharedUploads<Hold> {
   readonly #followers = new TextMap<string, Set<Follower<Hold>>>();
   readonly #hold: (first: Hold) => Hold;
 

@@ -11,7 +11,7 @@
 import type { Clock } from "../../internal/async/clock.ts";
 
 /** Milliseconds between checks. */
-const LOOK_MS = 2000;
+const POLL_MS = 2000;
 
 /**
  * Settles like `call`. When `check` returns an error, the signal of `call` is aborted with it.
@@ -21,9 +21,9 @@ const LOOK_MS = 2000;
  * @param signal Cancels the call.
  * @param clock Times the checks.
  */
-export async function whilePresent<T>(
+export async function whileWorkerAlive<T>(
   call: (signal: AbortSignal) => Promise<T>,
-  look: (signal: AbortSignal) => Promise<Error | undefined>,
+  check: (signal: AbortSignal) => Promise<Error | undefined>,
   signal: AbortSignal | undefined,
   clock: Clock,
 ): Promise<T> {
@@ -31,7 +31,7 @@ export async function whilePresent<T>(
   const given = signal === undefined ? over.signal : AbortSignal.any([signal, over.signal]);
   // Most calls finish before the first check. They skip the abort, which would build an error with a stack.
   let watching: Promise<void> | undefined;
-  const cancelTimer = clock.timer(LOOK_MS, () => watching = watch(look, over, given, clock));
+  const cancelTimer = clock.timer(POLL_MS, () => watching = watch(check, over, given, clock));
   try {
     return await call(given);
   } finally {
@@ -44,16 +44,16 @@ export async function whilePresent<T>(
 }
 
 async function watch(
-  look: (signal: AbortSignal) => Promise<Error | undefined>,
+  check: (signal: AbortSignal) => Promise<Error | undefined>,
   over: AbortController,
   signal: AbortSignal,
   clock: Clock,
 ): Promise<void> {
   try {
-    let reason = await look(signal);
+    let reason = await check(signal);
     while (reason === undefined) {
-      await clock.sleep(LOOK_MS, signal);
-      reason = await look(signal);
+      await clock.sleep(POLL_MS, signal);
+      reason = await check(signal);
     }
     over.abort(reason);
   } catch (error) {

@@ -24,17 +24,17 @@ import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { deserializeInline, deserializeValue } from "../../protocol/values/values.ts";
 import { sharesMemory } from "../submit/isolate.ts";
 import type { FetchWindow } from "../futures/fetch_window.ts";
-import { type Fetched, JointFetches } from "./joint_fetches.ts";
-import { whilePresent } from "./presence.ts";
+import { FetchBatcher, type Fetched } from "./joint_fetches.ts";
+import { whileWorkerAlive } from "./presence.ts";
 import { SHORT_DIAL, WorkerRoutes } from "./worker_routes.ts";
 import type { KeyState } from "../state/key_state.ts";
 
 const logger = getLogger("distributed.client");
 
 /** Maximum number of keys in a check whether a worker still holds results. */
-const LOOKED_UP_MAX = 100;
+const CHECKED_KEYS_MAX = 100;
 /** Once this number of checks is in flight, fetches from the same worker share one check. */
-const LOOKS_MAX = 8;
+const CHECKS_MAX = 8;
 
 /**
  * Serializers that clients can read. Python workers try them in this order and stop at `error`, so they never
@@ -57,8 +57,8 @@ export class ResultFetcher {
   /** The last error from each worker that failed to reply, by address. */
   #failures = new Map<Address, Error>();
   /** Checks in flight of whether a worker still holds results. */
-  readonly #looks = new Set<{ readonly worker: Address; readonly holds: Promise<boolean> }>();
-  readonly #joint = new JointFetches((...args) => this.#fetch(...args));
+  readonly #checks = new Set<{ readonly worker: Address; readonly holds: Promise<boolean> }>();
+  readonly #batcher = new FetchBatcher((...args) => this.#fetch(...args));
 
   constructor(
     pool: Pick<ConnectionPool, "call" | "openComms">,
@@ -84,7 +84,7 @@ export class ResultFetcher {
     signal: AbortSignal | undefined,
     ahead?: FetchWindow,
   ): Promise<KeyState[]> {
-    const missing = await this.#joint.fetch(states, fetched, signal, ahead?.areSmall);
+    const missing = await this.#batcher.fetch(states, fetched, signal, ahead?.areSmall);
     if (ahead !== undefined) fetched.forEach((result) => ahead.note(result));
     return missing;
   }
@@ -93,7 +93,7 @@ export class ResultFetcher {
     states: readonly KeyState[],
     fetched: Fetched,
     signal: AbortSignal | undefined,
-    isGivenUp?: (key: Key) => boolean,
+    isAbandoned?: (key: Key) => boolean,
   ): Promise<KeyState[]> {
     const wanted: Wanted = new TextMap();
     let nbytes = 0;
@@ -111,17 +111,17 @@ export class ResultFetcher {
       holder ??= state.workers[0];
     }
     if (wanted.size === 0) return [];
-    if (this.#routes.shouldGather(nbytes, holder)) await this.#byShortcut(wanted, fetched, signal);
+    if (this.#routes.shouldGather(nbytes, holder)) await this.#tryScheduler(wanted, fetched, signal);
     if (wanted.size > 0) await this.#directly(wanted, fetched, signal);
     // These keys were probably released. The scheduler would log an error, and the other callers would wait.
-    for (const key of wanted.keys()) if (isGivenUp?.(key) === true) wanted.delete(key);
+    for (const key of wanted.keys()) if (isAbandoned?.(key) === true) wanted.delete(key);
     const missing: KeyState[][] = [];
     while (wanted.size > 0) missing.push(await this.#fromScheduler(wanted, fetched, signal));
     return missing.flat();
   }
 
   /** Tries the scheduler once, and removes the keys that it delivered from `wanted`. */
-  async #byShortcut(wanted: Wanted, fetched: Fetched, signal: AbortSignal | undefined): Promise<void> {
+  async #tryScheduler(wanted: Wanted, fetched: Fetched, signal: AbortSignal | undefined): Promise<void> {
     try {
       await this.#fromScheduler(new TextMap(wanted), fetched, signal, SHORT_DIAL);
     } catch (error) {
@@ -138,14 +138,14 @@ export class ResultFetcher {
     const holders = new TextMap<Key, Address[]>();
     for (const [key, [state]] of wanted) {
       // One holder is enough: the scheduler knows the others, and whether they are reachable.
-      const worker = state?.workers.find((one) => routes.shouldDial(one) && !routes.isSilent(one));
+      const worker = state?.workers.find((one) => routes.shouldDial(one) && !routes.isUnresponsive(one));
       if (worker !== undefined) holders.set(key, [worker]);
     }
     await this.#fromHolders(holders, wanted, fetched, signal);
     if (routes.isCutOff) return;
     // The scheduler would also wait for an unresponsive holder, so try other holders first.
     const unanswered = [...wanted.keys()].filter((key) =>
-      wanted.get(key)?.[0]?.workers.some((one) => routes.isSilent(one))
+      wanted.get(key)?.[0]?.workers.some((one) => routes.isUnresponsive(one))
     );
     if (unanswered.length > 0) {
       await this.#fromHolders(await this.#otherHolders(unanswered, signal), wanted, fetched, signal);
@@ -182,7 +182,7 @@ export class ResultFetcher {
       );
       for (const key of some) {
         const worker = Object.hasOwn(all, key)
-          ? all[key]?.find((one) => !this.#routes.isSilent(one))
+          ? all[key]?.find((one) => !this.#routes.isUnresponsive(one))
           : undefined;
         if (worker !== undefined) holders.set(key, [worker]);
       }
@@ -196,12 +196,12 @@ export class ResultFetcher {
     signal: AbortSignal,
   ): Promise<Results | undefined> {
     try {
-      const results = await whilePresent(
+      const results = await whileWorkerAlive(
         (given) => {
           const ask = (some: readonly Key[]) => this.#ask(worker, some, given);
           return untilFree(keys, ask, this.#platform, given, () => this.#failures.get(worker));
         },
-        (given) => this.#look(worker, keys, given),
+        (given) => this.#check(worker, keys, given),
         signal,
         this.#platform.clock,
       );
@@ -209,7 +209,7 @@ export class ResultFetcher {
       return results;
     } catch (error) {
       if (signal.aborted || !isLinkFailure(error)) throw error;
-      if (error instanceof CommTimeoutError) this.#routes.noteSilent(worker, error);
+      if (error instanceof CommTimeoutError) this.#routes.markUnresponsive(worker, error);
       // A refused certificate stays refused until it is replaced, and every fetch is rerouted: warn only
       // once.
       const isNews = looksRefused(error) && this.failureOf(worker) !== error.message;
@@ -226,15 +226,15 @@ export class ResultFetcher {
   }
 
   /** Returns why waiting for a worker is pointless; undefined if the worker still holds the keys. */
-  async #look(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<Error | undefined> {
+  async #check(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<Error | undefined> {
     // Thousands of fetches may wait for one worker. If it holds the keys of one fetch, it is alive for all.
-    const other = this.#looks.size < LOOKS_MAX
+    const other = this.#checks.size < CHECKS_MAX
       ? undefined
-      : this.#looks.values().find((one) => one.worker === worker);
+      : this.#checks.values().find((one) => one.worker === worker);
     if (other !== undefined && await orAborted(other.holds.catch(() => false), signal)) return undefined;
-    const look = { worker, holds: this.#holdsAny(worker, keys.slice(0, LOOKED_UP_MAX), signal) };
-    this.#looks.add(look);
-    const holds = await look.holds.finally(() => this.#looks.delete(look));
+    const check = { worker, holds: this.#holdsAny(worker, keys.slice(0, CHECKED_KEYS_MAX), signal) };
+    this.#checks.add(check);
+    const holds = await check.holds.finally(() => this.#checks.delete(check));
     return holds ? undefined : new CommClosed(worker, `"${worker}" no longer holds "${keys[0]}"`);
   }
 
@@ -285,7 +285,7 @@ export class ResultFetcher {
 }
 
 /** Whether all results were fetched. */
-export function areHere(states: readonly KeyState[], fetched: Fetched): boolean {
+export function areFetched(states: readonly KeyState[], fetched: Fetched): boolean {
   return states.every((state) => state.result !== undefined || fetched.has(state));
 }
 

@@ -22,18 +22,18 @@ import { tapLog } from "../../tests/support/logs.ts";
 import { TestCa } from "../../tests/support/pki/pki.ts";
 import type { Fetched } from "./joint_fetches.ts";
 import { ResultFetcher, valuesOf } from "./results.ts";
-import { whilePresent } from "./presence.ts";
-import { Rounds } from "./rounds.ts";
-import { KeyRecord, Want } from "../state/key_state.ts";
+import { whileWorkerAlive } from "./presence.ts";
+import { FetchRetries } from "./rounds.ts";
+import { KeyRecord, KeyRef } from "../state/key_state.ts";
 
 const WORKER = "tls://127.0.0.1:1" as Address;
 const NOWHERE = "tcp://127.0.0.1:1" as Address;
 
-function finished(workers: readonly Address[], key = "x"): Want {
+function finished(workers: readonly Address[], key = "x"): KeyRef {
   const record = new KeyRecord(key as Key, 0);
   record.workers = workers;
   record.status = "finished";
-  return new Want(record, 0, 0, undefined);
+  return new KeyRef(record, 0, 0, undefined);
 }
 
 Deno.test("ResultFetcher retries a busy worker without asking others", async () => {
@@ -146,36 +146,36 @@ const HASTY = {
   timer: (_: number, callback: () => void) => systemClock.timer(0, callback),
 };
 
-Deno.test("whilePresent aborts a call whose worker was removed, and stops polling afterwards", async () => {
-  let looks = 0;
-  const look = () => Promise.resolve(++looks === 3 ? new CommClosed(WORKER, "it is gone") : undefined);
+Deno.test("whileWorkerAlive aborts a call whose worker was removed, and stops polling afterwards", async () => {
+  let checks = 0;
+  const look = () => Promise.resolve(++checks === 3 ? new CommClosed(WORKER, "it is gone") : undefined);
   const hangs = (signal: AbortSignal) => orAborted(new Promise<never>(() => {}), signal);
-  await assertRejects(() => whilePresent(hangs, look, undefined, HASTY), CommClosed, "it is gone");
-  assertEquals(looks, 3);
-  assertEquals(await whilePresent(() => Promise.resolve(1), look, undefined, systemClock), 1);
-  assertEquals(looks, 3);
+  await assertRejects(() => whileWorkerAlive(hangs, look, undefined, HASTY), CommClosed, "it is gone");
+  assertEquals(checks, 3);
+  assertEquals(await whileWorkerAlive(() => Promise.resolve(1), look, undefined, systemClock), 1);
+  assertEquals(checks, 3);
 });
 
-Deno.test("whilePresent aborts a call if the check fails, or the caller aborts", async () => {
+Deno.test("whileWorkerAlive aborts a call if the check fails, or the caller aborts", async () => {
   const hangs = (signal: AbortSignal) => orAborted(new Promise<never>(() => {}), signal);
   const fails = () => Promise.reject(new CommClosed(WORKER, "no scheduler"));
-  await assertRejects(() => whilePresent(hangs, fails, undefined, HASTY), CommClosed, "no scheduler");
+  await assertRejects(() => whileWorkerAlive(hangs, fails, undefined, HASTY), CommClosed, "no scheduler");
   const signal = AbortSignal.abort(new Error("enough"));
-  await assertRejects(() => whilePresent(hangs, fails, signal, systemClock), Error, "enough");
+  await assertRejects(() => whileWorkerAlive(hangs, fails, signal, systemClock), Error, "enough");
 });
 
 Deno.test("Rounds waits longer each time, and gives up when the holders stay the same", () => {
-  const rounds = new Rounds();
+  const retries = new FetchRetries();
   const state = finished([WORKER]);
   const failureOf = () => "Connection refused";
-  assertEquals(Array.from({ length: 4 }, () => rounds.failed(state, failureOf)), [0, 100, 200, 400]);
+  assertEquals(Array.from({ length: 4 }, () => retries.failed(state, failureOf)), [0, 100, 200, 400]);
   state.record.workers = ["tls://127.0.0.1:2" as Address];
-  const pauses = Array.from({ length: 9 }, () => rounds.failed(state, failureOf));
+  const pauses = Array.from({ length: 9 }, () => retries.failed(state, failureOf));
   assertEquals([pauses[0], pauses[8]], [0, 2000]);
-  const error = assertThrows(() => rounds.failed(state, failureOf), CommClosed, "Connection refused");
+  const error = assertThrows(() => retries.failed(state, failureOf), CommClosed, "Connection refused");
   assertEquals(error.address, state.workers[0]);
   state.record.workers = [];
-  assertStrictEquals(rounds.failed(state, failureOf), 0);
+  assertStrictEquals(retries.failed(state, failureOf), 0);
 });
 
 Deno.test("ResultFetcher does not ask the scheduler for a batched result whose caller aborted", async () => {

@@ -9,13 +9,13 @@ import { CommClosed } from "../../comm/core/errors.ts";
 import type { KeyState } from "../state/key_state.ts";
 
 /** Number of consecutive failed attempts with the same holders after which a fetch fails. */
-const ROUNDS_MAX = 10;
+const ATTEMPTS_MAX = 10;
 /** Milliseconds before the third attempt; later attempts wait longer. */
 const PAUSE_MS = 100;
 const PAUSE_MAX_MS = 2000;
 
 /** Counts the failed attempts of one fetch. */
-export class Rounds {
+export class FetchRetries {
   #holders = "";
   #count = 0;
   #breaks = 0;
@@ -27,7 +27,7 @@ export class Rounds {
    * @throws {CommClosed} `reason`, if that has happened too often.
    */
   broke(reason: CommClosed): number {
-    if (++this.#breaks === ROUNDS_MAX) throw reason;
+    if (++this.#breaks === ATTEMPTS_MAX) throw reason;
     return PAUSE_MS * this.#breaks;
   }
 
@@ -42,14 +42,14 @@ export class Rounds {
     this.#count = holders === this.#holders ? this.#count + 1 : 1;
     this.#holders = holders;
     const [worker] = state.workers;
-    if (this.#count < ROUNDS_MAX || worker === undefined) {
+    if (this.#count < ATTEMPTS_MAX || worker === undefined) {
       return this.#count === 1 ? 0 : Math.min(PAUSE_MS * 2 ** (this.#count - 2), PAUSE_MAX_MS);
     }
     const reason = failureOf(worker) ?? "the worker did not return it";
     throw new CommClosed(
       worker,
       `Cannot fetch the result of "${state.key}": the scheduler says that "${worker}" holds it, but neither this ` +
-        `client nor the scheduler could get it in ${ROUNDS_MAX} tries: ${reason}. Check that the worker's ` +
+        `client nor the scheduler could get it in ${ATTEMPTS_MAX} tries: ${reason}. Check that the worker's ` +
         `contact address can be reached`,
     );
   }

@@ -37,11 +37,11 @@ import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { serializeValue, serializeWithoutColumns, typenameOf } from "../../protocol/values/values.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { type Future, stateOf } from "../futures/future.ts";
-import { keyOf, valueToken, valueTokenInTurns } from "../submit/token.ts";
-import { JointScatters } from "./joint_scatters.ts";
-import { JointStores } from "./joint_stores.ts";
+import { keyOf, valueToken, valueTokenYielding } from "../submit/token.ts";
+import { ScatterBatcher } from "./joint_scatters.ts";
+import { SharedUploads } from "./joint_stores.ts";
 import { ScatteredKeys } from "./scattered_keys.ts";
-import { SpareMemory } from "./spare_memory.ts";
+import { ReusableBuffer } from "./spare_memory.ts";
 import { Uploads } from "./uploads.ts";
 import type { WorkerRoutes } from "./worker_routes.ts";
 
@@ -50,11 +50,11 @@ const logger = getLogger("distributed.client");
 /** Maximum size in bytes of a value that a high-latency client sends without asking if the cluster has it. */
 const SMALL_BYTES = 2 ** 20;
 /** Maximum size in bytes of a batch of values for a worker or scheduler of this package. */
-const JOINT_BYTES = 256 * 1024;
+const BATCH_BYTES = 256 * 1024;
 /**
  * Seconds that Dask's scheduler waits for a worker before it logs an error; the same as for Python clients.
  */
-const PATIENCE_SECONDS = 2;
+const WORKER_WAIT_SECONDS = 2;
 /** Number of attempts to store a value when the workers that took it leave, or free it. */
 const TRIES = 6;
 /** Milliseconds before the second attempt, doubled before each further one. */
@@ -150,15 +150,18 @@ function orderOf(key: Key, { workers, broadcast = false }: ScatterOptions): stri
 /** Stores values on workers, round-robin. */
 export class Scatterer {
   #host: ScatterHost;
-  readonly #memory: SpareMemory;
+  readonly #memory: ReusableBuffer;
   readonly #onDask: ScatteredKeys;
-  readonly #toDask = new JointScatters((_: Address, data) => this.#sendToDask(data), SMALL_BYTES);
-  readonly #toWorkers = new JointScatters((worker: Address, data) => this.#sendTo(worker, data), JOINT_BYTES);
-  readonly #toRelay = new JointScatters(
-    (broadcast: boolean | number, data) => this.#relay(data, { broadcast }),
-    JOINT_BYTES,
+  readonly #toDask = new ScatterBatcher((_: Address, data) => this.#sendToDask(data), SMALL_BYTES);
+  readonly #toWorkers = new ScatterBatcher(
+    (worker: Address, data) => this.#sendTo(worker, data),
+    BATCH_BYTES,
   );
-  readonly #joint: JointStores<Future<unknown>>;
+  readonly #toRelay = new ScatterBatcher(
+    (broadcast: boolean | number, data) => this.#relay(data, { broadcast }),
+    BATCH_BYTES,
+  );
+  readonly #sharedUploads: SharedUploads<Future<unknown>>;
   readonly #uploads = new Uploads();
   /**
    * Round-robin position. It starts at random, or all clients (such as those of tasks) would fill the same
@@ -175,9 +178,9 @@ export class Scatterer {
   constructor(host: ScatterHost) {
     this.#host = host;
     this.#turn = Math.floor(host.platform.ids.random() * 2 ** 30);
-    this.#memory = new SpareMemory(host.sharesMemory);
+    this.#memory = new ReusableBuffer(host.sharesMemory);
     this.#onDask = new ScatteredKeys(host);
-    this.#joint = new JointStores(({ key }) => host.future(host.desire(key)));
+    this.#sharedUploads = new SharedUploads(({ key }) => host.future(host.desire(key)));
   }
 
   /**
@@ -196,12 +199,12 @@ export class Scatterer {
     // The key of a large value is only known after the chunked hashing below.
     let key = isLarge ? undefined : keyOf(name, hash ? valueToken(sent) : platform.ids.token());
     using deadline = this.#host.deadline(options, `workers to take "${key ?? `${name}-…`}"`);
-    key ??= keyOf(name, await valueTokenInTurns(sent, deadline.signal));
+    key ??= keyOf(name, await valueTokenYielding(sent, deadline.signal));
     const store = (under: Key) => this.#store(under, sent, options, deadline);
     const hashed = key;
     const upload = () => isPython ? this.#onDask.store(hashed, name, store) : store(hashed);
     const future =
-      await (hash ? this.#joint.store(orderOf(key, options), upload, deadline.signal) : store(key));
+      await (hash ? this.#sharedUploads.store(orderOf(key, options), upload, deadline.signal) : store(key));
     if (sent !== given) this.#memory.giveBack(sent);
     return future;
   }
@@ -295,7 +298,7 @@ export class Scatterer {
   /** Asks the scheduler to store values. Returns their keys. */
   #request(fields: Pick<Scatter, "data"> & Partial<Scatter>, signal?: AbortSignal): Promise<readonly Key[]> {
     const { id: client, schedulerAddress, pool } = this.#host;
-    const request = { workers: null, client, broadcast: false, timeout: PATIENCE_SECONDS, ...fields };
+    const request = { workers: null, client, broadcast: false, timeout: WORKER_WAIT_SECONDS, ...fields };
     return pool.call(schedulerAddress, SCHEDULER_OPERATIONS.scatter, request, signal);
   }
 

@@ -109,10 +109,10 @@ Deno.test("Scatterer releases the value of an aborted call only when no other ca
   const ended = new AbortController();
   const givenUp = scatterer.scatter(1, { signal: ended.signal });
   const kept = scatterer.scatter(1, { broadcast: true });
-  const [joint, broadcast] = await news();
+  const [batch, broadcast] = await news();
   ended.abort(new Error("no need"));
   await assertRejects(() => givenUp, Error, "no need");
-  joint?.resolve();
+  batch?.resolve();
   await nextTurn();
   broadcast?.resolve();
   const future = await kept;

@@ -14,7 +14,7 @@ import { Serialized } from "../../protocol/msgpack/serialized.ts";
 const LARGE = 2 ** 20;
 
 /** Copies payloads, reusing the previous buffer when it can. */
-export class SpareMemory {
+export class ReusableBuffer {
   readonly #isKept: boolean;
   #last: WeakRef<ArrayBufferLike> | undefined;
   /** Size of `#last` in bytes. */

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { SpareMemory } from "./spare_memory.ts";
+import { ReusableBuffer } from "./spare_memory.ts";
 
 const MIB = 2 ** 20;
 
@@ -8,8 +8,8 @@ function payload(...sizes: number[]): Serialized {
   return new Serialized({ serializer: "dask" }, sizes.map((size, i) => new Uint8Array(size).fill(i + 1)));
 }
 
-Deno.test("SpareMemory reuses a returned buffer", () => {
-  const memory = new SpareMemory(false);
+Deno.test("ReusableBuffer reuses a returned buffer", () => {
+  const memory = new ReusableBuffer(false);
   const first = memory.copy(payload(2 * MIB, 0, 5));
   memory.giveBack(first);
   const smaller = payload(10, MIB);
@@ -18,8 +18,8 @@ Deno.test("SpareMemory reuses a returned buffer", () => {
   assert(second.frames[0]?.buffer === first.frames[0]?.buffer);
 });
 
-Deno.test("SpareMemory lends a buffer to one copy at a time", () => {
-  const memory = new SpareMemory(false);
+Deno.test("ReusableBuffer lends a buffer to one copy at a time", () => {
+  const memory = new ReusableBuffer(false);
   const first = memory.copy(payload(MIB));
   memory.giveBack(first);
   const second = memory.copy(payload(MIB));
@@ -27,15 +27,15 @@ Deno.test("SpareMemory lends a buffer to one copy at a time", () => {
   assert(second.frames[0]?.buffer !== third.frames[0]?.buffer);
 });
 
-Deno.test("SpareMemory does not reuse a buffer that is too small", () => {
-  const memory = new SpareMemory(false);
+Deno.test("ReusableBuffer does not reuse a buffer that is too small", () => {
+  const memory = new ReusableBuffer(false);
   memory.giveBack(memory.copy(payload(MIB)));
   const larger = payload(2 * MIB);
   assertEquals(memory.copy(larger), larger);
 });
 
-Deno.test("SpareMemory gives each copy its own memory if workers keep the copies", () => {
-  const memory = new SpareMemory(true);
+Deno.test("ReusableBuffer gives each copy its own memory if workers keep the copies", () => {
+  const memory = new ReusableBuffer(true);
   const first = memory.copy(payload(2 * MIB));
   memory.giveBack(first);
   const second = memory.copy(payload(MIB));

@@ -20,7 +20,7 @@ const WEIGHT_MAX = UPLOADS_MAX / 2;
 /** The uploads of one client. */
 export class Uploads {
   /** The upload queue of each worker; `taken` counts its successful uploads. */
-  readonly #lines = new Map<Address, { readonly gate: Gate; taken: number }>();
+  readonly #queues = new Map<Address, { readonly gate: Gate; taken: number }>();
 
   /**
    * Calls `upload` when slots are free. If an upload times out or is refused, and the worker has accepted no
@@ -33,25 +33,25 @@ export class Uploads {
     nbytes = 0,
   ): Promise<T> {
     const weight = Math.min(Math.ceil(nbytes / UPLOAD_BYTES) || 1, WEIGHT_MAX);
-    const line = this.#lines.get(worker) ?? { gate: new Gate(UPLOADS_MAX), taken: 0 };
-    this.#lines.set(worker, line);
-    const { gate } = line;
+    const queue = this.#queues.get(worker) ?? { gate: new Gate(UPLOADS_MAX), taken: 0 };
+    this.#queues.set(worker, queue);
+    const { gate } = queue;
     const wait = gate.enter(signal, weight);
     if (wait !== undefined) await wait;
-    const { taken } = line;
+    const { taken } = queue;
     try {
       const reply = await upload();
-      line.taken++;
+      queue.taken++;
       return reply;
     } catch (error) {
       // Fail the queue too, or the timeouts would add up. A caller's own timeout says nothing about the
       // worker.
       const isSlowFailure = error instanceof TimeoutError || error instanceof CommAuthError;
-      if (isSlowFailure && line.taken === taken && signal?.aborted !== true) gate.turnAway(error);
+      if (isSlowFailure && queue.taken === taken && signal?.aborted !== true) gate.turnAway(error);
       throw error;
     } finally {
       gate.leave(weight);
-      if (gate.inside === 0) this.#lines.delete(worker);
+      if (gate.inside === 0) this.#queues.delete(worker);
     }
   }
 }

@@ -12,8 +12,8 @@ import type { FetchWindow } from "../futures/fetch_window.ts";
 import { describeTasks, type KeyState } from "../state/key_state.ts";
 import type { ClientStimulus } from "../state/stimulus.ts";
 import type { Fetched } from "./joint_fetches.ts";
-import { areHere, type ResultFetcher, valuesOf } from "./results.ts";
-import { Rounds } from "./rounds.ts";
+import { areFetched, type ResultFetcher, valuesOf } from "./results.ts";
+import { FetchRetries } from "./rounds.ts";
 
 /** What {@linkcode TaskValues} needs from its session. */
 interface Host {
@@ -21,7 +21,7 @@ interface Host {
   checkOpen(): void;
   deadline(options: DeadlineOptions | undefined, what: string): Deadline;
   waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
-  whenBack(signal: AbortSignal | undefined): Promise<void>;
+  whenReconnected(signal: AbortSignal | undefined): Promise<void>;
   errorOf(state: KeyState): Error;
 }
 
@@ -47,21 +47,21 @@ export class TaskValues {
   async fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: FetchWindow): Promise<unknown[]> {
     using deadline = this.#host.deadline(wait, describeTasks(states));
     const fetched: Fetched = new Map();
-    const rounds = new Rounds();
+    const retries = new FetchRetries();
     for (;;) {
       await this.#host.waitFor(states, deadline);
       for (const state of states) if (!this.#isAvailable(state, fetched)) throw this.#host.errorOf(state);
       // Small results were inlined in their reports.
-      if (areHere(states, fetched)) return valuesOf(states, fetched);
-      const missing = await this.#bring(states, fetched, rounds, deadline.signal, ahead);
+      if (areFetched(states, fetched)) return valuesOf(states, fetched);
+      const missing = await this.#fetchOnce(states, fetched, retries, deadline.signal, ahead);
       const [first] = missing;
       if (first === undefined) {
-        if (areHere(states, fetched)) return valuesOf(states, fetched);
+        if (areFetched(states, fetched)) return valuesOf(states, fetched);
         continue; // an inlined result was lost while the others were fetched
       }
-      const pause = rounds.failed(first, (worker) => this.#fetcher.failureOf(worker));
+      const pause = retries.failed(first, (worker) => this.#fetcher.failureOf(worker));
       await this.#host.platform.clock.sleep(pause, deadline.signal);
-      this.#machine.handle([{ op: "lacking", wants: missing }]);
+      this.#machine.handle([{ op: "lacking", keyRefs: missing }]);
     }
   }
 
@@ -71,10 +71,10 @@ export class TaskValues {
     return state.result !== undefined || fetched.has(state) || this.#machine.has(state);
   }
 
-  async #bring(
+  async #fetchOnce(
     states: readonly KeyState[],
     fetched: Fetched,
-    rounds: Rounds,
+    retries: FetchRetries,
     signal: AbortSignal | undefined,
     ahead: FetchWindow | undefined,
   ): Promise<KeyState[]> {
@@ -86,8 +86,8 @@ export class TaskValues {
       for (const state of states) if (state.status === "cancelled") throw this.#host.errorOf(state);
       this.#host.checkOpen();
       // The scheduler stream may have broken too, which is noticed a moment later.
-      await this.#host.platform.clock.sleep(rounds.broke(error), signal);
-      await this.#host.whenBack(signal);
+      await this.#host.platform.clock.sleep(retries.broke(error), signal);
+      await this.#host.whenReconnected(signal);
       return [];
     }
   }

@@ -27,7 +27,7 @@ const RELAYED_BYTES = 8 * 2 ** 20;
 /** Maximum bytes that are relayed, in either direction, before any worker was reached: a dial may fail. */
 const UNTRIED_BYTES = 64 * 2 ** 20;
 /** Milliseconds for which an unresponsive worker is not asked for results. */
-const SILENT_MS = 60_000;
+const UNRESPONSIVE_MS = 60_000;
 /** First and longest pause between two probes, in milliseconds. */
 const PROBE_MS = { first: 1000, most: 60_000 };
 /** A `get_data` request for no keys, used as a probe. */
@@ -58,7 +58,7 @@ export class WorkerRoutes {
   #probeAt = 0;
   #probePauseMs = PROBE_MS.first;
   /** Workers that timed out, each with the time until which it is skipped. */
-  readonly #silent = new Map<Address, number>();
+  readonly #unresponsive = new Map<Address, number>();
   #isGatherRefused = false;
 
   constructor(parts: RouteParts) {
@@ -116,9 +116,9 @@ export class WorkerRoutes {
   }
 
   /** Records that a worker could not be dialled, or did not deliver results in time. */
-  noteSilent(worker: Address, error: CommTimeoutError): void {
-    if (isFailedDial(error) && !this.isSilent(worker)) this.#dialOnceMore(worker);
-    this.#silent.set(worker, this.#parts.clock.now() + SILENT_MS);
+  markUnresponsive(worker: Address, error: CommTimeoutError): void {
+    if (isFailedDial(error) && !this.isUnresponsive(worker)) this.#dialOnceMore(worker);
+    this.#unresponsive.set(worker, this.#parts.clock.now() + UNRESPONSIVE_MS);
   }
 
   /**
@@ -128,16 +128,16 @@ export class WorkerRoutes {
     // Bypass `call`: a second failure of the same worker says nothing about the others.
     this.#parts.pool.call(worker, WORKER_OPERATIONS.get_data, NO_RESULTS, undefined, SHORT_DIAL).then(() => {
       this.#hasReached = true;
-      this.#silent.delete(worker);
+      this.#unresponsive.delete(worker);
     }, () => {});
   }
 
   /** Whether a worker timed out recently. */
-  isSilent(worker: Address): boolean { // hot: per result
-    const until = this.#silent.get(worker);
+  isUnresponsive(worker: Address): boolean { // hot: per result
+    const until = this.#unresponsive.get(worker);
     if (until === undefined) return false;
     if (this.#parts.clock.now() < until) return true;
-    this.#silent.delete(worker);
+    this.#unresponsive.delete(worker);
     return false;
   }
 

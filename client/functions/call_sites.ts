@@ -53,7 +53,7 @@ interface Site {
   /** The distinct places where the first functions with this source were submitted. */
   readonly calls: Call[];
   /** Number of function objects with this source whose call sites were captured. */
-  looked: number;
+  captured: number;
   /** Maps a position in `text` to a file position; undefined before the search, null if the search failed. */
   places: Places | null | undefined;
 }
@@ -100,10 +100,10 @@ export function rememberSite( // hot: per function
   let site = sites.get(digits); // exists if another function has the same source
   if (site === undefined) {
     if (sites.size >= SITES_MAX) sites.clear();
-    sites.set(digits, site = { text, before, calls: [], looked: 0, places: undefined });
+    sites.set(digits, site = { text, before, calls: [], captured: 0, places: undefined });
   }
-  if (site.looked === CALLS_MAX) return;
-  site.looked++;
+  if (site.captured === CALLS_MAX) return;
+  site.captured++;
   site.places = undefined; // this function may be from another file
   const stack: Stack = {};
   withRawStacks(() => Error.captureStackTrace(stack, inner), FRAMES_MAX);
@@ -133,21 +133,21 @@ export function callingFile(): string | undefined {
 function runningCall(): Call | undefined {
   const stack: Stack = {};
   withRawStacks(() => Error.captureStackTrace(stack, runningCall), REFUSAL_FRAMES_MAX);
-  return callOfProgram(stack);
+  return userCallSite(stack);
 }
 
 function readStacks(): void {
   const stacks = unread;
   unread = [];
   for (const [{ calls }, stack] of stacks) {
-    const call = callOfProgram(stack);
+    const call = userCallSite(stack);
     const isNew = !calls.some(({ file, position }) => file === call?.file && position === call.position);
     if (call !== undefined && isNew) calls.push(call);
   }
 }
 
 /** Returns the position where user code called this package. */
-function callOfProgram(stack: Stack): Call | undefined {
+function userCallSite(stack: Stack): Call | undefined {
   if (IS_BUNDLED) return undefined; // user code and this package are in one file
   const frames = withRawStacks(() => stack.stack, FRAMES_MAX);
   if (!Array.isArray(frames)) return undefined;
@@ -166,8 +166,8 @@ function urlOf({ file }: Call): string {
 }
 
 /** Rewrites a remote stack so that positions in submitted functions refer to the user's source files. */
-export function withOwnLines(stack: string): string {
-  return stack.split("\n").filter((frame) => !isBeforeText(frame)).map((frame) =>
+export function withSourceLines(stack: string): string {
+  return stack.split("\n").filter((frame) => !isInWrapper(frame)).map((frame) =>
     frame.replace(FRAME, (_, isAsync = "", isOutermost, inner, name, hash, line, column) => {
       const where = isOutermost !== undefined || inner === undefined ? decodeURIComponent(name) : inner;
       return `at ${isAsync}${where} (${placeOf(sites.get(hash), Number(line), Number(column))})`;
@@ -176,7 +176,7 @@ export function withOwnLines(stack: string): string {
 }
 
 /** Whether a frame is in the wrapper code that this package put before the user's source. */
-function isBeforeText(frame: string): boolean {
+function isInWrapper(frame: string): boolean {
   const [, , , , , hash = "", line, column] = FRAME.exec(frame) ?? [];
   return line === "1" && Number(column) <= PREFIX + (sites.get(hash)?.before ?? 0);
 }
@@ -197,10 +197,10 @@ function placeOf(site: Site | undefined, line: number, column: number): string {
  * Searches for a function in the files that submitted it, and in all local modules that they import. Returns
  * null unless the source occurs exactly once.
  */
-function find({ text, before, calls, looked }: Site): Places | null {
+function find({ text, before, calls, captured }: Site): Places | null {
   const files = calls.map(urlOf);
   // Later call sites were not captured, and can be anywhere in the program.
-  if (looked === CALLS_MAX && files.length > 0) files.push(runtime.mainModule);
+  if (captured === CALLS_MAX && files.length > 0) files.push(runtime.mainModule);
   const [found, second] = occurrencesOf(text, files).take(2);
   if (found === undefined || second !== undefined) return null;
   const places = placesAt(found);

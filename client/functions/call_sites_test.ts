@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import { pathToFileURL } from "node:url";
-import { rememberSite, withOwnLines } from "./call_sites.ts";
+import { rememberSite, withSourceLines } from "./call_sites.ts";
 
-Deno.test("withOwnLines searches only once for a function that it can't find", async () => {
+Deno.test("withSourceLines searches only once for a function that it can't find", async () => {
   const hash = "0123456789abcdef";
   // Files of this folder are no call sites.
   const file = await Deno.makeTempFile({ suffix: ".mjs" });
@@ -10,9 +10,9 @@ Deno.test("withOwnLines searches only once for a function that it can't find", a
   const { submit } = await import(pathToFileURL(file).href);
   submit(() => rememberSite(hash, "() => missing", rememberSite, (act) => act()));
   const stack = `Error\n    at task:f/${hash}:1:20`;
-  const first = withOwnLines(stack);
+  const first = withSourceLines(stack);
   await Deno.writeTextFile(file, "() => missing"); // another search would find it
-  const second = withOwnLines(stack);
+  const second = withSourceLines(stack);
   await Deno.remove(file);
   assertEquals(second, first);
 });

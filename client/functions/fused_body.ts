@@ -16,7 +16,7 @@ const PART_LENGTH_MAX = 20;
  * Returns a placeholder function that can only be submitted. `steps` lists each body once, the first step's
  * first.
  */
-export function fusedStandIn(steps: readonly NamedFunctionBody[]): () => never {
+export function fusedPlaceholder(steps: readonly NamedFunctionBody[]): () => never {
   const name = fusedName([...new Set(steps.map(({ name }) => name))]);
   const body = encodeMsgpack({ kind: "fused", name, bodies: steps.map(({ body }) => body) });
   const fn = (): never => {

@@ -112,7 +112,7 @@ export function readModuleGraph(
     if (!(bytes instanceof Uint8Array)) {
       // A missing import is part of the version. Otherwise workers would keep the source they loaded first.
       if (bytes.isAbsent && at !== url) files.set(at, ABSENT);
-      else if (!isUploaded || at !== url) warnOfUnread(at, bytes);
+      else if (!isUploaded || at !== url) warnOfUnreadable(at, bytes);
       continue;
     }
     unread.delete(at);
@@ -276,7 +276,7 @@ function importsOfWasm(bytes: Uint8Array): Imports {
 const unread = new Set<string>();
 
 /** Warns once that the version of a file can't be determined. */
-function warnOfUnread(url: string, { why }: Unread): void {
+function warnOfUnreadable(url: string, { why }: Unread): void {
   if (unread.has(url)) return;
   unread.add(url);
   logger.warning(

@@ -61,7 +61,7 @@ function visit(node: SyntaxNode, found: (readonly [offset: number, kind: StopPoi
   for (const child of childrenOf(node)) if (child !== body) visit(child, found, end);
   if (length !== undefined) found.push([length.end, StopPoint.afterExpression]);
   if (body === undefined) return;
-  if (!isLoop && body.end === end && endsForGood(body)) return visitOperands(body, found, end);
+  if (!isLoop && body.end === end && endsStatement(body)) return visitOperands(body, found, end);
   const isBlock = body.type === "BlockStatement";
   if (isBlock) found.push([body.start + 1, StopPoint.inBlock]);
   else found.push([body.start, isLoop ? StopPoint.beforeStatement : StopPoint.beforeExpression]);
@@ -89,7 +89,7 @@ function visitOperands(
  * bracket is then a new statement, even without a semicolon. After the `)` of an inserted check it would not
  * be.
  */
-function endsForGood(body: SyntaxNode): boolean {
+function endsStatement(body: SyntaxNode): boolean {
   if (body.type === "BlockStatement") return false;
   return nodesIn(body).some((node) =>
     node.end === body.end &&

@@ -12,13 +12,13 @@ import { asNode, nodesIn, type SyntaxNode } from "../../internal/syntax/node.ts"
 import { callingFile, type Occurrence, occurrencesOf } from "./call_sites.ts";
 
 /** Maximum number of cached results. */
-const VERDICTS_MAX = 1000;
+const CACHE_MAX = 1000;
 
 /**
  * Cached results by calling file and function source. A function in a loop is a new object each time, and a
  * search is slow.
  */
-const verdicts = new Map<string, NameUse | undefined>();
+const cache = new Map<string, NameUse | undefined>();
 
 /**
  * Returns the first use of `typeof` on one of `names` that refers to a declaration outside the function. Its
@@ -29,12 +29,12 @@ export function findTestedVariable(text: string, names: readonly string[]): Name
   const file = callingFile();
   if (file === undefined) return undefined;
   const key = `${file}\n${text}`;
-  if (!verdicts.has(key)) {
-    if (verdicts.size >= VERDICTS_MAX) verdicts.clear();
+  if (!cache.has(key)) {
+    if (cache.size >= CACHE_MAX) cache.clear();
     const [use] = occurrencesOf(text, [file]).flatMap((place) => variablesAt(place, text.length, names));
-    verdicts.set(key, use);
+    cache.set(key, use);
   }
-  return verdicts.get(key);
+  return cache.get(key);
 }
 
 function variablesAt({ code, at }: Occurrence, length: number, names: readonly string[]): NameUse[] {

@@ -15,9 +15,9 @@ export interface Collector {
 }
 
 /** Bun only collects synchronously, so after a collection wait 20 times as long as it took. */
-const BUN_REST = 20;
+const BUN_PAUSE_FACTOR = 20;
 
-class ProgramCollector implements Collector {
+class RuntimeCollector implements Collector {
   count = 0;
   #isRequested = false;
   #restsUntil = 0;
@@ -30,7 +30,7 @@ class ProgramCollector implements Collector {
     const begun = systemClock.now();
     if (begun < this.#restsUntil) return;
     bun.gc(true);
-    this.#restsUntil = begun + BUN_REST * (systemClock.now() - begun);
+    this.#restsUntil = begun + BUN_PAUSE_FACTOR * (systemClock.now() - begun);
     this.count++;
   }
 
@@ -49,4 +49,4 @@ class ProgramCollector implements Collector {
 }
 
 /** The collector of this thread. */
-export const PROGRAM_COLLECTOR: Collector = new ProgramCollector();
+export const CLIENT_COLLECTOR: Collector = new RuntimeCollector();

@@ -137,7 +137,7 @@ export function asCompleted<F extends Future<unknown>>(
     ...loop(() => ends.take()),
     batches: () => loop(() => ends.takeAll()),
     add(more): void {
-      if (ends.ranDry) {
+      if (ends.isExhausted) {
         throw wrongArgument(
           "asCompleted.add can't take more Futures: its loop has ended, as none was left. Add them inside " +
             "the loop, or call asCompleted again",
@@ -184,7 +184,7 @@ async function* yieldEnded<T, Step>(
     using deadline = new Deadline({ signal, timeout }, () => gaveUp(watched.left, undefined), clock);
     await watched.next(deadline.signal);
   }
-  watched.ranDry ||= !watched.isDisposed;
+  watched.isExhausted ||= !watched.isDisposed;
   return undefined;
 }
 
@@ -200,7 +200,7 @@ class Ends<T> implements Disposable {
   /** Number of Futures that have ended. */
   count = 0;
   /** Whether a loop finished because it had taken all Futures. */
-  ranDry = false;
+  isExhausted = false;
   /** Whether the queue has stopped watching its Futures. */
   isDisposed = false;
   readonly #queue = new Fifo<Future<T>>();

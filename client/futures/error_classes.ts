@@ -8,7 +8,7 @@ import { wrongArgument } from "../../internal/errors.ts";
 import { checkArgument } from "../../internal/options/options.ts";
 import { FUNCTION } from "../../internal/options/kinds.ts";
 import { ErrorBuilder, type ErrorClass, isErrorClass } from "../../protocol/values/error_builder.ts";
-import { withOwnLines } from "../functions/call_sites.ts";
+import { withSourceLines } from "../functions/call_sites.ts";
 
 export type { ErrorClass };
 
@@ -47,4 +47,4 @@ export function registerErrorClass(errorClass: ErrorClass): void {
 }
 
 /** Rebuilds remote errors with the client's error classes and source positions. */
-export const PROGRAM_ERRORS: ErrorBuilder = new ErrorBuilder(registered, withOwnLines);
+export const CLIENT_ERRORS: ErrorBuilder = new ErrorBuilder(registered, withSourceLines);

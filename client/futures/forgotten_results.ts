@@ -8,7 +8,7 @@
 import { sum } from "../../internal/sum.ts";
 import { TextMap } from "../../internal/collections/text_map.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
-import { type Collector, PROGRAM_COLLECTOR } from "./collector.ts";
+import { CLIENT_COLLECTOR, type Collector } from "./collector.ts";
 
 /**
  * Smaller results are not tracked one by one: their sizes are summed, and each 64 KiB is booked on the last
@@ -24,7 +24,7 @@ const GROWTH_COUNT = 4;
 const GROWTH_PART = 1 / 4;
 
 /** Collects garbage whenever the results that a client holds have grown by a quarter. */
-export class ForgottenResults {
+export class GcTrigger {
   readonly #isWanted: (key: Key) => boolean;
   readonly #collector: Collector;
   /** Number of collections at the last check. */
@@ -37,7 +37,7 @@ export class ForgottenResults {
   /** The minimum that was held since the last collection: the baseline for growth. */
   #least = { bytes: 0, count: 0 };
 
-  constructor(isWanted: (key: Key) => boolean, collector: Collector = PROGRAM_COLLECTOR) {
+  constructor(isWanted: (key: Key) => boolean, collector: Collector = CLIENT_COLLECTOR) {
     this.#isWanted = isWanted;
     this.#collector = collector;
     this.#collections = collector.count;

@@ -1,30 +1,30 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Key } from "../../protocol/messages/types/common.ts";
 import { runToEnd } from "../../tests/support/processes.ts";
-import { ForgottenResults } from "./forgotten_results.ts";
+import { GcTrigger } from "./forgotten_results.ts";
 
 /** Returns the rounds with a collection, of 40 that each make a result. */
 function collections(program: "keeps" | "drops" | "releases", mib: number, restsUntil = 0): number[] {
-  const rounds: number[] = [];
+  const retries: number[] = [];
   let [round, oldest] = [0, 0];
-  const results = new ForgottenResults((key) => Number(key) >= oldest, {
+  const results = new GcTrigger((key) => Number(key) >= oldest, {
     get count() {
-      return rounds.length;
+      return retries.length;
     },
     request() {
       if (round < restsUntil) return;
       if (program === "drops") oldest = round;
-      rounds.push(round);
+      retries.push(round);
     },
   });
   while (++round <= 40) {
     if (program === "releases") oldest = round;
     results.add(String(round) as Key, mib * 2 ** 20);
   }
-  return rounds;
+  return retries;
 }
 
-Deno.test("ForgottenResults collects when results have grown by a quarter, and never for a program that releases them", () => {
+Deno.test("GcTrigger collects when results have grown by a quarter, and never for a program that releases them", () => {
   assertEquals(collections("keeps", 1000), [4, 9, 14, 19, 25, 33]);
   assertEquals(collections("keeps", 1000, 6), [6, 11, 16, 22, 29, 39]);
   assertEquals(collections("drops", 16), [8, 17, 26, 35]);
@@ -32,9 +32,9 @@ Deno.test("ForgottenResults collects when results have grown by a quarter, and n
   assertEquals(collections("releases", 1000), []);
 });
 
-Deno.test("ForgottenResults limits a loop's garbage to a fraction of a large held data set", () => {
+Deno.test("GcTrigger limits a loop's garbage to a fraction of a large held data set", () => {
   let [count, oldest, most] = [0, 100, 0];
-  const results = new ForgottenResults((key) => Number(key) < 100 || Number(key) >= oldest, {
+  const results = new GcTrigger((key) => Number(key) < 100 || Number(key) >= oldest, {
     get count() {
       return count;
     },
@@ -49,11 +49,11 @@ Deno.test("ForgottenResults limits a loop's garbage to a fraction of a large hel
   assert(most <= 35, `${most} dropped results beside 100`);
 });
 
-Deno.test("ForgottenResults sums small results, and checks only a few of their keys", () => {
+Deno.test("GcTrigger sums small results, and checks only a few of their keys", () => {
   const collectionsOf = (isKept: boolean) => {
     const asked = new Set<Key>();
     const collector = { count: 0, request: () => void collector.count++ };
-    const results = new ForgottenResults((key) => (asked.add(key), isKept), collector);
+    const results = new GcTrigger((key) => (asked.add(key), isKept), collector);
     for (let key = 0; key < 100_000; key++) results.add(String(key) as Key, 2000);
     assert(asked.size < 4000, `${asked.size} keys`);
     return collector.count;
@@ -61,7 +61,7 @@ Deno.test("ForgottenResults sums small results, and checks only a few of their k
   assertEquals([collectionsOf(true), collectionsOf(false)], [1, 0]);
 });
 
-Deno.test("ForgottenResults frees a loop's earlier results, even if the program creates little garbage", async () => {
+Deno.test("GcTrigger frees a loop's earlier results, even if the program creates little garbage", async () => {
   const program = `import { LocalCluster } from "${import.meta.resolve("../../mod.ts")}";
     await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, processes: true });
     await using client = await cluster.connectClient();

@@ -25,7 +25,7 @@ import { keyText } from "../../protocol/msgpack/keys.ts";
 import type { FetchWindow } from "./fetch_window.ts";
 import { describeTasks, type FutureStatus, type KeyState } from "../state/key_state.ts";
 import type { ProgressReport } from "./progress_report.ts";
-import { UnseenLog } from "./unseen_log.ts";
+import { UnobservedFailureLog } from "./unseen_log.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -159,13 +159,13 @@ interface Held {
 }
 
 /** Keys of the tasks whose errors user code has observed. */
-const seenErrors = new TextSet<Key>();
-const SEEN_MAX = 10_000;
+const observedErrors = new TextSet<Key>();
+const OBSERVED_MAX = 10_000;
 
 /** Records that user code has observed the error of a task. */
-export function noteSeen(state: KeyState): void {
-  if (seenErrors.size >= SEEN_MAX) seenErrors.clear();
-  seenErrors.add(state.blame?.path[0] ?? state.key);
+export function markObserved(state: KeyState): void {
+  if (observedErrors.size >= OBSERVED_MAX) observedErrors.clear();
+  observedErrors.add(state.blame?.path[0] ?? state.key);
 }
 
 /**
@@ -174,11 +174,11 @@ export function noteSeen(state: KeyState): void {
  */
 export function noteRun(state: KeyState): void { // hot: per task
   waitedFor.delete(state);
-  if (seenErrors.size === 0) return;
+  if (observedErrors.size === 0) return;
   const { key, blame } = state;
-  seenErrors.delete(key);
+  observedErrors.delete(key);
   const [culprit] = blame?.path ?? [];
-  if (culprit !== undefined) seenErrors.delete(culprit);
+  if (culprit !== undefined) observedErrors.delete(culprit);
 }
 
 /** Tasks that were awaited together with one that failed. */
@@ -188,33 +188,33 @@ const waitedFor = new WeakSet<KeyState>();
  * Records that user code awaited all these tasks and received one error. The other errors count as handled
  * too, as with `Promise.all`.
  */
-export function noteWaitedFor(futures: readonly Future<unknown>[]): void {
+export function markAwaited(futures: readonly Future<unknown>[]): void {
   for (const future of futures) waitedFor.add(stateOf(future));
 }
 
-const unseenLogs = new WeakMap<FutureOwner, UnseenLog>();
+const unobservedLogs = new WeakMap<FutureOwner, UnobservedFailureLog>();
 
 /** Logs the error of a failed task, if user code never observed it. */
-function tellUnseen(owner: FutureOwner, state: KeyState): void {
-  const isUnseen = state.status === "error" && !waitedFor.has(state) &&
-    !seenErrors.has(state.blame?.path[0] ?? state.key);
-  if (!isUnseen) return;
-  noteSeen(state);
-  const log = unseenLogs.get(owner) ?? new UnseenLog(owner.platform.clock);
-  unseenLogs.set(owner, log);
+function logUnobserved(owner: FutureOwner, state: KeyState): void {
+  const isUnobserved = state.status === "error" && !waitedFor.has(state) &&
+    !observedErrors.has(state.blame?.path[0] ?? state.key);
+  if (!isUnobserved) return;
+  markObserved(state);
+  const log = unobservedLogs.get(owner) ?? new UnobservedFailureLog(owner.platform.clock);
+  unobservedLogs.set(owner, log);
   log.add(state);
 }
 
 /** Logs a closing client's unobserved failures, and the counts of suppressed ones. */
-export function tellLastUnseen(owner: FutureOwner, failures: readonly KeyState[]): void {
-  for (const state of failures) tellUnseen(owner, state);
-  unseenLogs.get(owner)?.flush();
+export function logLastUnobserved(owner: FutureOwner, failures: readonly KeyState[]): void {
+  for (const state of failures) logUnobserved(owner, state);
+  unobservedLogs.get(owner)?.flush();
 }
 
 /** Releases Futures that were garbage collected. */
 const forgotten = new FinalizationRegistry<Held>(({ owner, state }) => {
   if (state === undefined) return;
-  tellUnseen(owner, state);
+  logUnobserved(owner, state);
   owner.drop(state);
 });
 
@@ -271,7 +271,7 @@ export class Future<out T> implements Disposable {
   /** The state that the scheduler reported last; `"cancelled"` after a release. Never blocks. */
   get status(): FutureStatus {
     const status = this.#isReleased ? "cancelled" : this.#state.status;
-    if (status === "error") noteSeen(this.#state);
+    if (status === "error") markObserved(this.#state);
     return status;
   }
 
@@ -353,7 +353,7 @@ export class Future<out T> implements Disposable {
     if (this.#isReleased) return;
     this.#held.state = undefined;
     forgotten.unregister(this);
-    tellUnseen(this.#owner, this.#state);
+    logUnobserved(this.#owner, this.#state);
     this.#owner.drop(this.#state);
     this.#watchers?.forEach((watcher) => watcher());
   }

@@ -10,14 +10,14 @@ import type { Blame } from "../../protocol/messages/streams/scheduler_client.ts"
 import { keyText } from "../../protocol/msgpack/keys.ts";
 import type { RemoteErrorInfo } from "../../protocol/values/remote_error.ts";
 import { clusterErrorClass } from "./cluster_errors.ts";
-import { type ErrorClass, PROGRAM_ERRORS } from "./error_classes.ts";
+import { CLIENT_ERRORS, type ErrorClass } from "./error_classes.ts";
 import { OF_TASK, type RemoteTask, TaskError } from "./errors.ts";
 
 /** Rebuilds the error of the task `key`. `blame` names the dependency that raised it, if known. */
 export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error {
   const culprit = blame?.path[0] ?? key;
-  const options = PROGRAM_ERRORS.causeOf(info);
-  const nearest = PROGRAM_ERRORS.classOf(info);
+  const options = CLIENT_ERRORS.causeOf(info);
+  const nearest = CLIENT_ERRORS.classOf(info);
   // Every task error is an instance of these two classes anyway.
   const known = nearest === TaskError || nearest === DistributedError ? undefined : nearest;
   const ours = known === undefined ? clusterErrorClass(info.name) : undefined;
@@ -38,7 +38,7 @@ export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error
     if (info.errorFields?.[name] !== undefined) return undefined;
     return own[name] === undefined ? task[name] : own[name];
   };
-  const named = PROGRAM_ERRORS.withRemoteFields(error, info, {
+  const named = CLIENT_ERRORS.withRemoteFields(error, info, {
     code: error instanceof DistributedError && ours !== undefined ? error.code : "TASK_ERROR",
     ...info.fields,
     // Errors that the scheduler raises have the key in its wire form.

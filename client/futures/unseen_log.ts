@@ -25,7 +25,7 @@ const PERIOD_MS = 60_000;
 const FRAME = /^ +(?:at|File) .*/gm;
 
 /** The unobserved failures of one client. It uses no timer, which could keep the process alive. */
-export class UnseenLog {
+export class UnobservedFailureLog {
   readonly #clock: Pick<Clock, "now">;
   /** Failure counts in this period, by error name and stack. The first failure provides the title. */
   readonly #kinds = new Map<string, { readonly title: string; count: number }>();

@@ -2,11 +2,11 @@ import { assertEquals, assertMatch } from "@std/assert";
 import type { Key } from "../../protocol/messages/types/common.ts";
 import { errorReply } from "../../protocol/values/remote_error.ts";
 import { captureLog } from "../../tests/support/logs.ts";
-import { UnseenLog } from "./unseen_log.ts";
+import { UnobservedFailureLog } from "./unseen_log.ts";
 
-Deno.test("UnseenLog counts each distinct stack separately, and logs again after a minute", () => {
+Deno.test("UnobservedFailureLog counts each distinct stack separately, and logs again after a minute", () => {
   let now = 0;
-  const log = new UnseenLog({ now: () => now });
+  const log = new UnobservedFailureLog({ now: () => now });
   const usual = errorReply(new RangeError("no"));
   const add = (key: string, { exception } = usual) =>
     captureLog(() => log.add({ key: key as Key, exception, blame: undefined })).join("\n");
@@ -19,8 +19,8 @@ Deno.test("UnseenLog counts each distinct stack separately, and logs again after
   assertEquals(captureLog(() => log.flush()), []);
 });
 
-Deno.test("UnseenLog logs a limited number of failures, even if each has another stack", () => {
-  const log = new UnseenLog({ now: () => 0 });
+Deno.test("UnobservedFailureLog logs a limited number of failures, even if each has another stack", () => {
+  const log = new UnobservedFailureLog({ now: () => 0 });
   const lines = captureLog(() => {
     for (let i = 0; i < 100; i++) {
       const { exception } = errorReply(Object.assign(new Error(), { stack: `Error\n    at walk.ts:${i}:1` }));

@@ -56,7 +56,7 @@ export class Watchers {
   }
 
   /** Calls the watchers of `states`, and removes them. */
-  tell(states: readonly KeyState[]): void {
+  notify(states: readonly KeyState[]): void {
     if (this.isEmpty) return;
     for (const state of states) { // hot: per task
       const watchers = this.#byState.get(state);

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { Key } from "../../protocol/messages/types/common.ts";
-import { KeyRecord, Want } from "../state/key_state.ts";
+import { KeyRecord, KeyRef } from "../state/key_state.ts";
 import { Watchers } from "./watchers.ts";
 
 /** Three pending tasks, and a watcher of all. */
@@ -10,14 +10,14 @@ function watched(): {
   end: (i: number) => void;
   remove: () => void;
 } {
-  const wants = [0, 1, 2].map((i) => new Want(new KeyRecord(`x-${i}` as Key, 1), i, 1, undefined));
+  const keyRefs = [0, 1, 2].map((i) => new KeyRef(new KeyRecord(`x-${i}` as Key, 1), i, 1, undefined));
   const watchers = new Watchers();
   let calls = 0;
-  const remove = watchers.addForAll(wants, () => calls++);
+  const remove = watchers.addForAll(keyRefs, () => calls++);
   const end = (i: number) => {
-    const want = wants[i] as Want;
+    const want = keyRefs[i] as KeyRef;
     want.ends++;
-    watchers.tell([want]);
+    watchers.notify([want]);
   };
   return { watchers, calls: () => calls, end, remove };
 }
@@ -44,7 +44,7 @@ Deno.test("A watcher of several tasks can be removed when some have ended", () =
 });
 
 Deno.test("Watchers of one task are called in their order, without those that were removed", () => {
-  const want = new Want(new KeyRecord("x" as Key, 1), 0, 1, undefined);
+  const want = new KeyRef(new KeyRecord("x" as Key, 1), 0, 1, undefined);
   for (const [count, expected] of [[1, []], [2, [1]], [3, [1, 2]]] as const) {
     const watchers = new Watchers();
     const called: number[] = [];
@@ -53,7 +53,7 @@ Deno.test("Watchers of one task are called in their order, without those that we
     watchers.remove(want, () => {});
     watchers.remove(want, all[0] as () => void);
     assertEquals(watchers.isEmpty, count === 1);
-    watchers.tell([want]);
+    watchers.notify([want]);
     assertEquals<unknown>(called, expected);
   }
 });

@@ -12,8 +12,8 @@ import { runtime } from "../../internal/runtime.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { TlsContext } from "../../security/live/context.ts";
-import { SharedThread } from "./shared_thread.ts";
-import type { PulseTask } from "./thread.ts";
+import { HeartbeatThread } from "./shared_thread.ts";
+import type { HeartbeatSettings } from "./thread.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -24,15 +24,15 @@ const START_AFTER_MS = 1000;
  * The background heartbeats of one client. If no thread can run, the client does not announce them, so the
  * scheduler never mistakes a busy client for a dead one.
  */
-export class Pulse {
-  readonly #task: Omit<PulseTask, "security">;
+export class BackgroundHeartbeats {
+  readonly #task: Omit<HeartbeatSettings, "security">;
   readonly #context: TlsContext | undefined;
   readonly #pool: Pick<ConnectionPool, "call">;
   #stop: () => void;
 
   /** Starts the heartbeats after `START_AFTER_MS`. */
   constructor(
-    task: Omit<PulseTask, "security">,
+    task: Omit<HeartbeatSettings, "security">,
     context: TlsContext | undefined,
     pool: Pick<ConnectionPool, "call">,
     clock: Clock,
@@ -57,7 +57,7 @@ export class Pulse {
     if (!runtime.mayStartThreads()) {
       return logger.debug("No background heartbeats while the event loop is blocked: add --allow-worker");
     }
-    const thread = SharedThread.join((message) => {
+    const thread = HeartbeatThread.join((message) => {
       logger.debug(`No background heartbeats while the event loop is blocked: ${message}`);
       // Withdraw only after the announcement below has arrived: the two may use different connections.
       void promised.then(() => this.#promise(false));

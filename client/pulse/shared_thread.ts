@@ -6,12 +6,12 @@
 
 import { PACKAGE } from "../../internal/modules/package_files.ts";
 import { runtime, type Thread } from "../../internal/runtime.ts";
-import type { PulseCommand, PulseFailure, PulseTask } from "./thread.ts";
+import type { HeartbeatCommand, HeartbeatFailure, HeartbeatSettings } from "./thread.ts";
 
 /** One client's handle on the heartbeat thread. */
-export interface ThreadUse {
+export interface HeartbeatHandle {
   /** Starts the client's heartbeats, or updates their certificates. */
-  send(task: PulseTask): void;
+  send(task: HeartbeatSettings): void;
   /** Stops the client's heartbeats. Idempotent. */
   end(): void;
 }
@@ -20,8 +20,8 @@ export interface ThreadUse {
 type OnFailure = (reason: string) => void;
 
 /** The heartbeat thread, and the clients that use it. */
-export class SharedThread {
-  static #current: SharedThread | undefined;
+export class HeartbeatThread {
+  static #current: HeartbeatThread | undefined;
   readonly #thread: Thread;
   readonly #users = new Map<number, OnFailure>();
   #lastId = 0;
@@ -32,23 +32,23 @@ export class SharedThread {
     this.#thread = runtime.startThread(
       entry.href,
       (reason) => this.#users.keys().forEach((id) => this.#fail({ id, reason })),
-      (failure) => this.#fail(failure as PulseFailure),
+      (failure) => this.#fail(failure as HeartbeatFailure),
     );
   }
 
   /** Adds a client to the thread, which is started if none runs. */
-  static join(onFailure: OnFailure): ThreadUse {
-    const shared = SharedThread.#current ??= new SharedThread();
+  static join(onFailure: OnFailure): HeartbeatHandle {
+    const shared = HeartbeatThread.#current ??= new HeartbeatThread();
     const id = ++shared.#lastId;
     shared.#users.set(id, onFailure);
     return { send: (task) => shared.#send({ id, task }), end: () => shared.#leave(id) };
   }
 
-  #send(command: PulseCommand): void {
+  #send(command: HeartbeatCommand): void {
     if (this.#users.has(command.id)) this.#thread.send(command);
   }
 
-  #fail({ id, reason }: PulseFailure): void {
+  #fail({ id, reason }: HeartbeatFailure): void {
     this.#users.get(id)?.(reason);
     this.#leave(id);
   }
@@ -56,7 +56,7 @@ export class SharedThread {
   #leave(id: number): void {
     this.#send({ id, task: null });
     if (!this.#users.delete(id) || this.#users.size > 0) return;
-    SharedThread.#current = undefined;
+    HeartbeatThread.#current = undefined;
     this.#thread.end();
   }
 }

@@ -6,9 +6,9 @@ import type { Address, ClientId } from "../../protocol/messages/types/common.ts"
 import { Server } from "../../comm/rpc/server.ts";
 import type { Security } from "../../security/security.ts";
 import { served } from "../../tests/support/served.ts";
-import { SharedThread } from "./shared_thread.ts";
+import { HeartbeatThread } from "./shared_thread.ts";
 
-Deno.test("SharedThread serves all clients with one thread, also after one has failed or left", async () => {
+Deno.test("HeartbeatThread serves all clients with one thread, also after one has failed or left", async () => {
   const events = new EventEmitter();
   await using server = new Server({
     name: "Scheduler",
@@ -21,7 +21,7 @@ Deno.test("SharedThread serves all clients with one thread, also after one has f
   runtime.startThread = (...args) => (threads++, startThread(...args));
   ends.defer(() => runtime.startThread = startThread);
   function join(client: string, security: Security = {}): () => void {
-    const { send, end } = SharedThread.join((reason) => events.emit("failure", client, reason));
+    const { send, end } = HeartbeatThread.join((reason) => events.emit("failure", client, reason));
     send({ scheduler, client: client as ClientId, secret: "", intervalMs: 5, security });
     ends.defer(end);
     return end;

@@ -20,7 +20,7 @@ import { RpcError } from "../../comm/rpc/errors.ts";
 import type { Security } from "../../security/security.ts";
 
 /** The heartbeat settings of one client. They are sent again whenever its certificates change. */
-export interface PulseTask {
+export interface HeartbeatSettings {
   /** The scheduler's address. */
   readonly scheduler: Address;
   /** The IP address at which the client's stream reached the scheduler. */
@@ -36,15 +36,15 @@ export interface PulseTask {
 }
 
 /** A message from the main thread to the heartbeat thread. */
-export interface PulseCommand {
+export interface HeartbeatCommand {
   /** Identifies the client within the heartbeat thread. */
   readonly id: number;
   /** The client's settings; null stops its heartbeats. */
-  readonly task: PulseTask | null;
+  readonly task: HeartbeatSettings | null;
 }
 
 /** A message from the heartbeat thread to the main thread: a client's heartbeats can't be sent. */
-export interface PulseFailure {
+export interface HeartbeatFailure {
   /** Identifies the client within the heartbeat thread. */
   readonly id: number;
   /** Why the heartbeats can't be sent. */
@@ -54,7 +54,7 @@ export interface PulseFailure {
 /** A client whose heartbeats this thread sends. */
 interface Served {
   /** The client's latest settings. */
-  task: PulseTask;
+  task: HeartbeatSettings;
   readonly end: AbortController;
 }
 
@@ -87,7 +87,7 @@ async function beat(served: Served): Promise<void> {
   }
 }
 
-function handle({ id, task }: PulseCommand): void {
+function handle({ id, task }: HeartbeatCommand): void {
   const known = clients.get(id);
   if (task === null) {
     clients.delete(id);
@@ -98,10 +98,10 @@ function handle({ id, task }: PulseCommand): void {
     const served = { task, end: new AbortController() };
     clients.set(id, served);
     beat(served).catch((error) => {
-      if (clients.has(id)) runtime.answer({ id, reason: messageOf(error) } satisfies PulseFailure);
+      if (clients.has(id)) runtime.answer({ id, reason: messageOf(error) } satisfies HeartbeatFailure);
     });
   }
 }
 
 setLogLevel("distributed", "critical"); // the main thread's connections report the same problems
-runtime.onValue((command) => handle(command as PulseCommand));
+runtime.onValue((command) => handle(command as HeartbeatCommand));

@@ -18,12 +18,12 @@ import { TlsRefusedError } from "../../security/verdict.ts";
 import { isBreak } from "../../comm/rpc/breaks.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
-import type { Say } from "../state/stimulus.ts";
+import type { SendMessage } from "../state/stimulus.ts";
 import { DaskMessages } from "../submit/dask_graph.ts";
-import type { SessionTerms } from "./opening.ts";
-import type { Performer } from "./performer.ts";
-import { SchedulerLink } from "./scheduler_link.ts";
-import { clientId, register, type RegisteredLink, type Registration } from "./register.ts";
+import type { SessionSettings } from "./opening.ts";
+import type { Driver } from "./performer.ts";
+import { SchedulerConnection } from "./scheduler_link.ts";
+import { clientId, register, type RegisteredConnection, type Registration } from "./register.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -44,7 +44,7 @@ interface ReconnectHost {
   /** Whether the scheduler has not acknowledged the last fire-and-forget tasks. */
   hasUnconfirmedFireAndForget(): boolean;
   /** Sends a topic subscription again, unless the session has closed. */
-  resubscribe(message: Say["message"]): void;
+  resubscribe(message: SendMessage["message"]): void;
   /** Called if a message can't be sent. */
   onUnsendable(message: ClientStreamMessage, error: Error): void;
   /** Called when the connection has closed for good. `failure` is why reconnecting failed. */
@@ -54,92 +54,99 @@ interface ReconnectHost {
 /** Owns a session's connection to the scheduler: reads from it, and replaces it if it breaks. */
 export class Reconnector {
   /** The current connection; during a reconnect, the one that broke. */
-  link: SchedulerLink;
+  connection: SchedulerConnection;
   /** The client's id on that connection. */
   id: ClientId;
   /** Set during a reconnect; resolves when that has succeeded or failed. Never rejects. */
   pending: Promise<void> | undefined;
   /** Resolves when reading from the current connection has finished. */
   reading: Promise<void> | undefined;
-  readonly #terms: SessionTerms;
+  readonly #settings: SessionSettings;
   readonly #pool: ConnectionPool;
   readonly #host: ReconnectHost;
   readonly #dask: DaskMessages;
   /** Set by `start`, because the driver is constructed with the first connection. */
-  #performer!: Performer;
+  #driver!: Driver;
 
-  constructor(first: RegisteredLink, terms: SessionTerms, pool: ConnectionPool, host: ReconnectHost) {
-    this.#terms = terms;
+  constructor(
+    first: RegisteredConnection,
+    settings: SessionSettings,
+    pool: ConnectionPool,
+    host: ReconnectHost,
+  ) {
+    this.#settings = settings;
     this.#pool = pool;
     this.#host = host;
-    this.#dask = new DaskMessages(terms.platform.ids, terms.registration.task);
+    this.#dask = new DaskMessages(settings.platform.ids, settings.registration.task);
     this.id = first.client;
-    this.link = this.#wrap(first);
+    this.connection = this.#wrap(first);
   }
 
   /** Starts passing the scheduler's messages on the first connection to the driver. */
-  start(performer: Performer, first: RegisteredLink): void {
-    this.#performer = performer;
-    this.reading = this.#read(this.link, first);
+  start(driver: Driver, first: RegisteredConnection): void {
+    this.#driver = driver;
+    this.reading = this.#read(this.connection, first);
   }
 
-  #wrap({ client, comm, start: { pulse } }: RegisteredLink): SchedulerLink {
-    const { platform: { clock }, links, hasPulse } = this.#terms;
-    const link = new SchedulerLink(comm, this.#pool, clock, this.#dask, {
+  #wrap({ client, comm, start: { pulse } }: RegisteredConnection): SchedulerConnection {
+    const { platform: { clock }, links, hasPulse } = this.#settings;
+    const connection = new SchedulerConnection(comm, this.#pool, clock, this.#dask, {
       onUnsendable: (message, error) => this.#host.onUnsendable(message, error),
-      onGone: (reason) => this.#onClosed(link, reason),
+      onGone: (reason) => this.#onClosed(connection, reason),
     });
-    if (pulse !== undefined && hasPulse) link.startPulse(client, pulse, links.context);
-    return link;
+    if (pulse !== undefined && hasPulse) connection.startHeartbeats(client, pulse, links.context);
+    return connection;
   }
 
-  async #read(link: SchedulerLink, { rest }: RegisteredLink): Promise<void> {
-    const cause = await link.read((messages) => {
-      if (link === this.link && this.pending === undefined) this.#performer.receive(messages);
+  async #read(connection: SchedulerConnection, { rest }: RegisteredConnection): Promise<void> {
+    const cause = await connection.read((messages) => {
+      if (connection === this.connection && this.pending === undefined) this.#driver.receive(messages);
     }, rest);
-    this.#onClosed(link, cause);
+    this.#onClosed(connection, cause);
   }
 
   /** Handles the end of a connection, which both the reader and the liveness check may report. */
-  #onClosed(link: SchedulerLink, cause: unknown): void {
-    link.abort();
-    if (link !== this.link || this.pending !== undefined) return;
-    if (this.#host.needsConnection() && this.#canReconnect(link, cause)) {
-      this.pending = this.#reconnect(link, cause);
+  #onClosed(connection: SchedulerConnection, cause: unknown): void {
+    connection.abort();
+    if (connection !== this.connection || this.pending !== undefined) return;
+    if (this.#host.needsConnection() && this.#canReconnect(connection, cause)) {
+      this.pending = this.#reconnect(connection, cause);
     } else this.#host.onLost(cause);
   }
 
-  #canReconnect({ comm, isPython }: SchedulerLink, cause: unknown): boolean {
-    const { reconnectMs, ticket } = this.#terms.registration;
+  #canReconnect({ comm, isPython }: SchedulerConnection, cause: unknown): boolean {
+    const { reconnectMs, ticket } = this.#settings.registration;
     const canBreak = comm.receivedBytes !== undefined; // an in-process connection can't break
     if (reconnectMs === 0 || !canBreak) return false;
     return (isPython || ticket !== undefined) && isBreak(cause);
   }
 
-  /** Reconnects and resumes. Dask's scheduler forgets a disconnected client's keys, so those are cancelled. */
-  async #reconnect({ isPython, address }: SchedulerLink, cause: unknown): Promise<void> {
-    const { registration, links, platform } = this.#terms;
-    const performer = this.#performer;
+  /**
+   * Reconnects and resumes. Dask's scheduler forgets a disconnected client's keys, so those are cancelled.
+   */
+  async #reconnect({ isPython, address }: SchedulerConnection, cause: unknown): Promise<void> {
+    const { registration, links, platform } = this.#settings;
+    const driver = this.#driver;
     const reason = `The connection to the scheduler at "${address}" broke: ${messageOf(cause)}`;
     const then = isPython
       ? "All Futures are cancelled, because Dask's scheduler forgets them"
       : "Futures are kept";
     logger.warning(`${reason}. ${then}. Trying to reconnect for ${registration.reconnectMs / 1000} s`);
-    if (isPython && this.#host.hasUnconfirmedFireAndForget()) warnOfFired(cause);
-    performer.handle([{ op: "interrupt", keeps: !isPython, reason }]);
+    if (isPython && this.#host.hasUnconfirmedFireAndForget()) warnOfFireAndForget(cause);
+    driver.handle([{ op: "interrupt", keeps: !isPython, reason }]);
     this.#pool.dropIdle(address);
     try {
       const { signal } = this.#host;
-      const found = await comeBack(address, registration, { signal, links, platform, logger });
-      performer.link = this.link = this.#wrap(found);
+      const found = await reconnectWithRetries(address, registration, { signal, links, platform, logger });
+      driver.connection = this.connection = this.#wrap(found);
       this.id = found.client;
       this.pending = undefined;
       logger.warning(`Reconnected to the scheduler at "${address}"`);
-      performer.handleNow([{ op: "resume", heard: found.start.heard ?? 0 }, { op: "beat" }]);
-      for (const [topic, heard] of performer.listeners.heard) {
+      driver.handleNow([{ op: "resume", heard: found.start.heard ?? 0 }, { op: "beat" }]);
+      for (const [topic, heard] of driver.listeners.heard) {
         this.#host.resubscribe({ op: "subscribe-topic", topic, ...!isPython && { heard } });
       }
-      this.reading = this.#read(this.link, found);
+      this.reading = this.#read(this.connection, found);
     } catch (error) {
       this.pending = undefined;
       this.#host.onLost(cause, error);
@@ -154,11 +161,11 @@ export class Reconnector {
  * @throws {DistributedError} If the scheduler no longer knows this client.
  * @throws {CommAuthError} If one side refuses the other's certificate.
  */
-async function comeBack(
+async function reconnectWithRetries(
   address: Address,
   registration: Registration,
   options: Omit<SearchOptions, "timeout">,
-): Promise<RegisteredLink> {
+): Promise<RegisteredConnection> {
   const { platform: { clock, ids } } = options;
   const limited = { ...options, timeout: registration.reconnectMs };
   using search = new SchedulerSearch({ address, isPlainByDefault: false }, limited);
@@ -190,7 +197,7 @@ async function registerAgain(
   registration: Registration,
   ids: Ids,
   signal: AbortSignal | undefined,
-): Promise<RegisteredLink> {
+): Promise<RegisteredConnection> {
   const { name, client, ticket } = registration;
   try {
     const known = ticket === undefined ? clientId(name, ids) : client;
@@ -220,7 +227,7 @@ function mayPass(error: unknown): boolean {
  *
  * @param whyLost Returns why the scheduler is lost, if it is.
  */
-export async function handOver(
+export async function awaitFireAndForget(
   session: { readonly platform: Platform; answered(deadline: Deadline): Promise<void> },
   { reconnectMs: timeout }: Registration,
   whyLost: () => Error | undefined,
@@ -229,10 +236,10 @@ export async function handOver(
   const late = () => new TimeoutError(`the scheduler did not answer within ${timeout} ms`);
   using deadline = new Deadline({ timeout }, late, session.platform.clock);
   const failure: unknown = await session.answered(deadline).then(whyLost, (error) => error);
-  if (failure !== undefined) warnOfFired(failure);
+  if (failure !== undefined) warnOfFireAndForget(failure);
 }
 
 /** Logs that the scheduler has not acknowledged the client's last fire-and-forget tasks. */
-function warnOfFired(failure: unknown): void {
+function warnOfFireAndForget(failure: unknown): void {
   logger.warning(`The last tasks of fireAndForget may be lost: ${messageOf(failure)}`);
 }

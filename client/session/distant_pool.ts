@@ -38,12 +38,12 @@ export function clientPool(comm: Comm, options: Options): ConnectionPool {
   const { distance } = options;
   const mayCarry = !isPython(comm.peerInfo) && comm.becomeCarrier !== undefined && comm.carrier === undefined;
   return mayCarry && distance?.isFar === true
-    ? new DistantPool(comm.peerAddress, distance, options)
+    ? new HighLatencyPool(comm.peerAddress, distance, options)
     : new ConnectionPool(options);
 }
 
 /** Hands requests that would wait for a connection to a second pool, whose comms are multiplexed channels. */
-class DistantPool extends ConnectionPool {
+class HighLatencyPool extends ConnectionPool {
   readonly #scheduler: Address;
   readonly #distance: Distance;
   readonly #shared: SharedLinks;

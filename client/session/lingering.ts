@@ -16,7 +16,7 @@ const logger = getLogger("distributed.client");
 const IDLE_MS = 5000;
 
 /** Tracks the calls and pending waits of one client. */
-export class ClientUse {
+export class ClientActivity {
   /** Number of waits and Futures created so far. */
   calls = 0;
   /** Called when user code starts to wait. */
@@ -60,7 +60,7 @@ export class Wait extends Deadline {
     options: DeadlineOptions | undefined,
     onTimeout: (milliseconds: number) => Error,
     clock: Clock,
-    use: ClientUse,
+    use: ClientActivity,
   ) {
     super(options, onTimeout, clock);
     this.#wait = use.wait();
@@ -72,30 +72,30 @@ export class Wait extends Deadline {
   }
 }
 
-const open = new Set<ClientUse>();
-let stopLooking: (() => void) | undefined;
+const open = new Set<ClientActivity>();
+let cancelIdleCheck: (() => void) | undefined;
 
 runtime.onceLoaded(() => {
-  if (open.size > 0) lookLater();
+  if (open.size > 0) scheduleIdleCheck();
 });
 
 /** Registers an open client. Call the returned function when it closes. */
-export function noteOpen(client: ClientUse): () => void {
+export function registerOpenClient(client: ClientActivity): () => void {
   open.add(client);
   return () => {
     open.delete(client);
-    if (open.size === 0) stopLooking?.();
+    if (open.size === 0) cancelIdleCheck?.();
   };
 }
 
 /**
  * A program may continue in callbacks after its main module, so warn only if no client is used for `IDLE_MS`.
  */
-function lookLater(): void {
+function scheduleIdleCheck(): void {
   const before = new Map(Array.from(open, (client) => [client, client.calls]));
-  stopLooking = systemClock.timer(IDLE_MS, () => {
-    const isUsed = (client: ClientUse) => client.isAwaited || client.calls !== before.get(client);
-    if (open.values().some(isUsed)) return lookLater();
+  cancelIdleCheck = systemClock.timer(IDLE_MS, () => {
+    const isUsed = (client: ClientActivity) => client.isAwaited || client.calls !== before.get(client);
+    if (open.values().some(isUsed)) return scheduleIdleCheck();
     logger.warning(
       "Nothing has used the open Client for a while. If the program is done, the Client keeps it running: call " +
         'its close(), or declare it with "await using"',

@@ -54,7 +54,7 @@ export class TopicListeners {
   }
 
   /** Passes an event to the listeners of its topic. Events of the topic `warn` are also logged. */
-  tell({ topic, event, refused }: TopicReport): void {
+  notify({ topic, event, refused }: TopicReport): void {
     const [, text] = event;
     if (topic === "warn" && !refused && typeof text === "string") logger.warning(text);
     const heard = this.#heard.get(topic);

@@ -23,7 +23,7 @@ import type { Key } from "../../protocol/messages/types/common.ts";
 import type { StreamStart } from "../../protocol/messages/requests/membership.ts";
 import { hasAuthority, seedTls } from "../../security/live/seeding.ts";
 import type { ClientOptions } from "./client_options.ts";
-import { type FirstLink, firstTry, type Registration, type Ticket } from "./register.ts";
+import { firstAttempt, type FirstConnection, type Registration, type Ticket } from "./register.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -41,7 +41,7 @@ export interface SessionOptions extends ClientOptions {
 }
 
 /** The settings of a session, which stay the same across reconnects. */
-export interface SessionTerms {
+export interface SessionSettings {
   /** How the client registered. */
   readonly registration: Registration;
   /** Connection options. */
@@ -64,11 +64,11 @@ export interface SessionTerms {
  * Connects to the scheduler at `address`, or at the one that `options` or the configuration name, and
  * registers.
  */
-export async function openLink(
+export async function connectAndRegister(
   address: string | undefined,
   options: SessionOptions,
   platform: Platform,
-): Promise<{ readonly first: FirstLink; readonly terms: SessionTerms }> {
+): Promise<{ readonly first: FirstConnection; readonly settings: SessionSettings }> {
   const { security, name, task, schedulerFile, config = currentConfig(), hasPulse = true } = options;
   announceConfig(config, "client");
   applyErrorLength(config);
@@ -96,7 +96,7 @@ export async function openLink(
     platform,
     logger,
   });
-  const { start, hasReached } = firstTry(search, { name, task, reconnectMs }, platform);
+  const { start, hasReached } = firstAttempt(search, { name, task, reconnectMs }, platform);
   const first = await startSteadily(start, {
     clock: platform.clock,
     logger,
@@ -105,8 +105,8 @@ export async function openLink(
   });
   const registration = { name, client: first.client, task, reconnectMs, ticket: ticketOf(first.start) };
   const limits = { heartbeatMs, largeBytes };
-  const terms = { registration, links, hasPulse, ...limits, isDirect, config, platform };
-  return { first, terms };
+  const settings = { registration, links, hasPulse, ...limits, isDirect, config, platform };
+  return { first, settings };
 }
 
 /** Returns the ticket for reconnecting; undefined if the scheduler does not keep disconnected clients. */

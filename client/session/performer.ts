@@ -14,37 +14,37 @@ import { parseClientReport } from "../../protocol/messages/streams/scheduler_cli
 import type { Key, RawMessage } from "../../protocol/messages/types/common.ts";
 import { FlushTiming } from "./flush_timing.ts";
 import { TopicListeners } from "./notices.ts";
-import { ForgottenResults } from "../futures/forgotten_results.ts";
+import { GcTrigger } from "../futures/forgotten_results.ts";
 import { Watchers } from "../futures/watchers.ts";
 import type { ClientState } from "../state/client_state.ts";
 import type { ClientEffects } from "../state/effects.ts";
-import type { KeyState, WantRef } from "../state/key_state.ts";
+import type { KeyRefId, KeyState } from "../state/key_state.ts";
 import type { ClientStimulus } from "../state/stimulus.ts";
 
 const FLUSH: ClientStimulus = { op: "flush" };
 const TICK: ClientStimulus = { op: "tick" };
 
-/** Constructor arguments of a {@linkcode Performer}. */
-export interface PerformerParts {
+/** Constructor arguments of a {@linkcode Driver}. */
+export interface DriverParts {
   /** The state machine. */
   readonly state: ClientState;
   /** The clock of the machine. */
   readonly clock: Clock;
   /** The initial connection to the scheduler. */
-  readonly link: Outlet;
+  readonly connection: MessageSink;
   /** Whether time is virtual. The garbage collector releases no Futures then. */
   readonly isSimulated?: boolean | undefined;
 }
 
 /** The sending side of the connection to the scheduler. */
-interface Outlet {
+interface MessageSink {
   readonly isPython: boolean;
   send(messages: readonly ClientStreamMessage[]): void;
   hurry(): void;
 }
 
 /** Runs the state machine of one session. */
-export class Performer {
+export class Driver {
   /** Callbacks that wait for tasks to end. */
   readonly watchers: Watchers = new Watchers();
   /** Callbacks that wait until a result is lost, or its holders change. */
@@ -52,12 +52,12 @@ export class Performer {
   /** Callbacks for topic events. */
   readonly listeners: TopicListeners = new TopicListeners();
   /** The current connection to the scheduler. */
-  link: Outlet;
+  connection: MessageSink;
   readonly #state: ClientState;
   readonly #clock: Clock;
-  readonly #forgotten: ForgottenResults | undefined;
+  readonly #forgotten: GcTrigger | undefined;
   /** Callers that wait until the scheduler has acknowledged the message with a given number, in order. */
-  readonly #unheard = new Fifo<PromiseWithResolvers<void> & { readonly number: number }>();
+  readonly #awaitingAck = new Fifo<PromiseWithResolvers<void> & { readonly number: number }>();
   #confirmation: Promise<void> | undefined;
   readonly #flushes = new FlushTiming(() => this.#clock.now(), () => this.handle([FLUSH]));
   /** Start time of this event-loop turn, cached so that the clock is not read for each submit. */
@@ -66,13 +66,11 @@ export class Performer {
   #deadline = Infinity;
   #cancelTimer: (() => void) | undefined;
 
-  constructor({ state, clock, link, isSimulated }: PerformerParts) {
-    this.#forgotten = isSimulated
-      ? undefined
-      : new ForgottenResults((key) => state.get(key)?.status === "finished");
+  constructor({ state, clock, connection, isSimulated }: DriverParts) {
+    this.#forgotten = isSimulated ? undefined : new GcTrigger((key) => state.get(key)?.status === "finished");
     this.#state = state;
     this.#clock = clock;
-    this.link = link;
+    this.connection = connection;
     this.handle([]);
   }
 
@@ -87,7 +85,7 @@ export class Performer {
   }
 
   /** Whether a key reference is still live: neither released nor cancelled. */
-  has(want: WantRef): boolean {
+  has(want: KeyRefId): boolean {
     return this.#state.has(want);
   }
 
@@ -95,12 +93,12 @@ export class Performer {
   handle(stimuli: readonly ClientStimulus[]): ClientEffects { // hot: per task
     if (!this.#flushes.isDue) this.#turn = this.#clock.now();
     const effects = this.#state.handle(stimuli, this.#turn);
-    if (effects.messages.length > 0) this.link.send(effects.messages);
-    if (effects.isFlushDue) this.#flushes.request(this.#turn, !this.link.isPython);
+    if (effects.messages.length > 0) this.connection.send(effects.messages);
+    if (effects.isFlushDue) this.#flushes.request(this.#turn, !this.connection.isPython);
     if (effects.nextDeadline !== this.#deadline) this.#setTimer(effects.nextDeadline);
-    this.watchers.tell(effects.ended);
-    if (effects.changed.length > 0) this.changes.tell(effects.changed);
-    if (this.#unheard.size > 0) this.#tellHeard(effects.answered);
+    this.watchers.notify(effects.ended);
+    if (effects.changed.length > 0) this.changes.notify(effects.changed);
+    if (this.#awaitingAck.size > 0) this.#resolveAcked(effects.answered);
     return effects;
   }
 
@@ -119,7 +117,7 @@ export class Performer {
   /** Writes batched messages immediately. */
   hurry(): void {
     if (this.#flushes.isWaiting) this.handle([FLUSH]);
-    this.link.hurry();
+    this.connection.hurry();
   }
 
   /** Handles messages from the scheduler. */
@@ -128,7 +126,7 @@ export class Performer {
     const reports: ClientStimulus[] = [];
     for (const message of messages) { // hot: per task
       const report = parseClientReport(message);
-      if (report?.op === "event") this.listeners.tell(report);
+      if (report?.op === "event") this.listeners.notify(report);
       else if (report !== undefined) reports.push(report);
     }
     for (const { key, nbytes } of this.handle(reports).ended) this.#forgotten?.add(key, nbytes);
@@ -138,28 +136,28 @@ export class Performer {
   answered({ last, answered }: ClientEffects): Promise<void> {
     if (answered >= last) return Promise.resolve();
     const wait = { number: last, ...Promise.withResolvers<void>() };
-    this.#unheard.push(wait);
+    this.#awaitingAck.push(wait);
     return wait.promise;
   }
 
-  /** Like {@linkcode Performer.answered}, for a cancellation. The promise is kept as `confirmation`. */
+  /** Like {@linkcode Driver.answered}, for a cancellation. The promise is kept as `confirmation`. */
   confirmed(effects: ClientEffects): Promise<void> {
     if (effects.answered >= effects.last) return Promise.resolve();
     return this.#confirmation = this.answered(effects);
   }
 
-  /** The last promise of {@linkcode Performer.confirmed}, while it is pending. */
+  /** The last promise of {@linkcode Driver.confirmed}, while it is pending. */
   get confirmation(): Promise<void> | undefined {
     return this.#confirmation;
   }
 
-  #tellHeard(heard: number): void {
+  #resolveAcked(heard: number): void {
     for (
-      let first = this.#unheard.at(0);
+      let first = this.#awaitingAck.at(0);
       first !== undefined && first.number <= heard;
-      first = this.#unheard.at(0)
+      first = this.#awaitingAck.at(0)
     ) {
-      this.#unheard.drop();
+      this.#awaitingAck.drop();
       first.resolve();
       if (first.promise === this.#confirmation) this.#confirmation = undefined;
     }

@@ -55,7 +55,7 @@ export function clientId(name: string | undefined, ids: Ids): ClientId {
 }
 
 /** The connection on which a client is registered, which carries its message stream. */
-export interface RegisteredLink {
+export interface RegisteredConnection {
   /** The client's id on the scheduler. */
   readonly client: ClientId;
   /** The connection. */
@@ -67,7 +67,7 @@ export interface RegisteredLink {
 }
 
 /** The connection of a first registration. */
-export interface FirstLink extends RegisteredLink {
+export interface FirstConnection extends RegisteredConnection {
   /** The latency to the scheduler; undefined on the same machine, where only load slows round trips. */
   readonly distance: Distance | undefined;
 }
@@ -77,11 +77,11 @@ export interface FirstLink extends RegisteredLink {
  * the last attempt reached a scheduler. Each attempt uses a new id, because the scheduler may not have
  * noticed yet that the previous connection broke.
  */
-export function firstTry(
+export function firstAttempt(
   search: Pick<SchedulerSearch, "reach" | "signal">,
   { name, ...who }: Pick<Registration, "name" | "task" | "reconnectMs">,
   { clock, ids }: { readonly clock: Pick<Clock, "now">; readonly ids: Ids },
-): { readonly start: () => Promise<FirstLink>; readonly hasReached: () => boolean } {
+): { readonly start: () => Promise<FirstConnection>; readonly hasReached: () => boolean } {
   let hasReached = false;
   const start = async () => {
     hasReached = false;
@@ -110,7 +110,7 @@ export async function register(
   comm: Comm,
   { client, task, reconnectMs, ticket }: Omit<Registration, "name">,
   signal: AbortSignal | undefined,
-): Promise<RegisteredLink> {
+): Promise<RegisteredConnection> {
   const refused = (why: string, options?: ErrorOptions) =>
     new DistributedError("REGISTER", `Cannot register with "${comm.peerAddress}": ${why}`, options);
   const isOurs = !isPython(comm.peerInfo);

@@ -17,7 +17,7 @@ const logger = getLogger("distributed.client");
 /** Milliseconds between two polls of Dask's scheduler (`Client._wait_for_workers`). */
 const PAUSE = 100;
 /** Milliseconds before the warning that tasks are waiting for a TypeScript worker. */
-const PATIENCE_MS = 3000;
+const WARN_AFTER_MS = 3000;
 
 /** What the wait needs from its session. */
 interface Host {
@@ -62,7 +62,7 @@ export async function runningWorkers(
 }
 
 /** Returns the addresses of the TypeScript workers that Dask's scheduler knows. */
-export async function workersOfTypescript(
+export async function typescriptWorkers(
   host: Pick<Host, "ask">,
   options: DeadlineOptions | undefined,
 ): Promise<Address[]> {
@@ -73,7 +73,7 @@ export async function workersOfTypescript(
 }
 
 /** Returns the message that a scheduler has no TypeScript workers, with advice. */
-export function lackOfWorkers(scheduler: Address): string {
+export function noWorkersMessage(scheduler: Address): string {
   return `the scheduler at "${scheduler}" has no worker for TypeScript functions. Start one ` +
     "(jsr:@dask/distributed/worker), or call Python functions with client.python";
 }
@@ -81,30 +81,30 @@ export function lackOfWorkers(scheduler: Address): string {
 /** The kind of work that waits for a worker. */
 type Waiting = "Tasks" | "Actors";
 
-/** What a {@linkcode WorkerLookout} needs from its session. */
-interface LookoutHost extends Host {
+/** What a {@linkcode NoWorkerWarning} needs from its session. */
+interface NoWorkerWarningHost extends Host {
   readonly schedulerAddress: Address;
   readonly use: { readonly isAwaited: boolean };
   own(resource: Disposable): () => void;
 }
 
 /** Warns if Dask's scheduler has no TypeScript workers, which that scheduler does not report itself. */
-export class WorkerLookout {
-  readonly #host: LookoutHost;
-  readonly #lookedFor = new Set<Waiting>();
+export class NoWorkerWarning {
+  readonly #host: NoWorkerWarningHost;
+  readonly #scheduled = new Set<Waiting>();
 
-  constructor(host: LookoutHost) {
+  constructor(host: NoWorkerWarningHost) {
     this.#host = host;
   }
 
   /** Schedules a check: once for tasks, but repeatedly for actors, because user code blocks on each actor. */
-  look(waiting: Waiting): void {
-    if (this.#lookedFor.has(waiting)) return;
-    this.#lookedFor.add(waiting);
-    const cancel = this.#host.platform.clock.timer(PATIENCE_MS, () => {
+  scheduleCheck(waiting: Waiting): void {
+    if (this.#scheduled.has(waiting)) return;
+    this.#scheduled.add(waiting);
+    const cancel = this.#host.platform.clock.timer(WARN_AFTER_MS, () => {
       disown();
       const { isAwaited } = this.#host.use; // if nothing is awaited now, the next task triggers another check
-      if (!isAwaited || waiting === "Actors") this.#lookedFor.delete(waiting);
+      if (!isAwaited || waiting === "Actors") this.#scheduled.delete(waiting);
       if (!isAwaited) return;
       this.#warn(waiting).catch((error) => logger.debug(`Cannot list the workers: ${messageOf(error)}`));
     });
@@ -112,8 +112,8 @@ export class WorkerLookout {
   }
 
   async #warn(waiting: Waiting): Promise<void> {
-    if ((await workersOfTypescript(this.#host, undefined)).length > 0) return;
-    logger.warning(`${waiting} are waiting: ${lackOfWorkers(this.#host.schedulerAddress)}`);
+    if ((await typescriptWorkers(this.#host, undefined)).length > 0) return;
+    logger.warning(`${waiting} are waiting: ${noWorkersMessage(this.#host.schedulerAddress)}`);
   }
 }
 

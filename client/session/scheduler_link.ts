@@ -23,11 +23,11 @@ import { patienceWith } from "../../comm/rpc/patience.ts";
 import { splitting } from "../../comm/rpc/splitting.ts";
 import { handleStream, type OnMessages } from "../../comm/rpc/stream.ts";
 import type { TlsContext } from "../../security/live/context.ts";
-import { Pulse } from "../pulse/pulse.ts";
+import { BackgroundHeartbeats } from "../pulse/pulse.ts";
 import type { DaskMessages } from "../submit/dask_graph.ts";
 
 /** Callbacks of a scheduler connection. */
-export interface LinkEvents {
+export interface ConnectionEvents {
   /** Called if a message can't be sent. */
   readonly onUnsendable: (message: ClientStreamMessage, error: Error) => void;
   /** Called if the scheduler stops responding, although the connection is still open. */
@@ -35,17 +35,17 @@ export interface LinkEvents {
 }
 
 /** The connection of a registered client to its scheduler. */
-export class SchedulerLink {
+export class SchedulerConnection {
   /** The comm on which the client is registered. */
   readonly comm: Comm;
-  /** Whether the scheduler is Dask's own. */
+  /** Whether the scheduler is Dask's Python scheduler. */
   readonly isPython: boolean;
   readonly #pool: ConnectionPool;
   readonly #clock: Clock;
   readonly #stream: BatchedSend<ClientStreamMessage>;
   readonly #dask: DaskMessages;
   #reading: Promise<unknown> = Promise.resolve();
-  #pulse: Pulse | undefined;
+  #pulse: BackgroundHeartbeats | undefined;
 
   /** @param dask Translates messages for Dask's scheduler; shared by all connections of a client. */
   constructor(
@@ -53,7 +53,7 @@ export class SchedulerLink {
     pool: ConnectionPool,
     clock: Clock,
     dask: DaskMessages,
-    { onUnsendable, onGone }: LinkEvents,
+    { onUnsendable, onGone }: ConnectionEvents,
   ) {
     this.comm = comm;
     this.#dask = dask;
@@ -86,12 +86,12 @@ export class SchedulerLink {
   }
 
   /** Starts heartbeats from a background thread. `secret` proves that they are this client's. */
-  startPulse(client: ClientId, secret: string, context: TlsContext | undefined): void {
+  startHeartbeats(client: ClientId, secret: string, context: TlsContext | undefined): void {
     if (sharesEventLoop(this.comm.peerInfo)) return; // a busy client blocks such a scheduler too
     const intervalMs = this.#pool.liveness.beatMs(this.comm);
     if (intervalMs === Infinity) return;
     const task = { scheduler: this.address, ip: this.comm.peerIp, client, secret, intervalMs };
-    this.#pulse = new Pulse(task, context, this.#pool, this.#clock);
+    this.#pulse = new BackgroundHeartbeats(task, context, this.#pool, this.#clock);
   }
 
   /**
@@ -103,8 +103,8 @@ export class SchedulerLink {
       for (const message of messages) {
         if (!this.isPython) this.#stream.send(message);
         else {
-          for (const said of this.#dask.translate(message)) {
-            this.#stream.send(said as unknown as ClientStreamMessage);
+          for (const translated of this.#dask.translate(message)) {
+            this.#stream.send(translated as unknown as ClientStreamMessage);
           }
         }
       }
@@ -155,13 +155,13 @@ export class SchedulerLink {
   }
 
   /** Stops the background heartbeats. Idempotent. */
-  stopPulse(): void {
+  stopHeartbeats(): void {
     this.#pulse?.stop();
   }
 
   /** Closes the connection immediately. Idempotent. */
   abort(): void {
-    this.stopPulse();
+    this.stopHeartbeats();
     this.#stream.abort();
   }
 }

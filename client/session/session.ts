@@ -24,7 +24,7 @@ import {
 } from "../../protocol/messages/streams/client_scheduler.ts";
 import type { Address, ClientId, Key } from "../../protocol/messages/types/common.ts";
 import { Pickled } from "../../protocol/msgpack/serialized.ts";
-import { runningWorkers, WorkerLookout } from "./running_workers.ts";
+import { NoWorkerWarning, runningWorkers } from "./running_workers.ts";
 import type { FieldsOf, Operation } from "../../protocol/messages/types/operations.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
@@ -36,10 +36,10 @@ import {
   type CancelOptions,
   type Future,
   type FutureOwner,
+  logLastUnobserved,
   makeFuture,
+  markObserved,
   noteRun,
-  noteSeen,
-  tellLastUnseen,
 } from "../futures/future.ts";
 import type { ProgressReport } from "../futures/progress_report.ts";
 import type { Watchers } from "../futures/watchers.ts";
@@ -48,12 +48,12 @@ import { follow } from "../fetch/follow.ts";
 import { ResultFetcher } from "../fetch/results.ts";
 import { TaskValues } from "../fetch/values.ts";
 import { WorkerRoutes } from "../fetch/worker_routes.ts";
-import { handOver, Reconnector } from "./comeback.ts";
-import { ClientUse, Wait } from "./lingering.ts";
-import { Performer } from "./performer.ts";
-import { openLink, type SessionOptions, type SessionTerms } from "./opening.ts";
-import type { FirstLink } from "./register.ts";
-import type { SchedulerLink } from "./scheduler_link.ts";
+import { awaitFireAndForget, Reconnector } from "./comeback.ts";
+import { ClientActivity, Wait } from "./lingering.ts";
+import { Driver } from "./performer.ts";
+import { connectAndRegister, type SessionOptions, type SessionSettings } from "./opening.ts";
+import type { FirstConnection } from "./register.ts";
+import type { SchedulerConnection } from "./scheduler_link.ts";
 import type { TopicListener } from "../shared/host.ts";
 import { sharesMemory } from "../submit/isolate.ts";
 import { KnownTasks } from "../submit/known_tasks.ts";
@@ -61,7 +61,7 @@ import { LargeArguments } from "../submit/large_arguments.ts";
 import { SubmitSpans } from "../submit/submit_spans.ts";
 import { ClientState, type ClientStateOptions } from "../state/client_state.ts";
 import { describeTasks, type KeyState } from "../state/key_state.ts";
-import type { Announce, FunctionBody, Say } from "../state/stimulus.ts";
+import type { Announce, FunctionBody, SendMessage } from "../state/stimulus.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -72,7 +72,7 @@ const DEFER_MS = 1000;
 export type MakeState = (options: ClientStateOptions) => ClientState;
 
 /** Constructor arguments of a session. */
-interface SessionParts extends SessionTerms {
+interface SessionParts extends SessionSettings {
   /** Creates the state machine. */
   readonly makeState: MakeState;
 }
@@ -99,13 +99,13 @@ export class Session implements FutureOwner {
   readonly spans: SubmitSpans | undefined = SubmitSpans.open();
   readonly #parts: SessionParts;
   readonly #reconnector: Reconnector;
-  readonly #performer: Performer;
+  readonly #driver: Driver;
   /** Tracks whether user code is using or waiting for this client. */
-  readonly use: ClientUse;
+  readonly use: ClientActivity;
   readonly #values: TaskValues;
   /** Resources to dispose of when the session ends; undefined afterwards. */
   #owned: Set<Disposable> | undefined = new Set();
-  readonly #lookout = new WorkerLookout(this);
+  readonly #noWorkerWarning = new NoWorkerWarning(this);
   #closing: Promise<void> | undefined;
   /** Aborted when the client closes. */
   readonly #closed = new AbortController();
@@ -114,9 +114,9 @@ export class Session implements FutureOwner {
   /** Why the scheduler was lost or the session was halted; undefined until then. */
   #lost: Error | undefined;
   /** Number of the last fire-and-forget message. */
-  #lastFired = 0;
+  #lastFireAndForget = 0;
 
-  private constructor(first: FirstLink, parts: SessionParts) {
+  private constructor(first: FirstConnection, parts: SessionParts) {
     const { client, comm, distance, start: { heard, relays } } = first;
     const { links, platform, registration: { ticket } } = parts;
     const { clock } = platform;
@@ -131,24 +131,24 @@ export class Session implements FutureOwner {
     this.sharesMemory = sharesMemory(scheduler);
     this.#reconnector = new Reconnector(first, parts, pool, {
       signal: this.#closed.signal,
-      needsConnection: () => this.#needsLink,
+      needsConnection: () => this.#needsConnection,
       hasUnconfirmedFireAndForget: () => this.#hasUnconfirmedFireAndForget(),
-      resubscribe: (message) => this.status === "running" && this.say(message),
+      resubscribe: (message) => this.status === "running" && this.send(message),
       onUnsendable: (message, error) => this.#onUnsendable(message, error),
       onLost: (cause, failure) => this.#end(cause, failure),
     });
     const heartbeat = Math.min(parts.heartbeatMs, this.pool.liveness.beatMs(comm));
-    const [tellsNumbers, mayResume] = [heard !== undefined, ticket !== undefined];
-    this.#performer = new Performer({
-      state: parts.makeState({ client, heartbeat, now: clock.now(), tellsNumbers, mayResume }),
+    const [sendsAcks, mayResume] = [heard !== undefined, ticket !== undefined];
+    this.#driver = new Driver({
+      state: parts.makeState({ client, heartbeat, now: clock.now(), sendsAcks, mayResume }),
       clock,
-      link: this.#link,
+      connection: this.#connection,
       isSimulated: platform.isSimulated,
     });
     const fetcher = new ResultFetcher(pool, scheduler, platform, this.routes);
-    this.#values = new TaskValues(this, this.#performer, fetcher);
-    this.use = new ClientUse(this.#performer.watchers);
-    this.#reconnector.start(this.#performer, first);
+    this.#values = new TaskValues(this, this.#driver, fetcher);
+    this.use = new ClientActivity(this.#driver.watchers);
+    this.#reconnector.start(this.#driver, first);
   }
 
   /**
@@ -161,13 +161,13 @@ export class Session implements FutureOwner {
     platform: Platform = systemPlatform,
     makeState: MakeState = (given) => new ClientState(given),
   ): Promise<Session> {
-    const { first, terms } = await openLink(address, options, platform);
-    return new Session(first, { ...terms, makeState });
+    const { first, settings } = await connectAndRegister(address, options, platform);
+    return new Session(first, { ...settings, makeState });
   }
 
   /** The current connection to the scheduler. */
-  get #link(): SchedulerLink {
-    return this.#reconnector.link;
+  get #connection(): SchedulerConnection {
+    return this.#reconnector.connection;
   }
 
   /** The client's id on the scheduler. With Dask's scheduler it changes in a reconnect. */
@@ -177,17 +177,17 @@ export class Session implements FutureOwner {
 
   /** The scheduler's address, as it was passed in. */
   get schedulerAddress(): Address {
-    return this.#link.address;
+    return this.#connection.address;
   }
 
   /** Size limits for messages to the scheduler. */
   get limits(): MessageLimits {
-    return this.#link.limits;
+    return this.#connection.limits;
   }
 
   /** All open comms of this client. */
   get openComms(): Comm[] {
-    return [this.#link.comm, ...this.pool.openComms];
+    return [this.#connection.comm, ...this.pool.openComms];
   }
 
   /** The client's status, with Dask's names; `"connecting"` during a reconnect. */
@@ -203,9 +203,9 @@ export class Session implements FutureOwner {
     throw this.#lost ?? new SchedulerClosed(this.schedulerAddress, this.use.refusal);
   }
 
-  /** Whether the scheduler is Dask's own. */
+  /** Whether the scheduler is Dask's Python scheduler. */
   get isPython(): boolean {
-    return this.#link.isPython;
+    return this.#connection.isPython;
   }
 
   /**
@@ -213,8 +213,8 @@ export class Session implements FutureOwner {
    *
    * @throws {DistributedError} If the scheduler is Dask's Python scheduler.
    */
-  refusePython(reason: string): void {
-    if (!this.#link.isPython) return;
+  refuseOnDask(reason: string): void {
+    if (!this.#connection.isPython) return;
     throw new DistributedError(
       "PYTHON_SCHEDULER",
       `The scheduler at "${this.schedulerAddress}" is Dask's Python scheduler, which ${reason}`,
@@ -223,7 +223,7 @@ export class Session implements FutureOwner {
 
   /** Returns the state of a key that this client holds a Future of. */
   get(key: Key): KeyState | undefined {
-    return this.#performer.get(key);
+    return this.#driver.get(key);
   }
 
   /** Registers a Future of a task; the message is sent at the end of the event-loop turn. */
@@ -235,17 +235,17 @@ export class Session implements FutureOwner {
     canceller?: AbortSignal,
   ): KeyState {
     if (annotations.retry_policy !== undefined) {
-      this.refusePython('supports no retry policies: give "retries" as a number');
+      this.refuseOnDask('supports no retry policies: give "retries" as a number');
     }
     if (this.isPython && !(row[1] instanceof Pickled)) {
-      this.#lookout.look(annotations.actor === true ? "Actors" : "Tasks");
+      this.#noWorkerWarning.scheduleCheck(annotations.actor === true ? "Actors" : "Tasks");
     }
-    return this.#performer.want({ op: "submit", fn, row, annotations, inputs, canceller });
+    return this.#driver.want({ op: "submit", fn, row, annotations, inputs, canceller });
   }
 
   /** Releases one Future of each of `states`. */
   release(states: readonly KeyState[]): void {
-    this.#performer.handle([{ op: "release", wants: states }]);
+    this.#driver.handle([{ op: "release", keyRefs: states }]);
   }
 
   /**
@@ -253,17 +253,17 @@ export class Session implements FutureOwner {
    * its task has ended.
    */
   desire(key: Key, canceller?: AbortSignal): KeyState {
-    return this.#performer.want({ op: "desire", key, canceller });
+    return this.#driver.want({ op: "desire", key, canceller });
   }
 
   /** Registers a Future of a value that is being uploaded to the scheduler. */
   expect(key: Key): KeyState {
-    return this.#performer.want({ op: "desire", key, isComing: true });
+    return this.#driver.want({ op: "desire", key, isComing: true });
   }
 
   /** Registers a Future of a value that was stored on `workers`, and informs the scheduler. */
   announce(value: Omit<Announce, "op">): KeyState {
-    return this.#performer.want({ op: "announce", ...value });
+    return this.#driver.want({ op: "announce", ...value });
   }
 
   /** Returns a Future of `state`. */
@@ -274,17 +274,17 @@ export class Session implements FutureOwner {
 
   /** Calls `watcher` once, when the task ends. The task must not have ended yet. */
   watch(state: KeyState, watcher: () => void): void {
-    this.#performer.watchers.add(state, watcher);
+    this.#driver.watchers.add(state, watcher);
   }
 
   /** Removes a watcher. */
   unwatch(state: KeyState, watcher: () => void): void {
-    this.#performer.watchers.remove(state, watcher);
+    this.#driver.watchers.remove(state, watcher);
   }
 
   /** Callbacks that wait until a result is lost, or its holders change. */
   get changes(): Watchers {
-    return this.#performer.changes;
+    return this.#driver.changes;
   }
 
   /**
@@ -303,9 +303,9 @@ export class Session implements FutureOwner {
     const wait = isLimited ? this.deadline(options, what) : this.use.wait();
     const signal = (wait instanceof Deadline ? wait : options)?.signal;
     try {
-      if (this.#reconnector.pending !== undefined) await this.whenBack(signal);
+      if (this.#reconnector.pending !== undefined) await this.whenReconnected(signal);
       if (this.#ahead !== undefined) await orAborted(this.#ahead, signal);
-      this.#performer.hurry(); // the reply may depend on earlier stream messages
+      this.#driver.hurry(); // the reply may depend on earlier stream messages
       return await this.pool.call(this.schedulerAddress, operation, request, signal);
     } catch (error) {
       if (error instanceof CommClosed) this.checkOpen();
@@ -331,38 +331,38 @@ export class Session implements FutureOwner {
 
   /** Has the scheduler run tasks to completion, even if no client wants their results. */
   runToEnd(states: readonly KeyState[]): void {
-    this.say({ op: "client-desires-keys", keys: states.map(({ key }) => key), client: FIRE_AND_FORGET });
-    this.#lastFired = this.#performer.handle([]).last;
+    this.send({ op: "client-desires-keys", keys: states.map(({ key }) => key), client: FIRE_AND_FORGET });
+    this.#lastFireAndForget = this.#driver.handle([]).last;
   }
 
   /** Waits until a reconnect in progress has finished. */
-  async whenBack(signal: AbortSignal | undefined): Promise<void> {
+  async whenReconnected(signal: AbortSignal | undefined): Promise<void> {
     if (this.#reconnector.pending === undefined) return;
     await orAborted(this.#reconnector.pending, signal);
     this.checkOpen();
   }
 
   /** Sends a coordination message on the stream, after all earlier messages. */
-  say(message: Say["message"]): void {
+  send(message: SendMessage["message"]): void {
     this.checkOpen();
-    this.#performer.handleNow([{ op: "say", message }]);
+    this.#driver.handleNow([{ op: "send", message }]);
   }
 
   /** Sends a message, and holds back later requests until it is acknowledged or the scheduler is gone. */
-  sayAhead(message: Say["message"]): void {
-    this.say(message);
-    const ahead = this.#ahead = this.#performer.answered(this.#performer.handleNow([{ op: "beat" }]));
+  sendWithBarrier(message: SendMessage["message"]): void {
+    this.send(message);
+    const ahead = this.#ahead = this.#driver.answered(this.#driver.handleNow([{ op: "beat" }]));
     void ahead.then(() => this.#ahead === ahead && (this.#ahead = undefined));
   }
 
   /** Calls `listener` with each event of a topic, until the returned function is called. */
   listen(topic: string, listener: TopicListener): () => void {
-    const { listeners } = this.#performer;
+    const { listeners } = this.#driver;
     if (!this.isPython) listeners.checkRoom(topic);
-    if (listeners.add(topic, listener)) this.say({ op: "subscribe-topic", topic });
+    if (listeners.add(topic, listener)) this.send({ op: "subscribe-topic", topic });
     return () => {
       const wasLast = listeners.remove(topic, listener);
-      if (wasLast && this.status !== "closed") this.say({ op: "unsubscribe-topic", topic });
+      if (wasLast && this.status !== "closed") this.send({ op: "unsubscribe-topic", topic });
     };
   }
 
@@ -400,7 +400,7 @@ export class Session implements FutureOwner {
   ): AsyncGenerator<ProgressReport, undefined> {
     this.checkOpen();
     using deadline = this.deadline(options, describeTasks(states));
-    const links = this.#link.isPython ? undefined : this.#parts.links;
+    const links = this.#connection.isPython ? undefined : this.#parts.links;
     yield* follow(this, states, { links, intervalMs, signal: deadline.signal });
   }
 
@@ -412,32 +412,32 @@ export class Session implements FutureOwner {
   /** Cancels keys, see `Future.cancel`. Resolves when the scheduler has confirmed it, or is gone. */
   async cancel(states: readonly KeyState[], options: CancelOptions = {}): Promise<void> {
     const { force = false, reason = "cancelled by the program" } = options;
-    const stimulus = { op: "cancel", wants: states, force, reason } as const;
+    const stimulus = { op: "cancel", keyRefs: states, force, reason } as const;
     using _wait = this.use.wait();
-    await this.#performer.confirmed(this.#performer.handleNow([stimulus]));
+    await this.#driver.confirmed(this.#driver.handleNow([stimulus]));
   }
 
   /** Resolves when the scheduler has acknowledged all messages sent so far, or is gone. */
   async answered(options: DeadlineOptions | undefined): Promise<void> {
     using deadline = this.deadline(options, "the scheduler");
-    await orAborted(this.#performer.answered(this.#performer.handleNow([{ op: "beat" }])), deadline.signal);
+    await orAborted(this.#driver.answered(this.#driver.handleNow([{ op: "beat" }])), deadline.signal);
   }
 
   /** Resolves when all reports that the scheduler has sent so far have arrived, or the scheduler is gone. */
   caughtUp(options: DeadlineOptions): Promise<void> {
-    this.say({ op: "client-desires-keys", keys: [] }); // a no-op with a sequence number
+    this.send({ op: "client-desires-keys", keys: [] }); // a no-op with a sequence number
     return this.answered(options);
   }
 
   /** Cancels the given Futures, each with its own reason, but not other Futures of the same keys. */
-  abort(wants: ReadonlyMap<KeyState, string>): void {
-    this.#performer.handleNow([{ op: "abort", wants }]);
+  abort(keyRefs: ReadonlyMap<KeyState, string>): void {
+    this.#driver.handleNow([{ op: "abort", keyRefs }]);
   }
 
   /** Runs failed tasks again, see `Future.retry`. */
   async retry(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void> {
     states.forEach(noteRun);
-    const { retrying } = this.#performer.handle([{ op: "retry", wants: states }]);
+    const { retrying } = this.#driver.handle([{ op: "retry", keyRefs: states }]);
     if (retrying.length === 0) return;
     const answers: (readonly Key[])[] = [];
     using deadline = this.deadline(options, "retry");
@@ -450,7 +450,7 @@ export class Session implements FutureOwner {
       await inParts(retrying.map((state) => state.key), ask);
       await this.caughtUp(deadline); // also receive the reports that their dependents run again
     } finally {
-      this.#performer.handleNow([{ op: "retry-answer", wants: retrying, running: answers.flat() }]);
+      this.#driver.handleNow([{ op: "retry-answer", keyRefs: retrying, running: answers.flat() }]);
     }
   }
 
@@ -459,7 +459,7 @@ export class Session implements FutureOwner {
    * any pending cancellation, which may still affect these tasks.
    */
   async waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void> {
-    const { confirmation, watchers } = this.#performer;
+    const { confirmation, watchers } = this.#driver;
     if (confirmation !== undefined) {
       using deadline = this.deadline(options, "the scheduler to cancel tasks");
       await orAborted(confirmation, deadline.signal);
@@ -485,7 +485,7 @@ export class Session implements FutureOwner {
   /** The error of a task that failed or was cancelled. */
   errorOf(state: KeyState): Error {
     if (state.status === "error") {
-      noteSeen(state);
+      markObserved(state);
       return taskError(state.key, decodeError(state.exception), state.blame);
     }
     return this.#lost ?? new CancelledError(state.key, state.reason);
@@ -505,19 +505,19 @@ export class Session implements FutureOwner {
   /** Cancels the Futures that depend on a message which can't be sent. */
   #onUnsendable(message: ClientStreamMessage, error: Error): void {
     logger.error(`Cannot send "${message.op}": ${error.message}`);
-    this.#performer.handle([{ op: "unsendable", message, reason: error.message }]);
+    this.#driver.handle([{ op: "unsendable", message, reason: error.message }]);
   }
 
   /**
    * Whether the session still needs a connection: the scheduler is not lost, and the client is not closing.
    */
-  get #needsLink(): boolean {
+  get #needsConnection(): boolean {
     return !this.#closed.signal.aborted && this.#lost === undefined;
   }
 
   /** Handles the final loss of the connection. `failure` is why reconnecting failed. */
   #end(cause: unknown, failure?: unknown): void {
-    if (this.#needsLink) {
+    if (this.#needsConnection) {
       const reason = cause === undefined ? "it closed the connection gracefully" : messageOf(cause);
       const why = failure === undefined ? "" : `. ${messageOf(failure)}`;
       const text = `Lost the scheduler at "${this.schedulerAddress}": ${reason}${why}`;
@@ -529,8 +529,8 @@ export class Session implements FutureOwner {
 
   /** Fails all waits and later calls. The client stays registered, with its leases, until it is closed. */
   halt(reason: string): void {
-    if (!this.#needsLink) return;
-    this.#performer.handle([{ op: "flush" }]);
+    if (!this.#needsConnection) return;
+    this.#driver.handle([{ op: "flush" }]);
     this.#giveUp(reason);
     void this.pool.close();
     this.#disposeOwned();
@@ -538,14 +538,14 @@ export class Session implements FutureOwner {
 
   #giveUp(reason: string, options?: ErrorOptions): void {
     this.#lost = new SchedulerClosed(this.schedulerAddress, reason, options);
-    this.#performer.handle([{ op: "disconnect", reason }]);
+    this.#driver.handle([{ op: "disconnect", reason }]);
     this.pool.remove(this.schedulerAddress); // fails requests that are still dialling the scheduler
     this.pool.retire(); // lets fetches from workers finish
     void this.credentials.close();
   }
 
   #hasUnconfirmedFireAndForget(): boolean {
-    return this.#performer.handle([]).answered < this.#lastFired;
+    return this.#driver.handle([]).answered < this.#lastFireAndForget;
   }
 
   #disposeOwned(): void {
@@ -555,15 +555,17 @@ export class Session implements FutureOwner {
 
   async #close(reason: string): Promise<void> {
     using _wait = this.use.wait();
-    if (this.#hasUnconfirmedFireAndForget()) await handOver(this, this.#parts.registration, () => this.#lost);
-    this.#link.stopPulse();
+    if (this.#hasUnconfirmedFireAndForget()) {
+      await awaitFireAndForget(this, this.#parts.registration, () => this.#lost);
+    }
+    this.#connection.stopHeartbeats();
     this.#closed.abort(new SchedulerClosed(this.schedulerAddress, this.use.refusal));
     await this.#reconnector.pending;
-    tellLastUnseen(this, this.#performer.failures());
-    if (this.#lost === undefined) this.#performer.handle([{ op: "flush" }, { op: "disconnect", reason }]);
+    logLastUnobserved(this, this.#driver.failures());
+    if (this.#lost === undefined) this.#driver.handle([{ op: "flush" }, { op: "disconnect", reason }]);
     this.#disposeOwned(); // before the graceful close, which hands this client's locks to others
-    await this.#link.leave();
-    this.#link.abort();
+    await this.#connection.leave();
+    this.#connection.abort();
     await this.#reconnector.reading;
     await Promise.all([this.pool.close(), this.credentials.close()]);
   }

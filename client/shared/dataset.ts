@@ -21,7 +21,7 @@ import { pickleValue } from "../../protocol/values/python_payloads.ts";
 import { deserializeValue } from "../../protocol/values/values.ts";
 import { type Future, ownerOf } from "../futures/future.ts";
 import { replaceFutures, WITHOUT_PATHS } from "../submit/structure.ts";
-import { said, type SharedHost, sharedKey } from "./host.ts";
+import { afterEarlierMessages, type SharedHost, sharedKey } from "./host.ts";
 
 /** Options of {@linkcode Dataset.publish}. */
 export interface PublishOptions extends WaitOptions {
@@ -91,7 +91,7 @@ export class Dataset<T> {
       keys: [[...futures.keys()]],
       data: [payload],
       override: options.override ?? false,
-      ...said(this.#host),
+      ...afterEarlierMessages(this.#host),
     };
     const what = `dataset "${this.name}"`;
     try {
@@ -146,7 +146,7 @@ export class Dataset<T> {
   /** Removes the dataset. Results that no other client needs are dropped. */
   async unpublish(options?: WaitOptions): Promise<void> {
     checkOptions("Dataset.unpublish", options, WAIT_OPTIONS);
-    const request = { names: [this.name as Key], ...said(this.#host) };
+    const request = { names: [this.name as Key], ...afterEarlierMessages(this.#host) };
     await this.#host.ask(SCHEDULER_OPERATIONS.publish_delete, request, options, "publish_delete");
   }
 

@@ -8,7 +8,7 @@ import { checkOptions } from "../../internal/options/options.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
-import { askWithin, gaveUp, type SharedHost, SHORT_SILENCE_MS } from "./host.ts";
+import { askWithTimeout, gaveUp, type SharedHost, SHORT_REPLY_GRACE_MS } from "./host.ts";
 
 /**
  * A cluster-wide flag that clients can wait for. Created by `Client.event`; a Python `Event` of the same name
@@ -47,7 +47,7 @@ export class SharedEvent {
     const { event_wait: wait } = SCHEDULER_OPERATIONS;
     const name = this.name as Key;
     const what = `event "${name}"`;
-    const isSet = await askWithin(this.#host, wait, { name }, options, what, SHORT_SILENCE_MS);
+    const isSet = await askWithTimeout(this.#host, wait, { name }, options, what, SHORT_REPLY_GRACE_MS);
     if (!isSet) throw gaveUp(what, options);
   }
 

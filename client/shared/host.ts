@@ -24,7 +24,7 @@ export type TopicListener = (event: TopicEvent, isRefusal: boolean) => void;
 export interface SharedHost {
   /** The client's id. */
   readonly id: ClientId;
-  /** Whether the scheduler is Dask's own. */
+  /** Whether the scheduler is Dask's Python scheduler. */
   readonly isPython: boolean;
   /** The scheduler's address. */
   readonly schedulerAddress: Address;
@@ -42,12 +42,12 @@ export interface SharedHost {
     what: string,
   ): Promise<Reply>;
   /** Sends a message on the client's stream, after all earlier messages. */
-  say(message: CoordinationMessage): void;
+  send(message: CoordinationMessage): void;
   /**
    * Sends a message, and holds back later requests until it is acknowledged. Requests use other connections,
    * and would overtake a message that is queued behind a large graph.
    */
-  sayAhead(message: CoordinationMessage): void;
+  sendWithBarrier(message: CoordinationMessage): void;
   /** Resolves when the scheduler has acknowledged all messages sent so far, or is gone. */
   answered(options: DeadlineOptions | undefined): Promise<void>;
   /** Registers a Future of a key that is on the cluster. */
@@ -66,19 +66,19 @@ export interface SharedHost {
  * Milliseconds past a timeout for which the client still waits for the scheduler's own timeout reply. The
  * scheduler may just be busy, and its reply is better: some replies say what was done in time.
  */
-const SILENCE_MS = 30_000;
+const REPLY_GRACE_MS = 30_000;
 /** A shorter grace period in milliseconds, for waits that lose nothing without the scheduler's reply. */
-export const SHORT_SILENCE_MS = 2000;
+export const SHORT_REPLY_GRACE_MS = 2000;
 
 /**
  * Returns the client-side limits for a wait that the scheduler times out: the timeout plus the grace period.
  */
-export function withPatience(options: DeadlineOptions | undefined): DeadlineOptions {
-  return { signal: options?.signal, timeout: timeoutMs(options?.timeout) + SILENCE_MS };
+export function withGracePeriod(options: DeadlineOptions | undefined): DeadlineOptions {
+  return { signal: options?.signal, timeout: timeoutMs(options?.timeout) + REPLY_GRACE_MS };
 }
 
 /** Whether `error` is a timeout reported by the scheduler. */
-export function isTimeOver(error: unknown): error is RpcError {
+export function isSchedulerTimeout(error: unknown): error is RpcError {
   return error instanceof RpcError && error.remote.name === "TimeoutError";
 }
 
@@ -86,24 +86,24 @@ export function isTimeOver(error: unknown): error is RpcError {
  * Sends a request that may block on the scheduler. The timeout is passed along, because Dask's scheduler does
  * not notice that the caller has left, and would hand a lock or an item to nobody.
  *
- * @param patienceMs How long to wait for an unresponsive scheduler after `timeout` has passed.
+ * @param graceMs How long to wait for an unresponsive scheduler after `timeout` has passed.
  * @throws {TimeoutError} If `timeout` passes first.
  */
-export async function askWithin<Request extends { readonly timeout: number | null }, Reply>(
+export async function askWithTimeout<Request extends { readonly timeout: number | null }, Reply>(
   host: SharedHost,
   operation: Operation<Request, Reply>,
   request: Omit<FieldsOf<Request>, "timeout">,
   options: DeadlineOptions | undefined,
   what: string,
-  patienceMs = SILENCE_MS,
+  graceMs = REPLY_GRACE_MS,
 ): Promise<Reply> {
   const milliseconds = timeoutMs(options?.timeout);
   const timeout = milliseconds === Infinity ? null : milliseconds / 1000;
-  using limits = lastCall(host, options, what, patienceMs);
+  using limits = fallbackDeadline(host, options, what, graceMs);
   try {
     return await host.ask(operation, { ...request, timeout } as unknown as FieldsOf<Request>, limits, what);
   } catch (cause) {
-    if (!isTimeOver(cause)) throw cause;
+    if (!isSchedulerTimeout(cause)) throw cause;
     const why = timeout === null ? `: ${cause.remote.message}` : ` after ${milliseconds} ms`;
     throw new TimeoutError(`Gave up waiting for ${what}${why}`, { cause });
   }
@@ -115,16 +115,16 @@ export function gaveUp(what: string, options: DeadlineOptions | undefined): Time
 }
 
 /** Starts the client-side fallback deadline for a wait, in case the scheduler does not reply. */
-function lastCall(
+function fallbackDeadline(
   host: SharedHost,
   options: DeadlineOptions | undefined,
   what: string,
-  patienceMs: number,
+  graceMs: number,
 ): Deadline {
   const { clock } = host.platform;
   // Two timers in a row: a single one could expire while user code blocks, before the reply is read.
   const timer = (milliseconds: number, end: () => void) => {
-    let cancel = clock.timer(milliseconds, () => cancel = clock.timer(patienceMs, end));
+    let cancel = clock.timer(milliseconds, () => cancel = clock.timer(graceMs, end));
     return () => cancel();
   };
   return new Deadline(options, () => gaveUp(what, options), { timer });
@@ -135,7 +135,7 @@ function lastCall(
  * scheduler may have granted it at that moment, and nothing else would free it. The release has no timeout,
  * because an outage may last until the session ends.
  */
-export async function orGiveBack<Reply>(
+export async function orRelease<Reply>(
   asking: Promise<Reply>,
   release: () => Promise<unknown>,
 ): Promise<Reply> {
@@ -185,8 +185,8 @@ export function sharedKey({ schedulerAddress }: SharedHost, future: Future<unkno
  * Returns the fields that make a request wait until the scheduler has handled all earlier stream messages.
  * Requests use a different connection than the stream, and could overtake them.
  */
-export function said(host: SharedHost): { readonly client: ClientId; readonly uid: string } {
+export function afterEarlierMessages(host: SharedHost): { readonly client: ClientId; readonly uid: string } {
   const uid = host.platform.ids.uuid();
-  host.say({ op: "publish_flush_batched_send", uid });
+  host.send({ op: "publish_flush_batched_send", uid });
   return { client: host.id, uid };
 }

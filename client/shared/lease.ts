@@ -47,7 +47,7 @@ export interface Lease extends AsyncDisposable {
 }
 
 /** How a lease is renewed and released. */
-export interface LeaseTerms {
+export interface LeaseOptions {
   /** The name of the leased resource, for error messages. */
   readonly what: string;
   /** Asks the scheduler to release the lease. */
@@ -65,13 +65,13 @@ export interface Renewal {
 }
 
 /** Creates the `Lease` for a grant from the scheduler, and starts renewing it. */
-export function holdLease(host: SharedHost, terms: LeaseTerms): Lease {
+export function holdLease(host: SharedHost, terms: LeaseOptions): Lease {
   const end = new AbortController();
   const lose = (why: string): void => {
     if (end.signal.aborted) return;
     end.abort(new DistributedError("LEASE_LOST", `Another client may hold ${terms.what} now: ${why}`));
   };
-  const stop = terms.renewal === undefined ? () => {} : renewOften(host, terms.renewal, lose);
+  const stop = terms.renewal === undefined ? () => {} : renewPeriodically(host, terms.renewal, lose);
   const disown = host.own({
     [Symbol.dispose]: () => {
       stop();
@@ -92,7 +92,11 @@ export function holdLease(host: SharedHost, terms: LeaseTerms): Lease {
  * Renews a lease until the returned function is called. Renewals continue after `lose`, because user code
  * that ignores the signal still relies on the lease.
  */
-function renewOften(host: SharedHost, { seconds, ask }: Renewal, lose: (why: string) => void): () => void {
+function renewPeriodically(
+  host: SharedHost,
+  { seconds, ask }: Renewal,
+  lose: (why: string) => void,
+): () => void {
   const { clock } = host.platform;
   const termMs = 1000 * seconds;
   let asked = 0;

@@ -10,7 +10,7 @@ import { checkOptions, type Kinds } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { askWithin, gaveUp, orGiveBack, type SharedHost, SHORT_SILENCE_MS } from "./host.ts";
+import { askWithTimeout, gaveUp, orRelease, type SharedHost, SHORT_REPLY_GRACE_MS } from "./host.ts";
 import { holdLease, type Lease } from "./lease.ts";
 
 /** Options of {@linkcode MultiLock.acquire}. */
@@ -71,8 +71,8 @@ export class MultiLock {
     const request = { locks: this.names as readonly Key[], id, num_locks: count };
     const what = `${count} of ${this.names.length} locks`;
     const release = () => this.#host.ask(free, { id }, undefined, "multi_lock_release");
-    const hasLocks = await orGiveBack(
-      askWithin(this.#host, acquire, request, options, what, SHORT_SILENCE_MS),
+    const hasLocks = await orRelease(
+      askWithTimeout(this.#host, acquire, request, options, what, SHORT_REPLY_GRACE_MS),
       release,
     ).finally(() => this.#host.checkOpen()); // a closing client loses its locks, or is refused them
     if (!hasLocks) throw gaveUp(what, options);

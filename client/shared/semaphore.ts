@@ -13,7 +13,7 @@ import { checkOptions } from "../../internal/options/options.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
-import { askWithin, orGiveBack, type SharedHost, withPatience } from "./host.ts";
+import { askWithTimeout, orRelease, type SharedHost, withGracePeriod } from "./host.ts";
 import { holdLease, type Lease } from "./lease.ts";
 
 /**
@@ -99,7 +99,7 @@ export class Semaphore {
       gate.leave();
       if (gate.inside === 0) gates.delete(id);
     });
-    const lease = await orGiveBack(orAborted(asking, options?.signal), async () => (await asking)?.release());
+    const lease = await orRelease(orAborted(asking, options?.signal), async () => (await asking)?.release());
     if (lease === undefined) throw tooLate();
     return lease;
   }
@@ -118,9 +118,9 @@ export class Semaphore {
     const limits = { name, max_leases: this.maxLeases, lease_timeout: leaseSeconds(this.#host.config) };
     // The scheduler enforces the timeout, so that a free lease is granted even with a timeout of 0.
     const left = () => ({ signal, timeout: Math.max(until - this.#host.platform.clock.now(), 0) });
-    const shorter = await this.#host.ask(register, limits, withPatience(left()), this.#what);
-    const hasLease = await orGiveBack(
-      askWithin(this.#host, acquire, { name, lease_id }, left(), this.#what),
+    const shorter = await this.#host.ask(register, limits, withGracePeriod(left()), this.#what);
+    const hasLease = await orRelease(
+      askWithTimeout(this.#host, acquire, { name, lease_id }, left(), this.#what),
       () => this.#host.ask(release, { name, lease_id }, undefined, "release"),
     ).finally(() => this.#host.checkOpen()); // a client that closes loses its leases, or is refused them
     return hasLease ? this.#leaseOf(lease_id, shorter ?? limits.lease_timeout) : undefined;

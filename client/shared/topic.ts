@@ -69,14 +69,14 @@ export interface Subscription<T> extends AsyncIterableIterator<TopicEntry<T>>, A
  *
  * await using client = await Client.connect();
  * const progress: Topic<{ epoch: number }> = client.topic("progress");
- * const news = await progress.subscribe();
+ * const events = await progress.subscribe();
  * for (let epoch = 1; epoch <= 3; epoch++) await progress.log({ epoch });
- * const heard: number[] = [];
- * for await (const { message } of news) {
- *   heard.push(message.epoch);
+ * const epochs: number[] = [];
+ * for await (const { message } of events) {
+ *   epochs.push(message.epoch);
  *   if (message.epoch === 3) break;
  * }
- * console.log(heard, (await progress.events()).length); // [ 1, 2, 3 ] 3
+ * console.log(epochs, (await progress.events()).length); // [ 1, 2, 3 ] 3
  * ```
  */
 export class Topic<T extends PlainValue> {
@@ -119,14 +119,14 @@ export class Topic<T extends PlainValue> {
    */
   async subscribe(options?: WaitOptions): Promise<Subscription<T>> {
     checkOptions("Topic.subscribe", options, WAIT_OPTIONS);
-    const news = new News<T>(this.#host, this.name);
+    const subscription = new TopicSubscription<T>(this.#host, this.name);
     try {
       await this.#host.answered(options);
       this.#host.checkOpen();
-      if (news.refusal !== undefined) throw news.refusal;
-      return news;
+      if (subscription.refusal !== undefined) throw subscription.refusal;
+      return subscription;
     } catch (error) {
-      await news.return();
+      await subscription.return();
       throw error;
     }
   }
@@ -137,7 +137,7 @@ function entryOf<T>([time, message]: TopicEvent): TopicEntry<T> {
 }
 
 /** A subscription: buffers unread events, and reads that wait for events. */
-class News<T> implements Subscription<T> {
+class TopicSubscription<T> implements Subscription<T> {
   /** Why the scheduler refused the subscription, if it did. */
   refusal: RpcError | undefined;
   readonly #entries = new Fifo<TopicEntry<T>>();

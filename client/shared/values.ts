@@ -16,13 +16,13 @@ import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_opti
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { type Future, isFuture, isReleased, ownerOf, stateOf } from "../futures/future.ts";
 import {
-  askWithin,
+  askWithTimeout,
   gaveUp,
-  isTimeOver,
+  isSchedulerTimeout,
   type SharedHost,
   sharedKey,
   unlessClosed,
-  withPatience,
+  withGracePeriod,
 } from "./host.ts";
 import { type PlainValue, takePlain } from "./plain.ts";
 
@@ -35,7 +35,7 @@ const CANCEL_POLL_MS = 1000;
 /** Timeout in milliseconds of one `queue_get` on Dask's scheduler, in case another caller took the item. */
 const ROUND_MS = 500;
 /** Initial and maximum milliseconds between two polls of an empty queue on Dask's scheduler. */
-const LOOK_MS = { first: 5, most: 250 };
+const POLL_MS = { first: 5, most: 250 };
 /** Maximum milliseconds that an aborted `get` waits for its last request to Dask's scheduler. */
 const LAST_ROUND_MS = 2000;
 
@@ -113,7 +113,7 @@ export class Variable<T extends PlainValue | Future<unknown>> {
     const request = { name: this.name as Key, ...fieldsOf(this.#host, value) };
     const { variable_set: operation } = SCHEDULER_OPERATIONS;
     using arrival = isFuture(value) ? arrivalOf(this.#host, value, options) : undefined;
-    await askWithin(this.#host, operation, request, arrival ?? options, `variable "${this.name}"`);
+    await askWithTimeout(this.#host, operation, request, arrival ?? options, `variable "${this.name}"`);
   }
 
   /**
@@ -128,7 +128,7 @@ export class Variable<T extends PlainValue | Future<unknown>> {
     if (record.type === "msgpack") return record.value as T;
     const future = this.#host.future(this.#host.desire(record.value)) as T;
     const { value: key, token = "" } = record;
-    this.#host.say({ op: "variable-future-received-confirm", name, key, token });
+    this.#host.send({ op: "variable-future-received-confirm", name, key, token });
     return future;
   }
 
@@ -140,9 +140,10 @@ export class Variable<T extends PlainValue | Future<unknown>> {
     const token = newToken(this.#host);
     const request = { name, client: this.#host.id, ...token !== undefined && { token } };
     try {
-      return await askWithin(this.#host, operation, request, options, `variable "${name}"`);
+      return await askWithTimeout(this.#host, operation, request, options, `variable "${name}"`);
     } catch (error) {
-      const wasAnswered = error instanceof RpcError || isTimeOver((error as Error | undefined)?.cause);
+      const wasAnswered = error instanceof RpcError ||
+        isSchedulerTimeout((error as Error | undefined)?.cause);
       if (token !== undefined && !wasAnswered) this.#giveUp(name, token);
       throw error;
     }
@@ -150,7 +151,7 @@ export class Variable<T extends PlainValue | Future<unknown>> {
 
   #giveUp(name: Key, token: string): void {
     try {
-      this.#host.say({ op: "variable-get-ended", name, token });
+      this.#host.send({ op: "variable-get-ended", name, token });
     } catch (error) {
       unlessClosed(error);
     }
@@ -160,7 +161,7 @@ export class Variable<T extends PlainValue | Future<unknown>> {
    * Deletes the variable. Later calls of this client see the deletion. A Future that was read stays valid.
    */
   delete(): void {
-    this.#host.sayAhead({ op: "variable_delete", name: this.name as Key });
+    this.#host.sendWithBarrier({ op: "variable_delete", name: this.name as Key });
   }
 }
 
@@ -211,7 +212,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     const limit = needsLimit && { arrival: ARRIVAL_MS / 1000 };
     const request = { name: this.name as Key, ...fieldsOf(this.#host, item), ...limit };
     const { queue_put: operation } = SCHEDULER_OPERATIONS;
-    await askWithin(this.#host, operation, request, options, `queue "${this.name}"`);
+    await askWithTimeout(this.#host, operation, request, options, `queue "${this.name}"`);
   }
 
   /**
@@ -240,7 +241,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   async #getFromDask(timeout: number, aborted: AbortSignal): Promise<T> {
     const { clock } = this.#host.platform;
     const tooLate = () => gaveUp(`queue "${this.name}"`, { timeout });
-    using deadline = new Deadline(withPatience({ timeout, signal: aborted }), tooLate, clock);
+    using deadline = new Deadline(withGracePeriod({ timeout, signal: aborted }), tooLate, clock);
     const { signal = aborted } = deadline;
     const taking = this.#takeInRounds(timeout, signal);
     try {
@@ -263,7 +264,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     const { clock } = this.#host.platform;
     const what = `queue "${this.name}"`;
     const until = clock.now() + milliseconds;
-    for (let pause = LOOK_MS.first;; pause = Math.min(2 * pause, LOOK_MS.most)) {
+    for (let pause = POLL_MS.first;; pause = Math.min(2 * pause, POLL_MS.most)) {
       signal.throwIfAborted();
       const left = Math.max(until - clock.now(), 0);
       try {
@@ -273,7 +274,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
           return await this.#host.ask(get, request, undefined, what) as SharedRecord;
         }
       } catch (error) {
-        if (!isTimeOver(error)) throw error;
+        if (!isSchedulerTimeout(error)) throw error;
       }
       if (left === 0) throw gaveUp(what, { timeout: milliseconds });
       await clock.sleep(Math.min(pause, left), signal);
@@ -287,7 +288,13 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
       // Don't validate the data: Python may have queued a value that `put` refuses, such as a set.
       const fields = future === undefined ? { key: null, data: item } : fieldsOf(this.#host, future);
       const request = { name: this.name as Key, ...fields };
-      await askWithin(this.#host, SCHEDULER_OPERATIONS.queue_put, request, undefined, `queue "${this.name}"`);
+      await askWithTimeout(
+        this.#host,
+        SCHEDULER_OPERATIONS.queue_put,
+        request,
+        undefined,
+        `queue "${this.name}"`,
+      );
     } catch (error) {
       logger.warning(`An item that was put back into queue "${this.name}" may be lost: ${messageOf(error)}`);
     }
@@ -297,7 +304,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     const name = this.name as Key;
     if (type === "msgpack") return value as T;
     const future = this.#host.future(this.#host.desire(value as Key)) as T;
-    this.#host.say({ op: "queue-future-release", name, key: value as Key });
+    this.#host.send({ op: "queue-future-release", name, key: value as Key });
     return future;
   }
 
@@ -308,15 +315,15 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     const request = { name, batch: false, ...token !== undefined && { token } };
     let got = false;
     try {
-      const record = await askWithin(this.#host, operation, request, options, `queue "${name}"`);
+      const record = await askWithTimeout(this.#host, operation, request, options, `queue "${name}"`);
       got = true;
       return record as SharedRecord;
     } finally {
       // This must throw if the client is closing: the scheduler then puts the item back, even one that
       // arrived. An aborted wait must end on the scheduler before the next one starts, or it would take the
       // first item.
-      const say = !got && options?.signal?.aborted === true ? "sayAhead" : "say";
-      if (token !== undefined) this.#host[say]({ op: "queue-get-ended", name, token, got });
+      const method = !got && options?.signal?.aborted === true ? "sendWithBarrier" : "send";
+      if (token !== undefined) this.#host[method]({ op: "queue-get-ended", name, token, got });
     }
   }
 
@@ -358,7 +365,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     this.#closed.abort(new DistributedError("QUEUE_CLOSED", text));
     if (this.#gets.size > 0) await Promise.allSettled(this.#gets); // the caller may close the client next
     try {
-      this.#host.sayAhead({ op: "queue_release", name: this.name as Key });
+      this.#host.sendWithBarrier({ op: "queue_release", name: this.name as Key });
     } catch (error) {
       unlessClosed(error);
     }

@@ -9,25 +9,25 @@ import { assert } from "../../internal/assert.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
 import { TextMap } from "../../internal/collections/text_map.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
-import type { Want } from "./key_state.ts";
+import type { KeyRef } from "./key_state.ts";
 
 const NONE: readonly never[] = [];
 
 /**
  * A task that was submitted during a pending cancellation, with one input that may turn out to be cancelled.
  */
-interface Doubt {
-  readonly want: Want;
-  readonly input: Want;
+interface SuspectInput {
+  readonly keyRef: KeyRef;
+  readonly input: KeyRef;
 }
 
 /** A cancellation that is not confirmed. */
 interface Cancellation {
   /** Sequence number of the `cancel-keys` message. */
   readonly number: number;
-  readonly wants: readonly Want[];
+  readonly keyRefs: readonly KeyRef[];
   /** The tasks that were submitted between this cancellation and the next one. */
-  readonly doubts: Doubt[];
+  readonly suspects: SuspectInput[];
 }
 
 /** The pending cancellations, oldest first. */
@@ -36,25 +36,25 @@ export class Cancellations {
   last = 0;
   readonly #open = new Fifo<Cancellation>();
   /** Indexed by the input's key, because the scheduler may report each cancelled key in its own message. */
-  readonly #doubts = new TextMap<Key, Set<Doubt>>();
+  readonly #suspects = new TextMap<Key, Set<SuspectInput>>();
 
   /** Adds a cancellation. Waiters of `keyRefs` are notified when it is confirmed. */
-  add(number: number, wants: readonly Want[]): void {
+  add(number: number, keyRefs: readonly KeyRef[]): void {
     assert(number > this.last, "Cancellations must have increasing sequence numbers");
     this.last = number;
-    this.#open.push({ number, wants, doubts: [] });
+    this.#open.push({ number, keyRefs, suspects: [] });
   }
 
   /** Records that a task has inputs that may turn out to be cancelled. */
-  doubt(want: Want, inputs: readonly Want[]): void {
+  suspect(keyRef: KeyRef, inputs: readonly KeyRef[]): void {
     assert(this.last > 0, "Possibly cancelled inputs are tracked, but there was no cancellation");
     const last = this.#open.at(-1);
     if (last === undefined) return;
     for (const input of inputs) {
-      assert(input !== want, "A task depends on itself");
-      const doubt = { want, input };
-      last.doubts.push(doubt);
-      this.#doubts.set(input.key, (this.#doubts.get(input.key) ?? new Set<Doubt>()).add(doubt));
+      assert(input !== keyRef, "A task depends on itself");
+      const suspect = { keyRef, input };
+      last.suspects.push(suspect);
+      this.#suspects.set(input.key, (this.#suspects.get(input.key) ?? new Set<SuspectInput>()).add(suspect));
     }
   }
 
@@ -65,38 +65,42 @@ export class Cancellations {
    * @param heard Sequence number of the last message that the scheduler had handled. Later references to the
    * keys are not affected.
    */
-  reached(keys: readonly Key[], heard: number): readonly Want[] {
-    if (this.#doubts.size === 0) return NONE;
-    const found = new Set<Want>();
+  reached(keys: readonly Key[], heard: number): readonly KeyRef[] {
+    if (this.#suspects.size === 0) return NONE;
+    const found = new Set<KeyRef>();
     for (const key of keys) {
-      for (const { want, input } of this.#doubts.get(key) ?? NONE) if (input.since <= heard) found.add(want);
+      for (const { keyRef, input } of this.#suspects.get(key) ?? NONE) {
+        if (input.since <= heard) found.add(keyRef);
+      }
     }
     for (const taken of found) { // also visits the entries that the loop adds
-      for (const { want, input } of this.#doubts.get(taken.key) ?? NONE) if (input === taken) found.add(want);
+      for (const { keyRef, input } of this.#suspects.get(taken.key) ?? NONE) {
+        if (input === taken) found.add(keyRef);
+      }
     }
     return [...found];
   }
 
   /** Confirms the cancellations up to sequence number `heard`. Returns the key references that they ended. */
-  confirm(heard: number): readonly Want[] {
+  confirm(heard: number): readonly KeyRef[] {
     if (this.#open.size === 0) return NONE;
     const over: Cancellation[] = [];
     for (let one = this.#open.at(0); one !== undefined && one.number <= heard; one = this.#open.at(0)) {
       this.#open.drop();
       over.push(one);
-      for (const doubt of one.doubts) this.#forget(doubt);
+      for (const suspect of one.suspects) this.#forget(suspect);
     }
     assert(
-      this.#open.size > 0 || this.#doubts.size === 0,
+      this.#open.size > 0 || this.#suspects.size === 0,
       "Possibly cancelled inputs are tracked without a pending cancellation",
     );
-    return over.flatMap(({ wants }) => wants);
+    return over.flatMap(({ keyRefs }) => keyRefs);
   }
 
-  #forget(doubt: Doubt): void {
-    const all = this.#doubts.get(doubt.input.key);
-    all?.delete(doubt);
-    if (all?.size === 0) this.#doubts.delete(doubt.input.key);
+  #forget(suspect: SuspectInput): void {
+    const all = this.#suspects.get(suspect.input.key);
+    all?.delete(suspect);
+    if (all?.size === 0) this.#suspects.delete(suspect.input.key);
   }
 }
 

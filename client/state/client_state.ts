@@ -19,7 +19,7 @@ import type { ClientId, FunctionHash, Key } from "../../protocol/messages/types/
 import { Cancellations, reasonByInput } from "./cancellations.ts";
 import type { ClientEffects } from "./effects.ts";
 import { FunctionUses } from "./function_uses.ts";
-import { type FutureStatus, KeyRecord, type KeyState, Want, type WantRef } from "./key_state.ts";
+import { type FutureStatus, KeyRecord, KeyRef, type KeyRefId, type KeyState } from "./key_state.ts";
 import { Outbox } from "./outbox.ts";
 import { SentLog } from "./sent_log.ts";
 import type {
@@ -53,7 +53,7 @@ export interface ClientStateOptions {
    * report about a released task, other than a cancellation, can then be mistaken for one about its
    * resubmission. Default: true.
    */
-  readonly tellsNumbers?: boolean;
+  readonly sendsAcks?: boolean;
   /**
    * Whether the scheduler keeps this client's keys if the connection breaks. Messages are then retained until
    * they are acknowledged. Default: false.
@@ -89,7 +89,7 @@ export class ClientState {
   readonly #validates: boolean;
   #now: number;
   #nextHeartbeat: number;
-  #wants = 0;
+  #keyRefs = 0;
   readonly #keys = new KeyTable<Key, KeyRecord>();
   readonly #functions = new FunctionUses();
   readonly #outbox: Outbox;
@@ -107,27 +107,27 @@ export class ClientState {
   /** Unacknowledged messages, which are sent again after a reconnect. */
   readonly #sent = new SentLog();
   /** Whether the connection broke, and the client has not reconnected yet. */
-  #isCutOff = false;
+  #isReconnecting = false;
   /** After a reconnect: the keys that the scheduler had received, but has not yet listed as still wanted. */
-  #unnamed: Set<KeyRecord> | undefined = undefined;
+  #unlisted: Set<KeyRecord> | undefined = undefined;
   /** Why the connection to the scheduler closed for good, if it did. */
   #disconnected: string | undefined = undefined;
-  #leaving: readonly ClientStreamMessage[] = NONE;
-  #wanted: Want | undefined = undefined;
-  #ended: Want[] | undefined = undefined;
-  #changed: Want[] | undefined = undefined;
-  #retrying: readonly Want[] = NONE;
+  #outgoing: readonly ClientStreamMessage[] = NONE;
+  #wanted: KeyRef | undefined = undefined;
+  #ended: KeyRef[] | undefined = undefined;
+  #changed: KeyRef[] | undefined = undefined;
+  #retrying: readonly KeyRef[] = NONE;
 
   /** Creates a state without any keys. */
   constructor(options: ClientStateOptions) {
     assert(options.heartbeat > 0, "The heartbeat interval must be above 0");
-    const { tellsNumbers = true, mayResume = false } = options;
-    assert(tellsNumbers || !mayResume, "Resuming needs a scheduler that acknowledges messages");
+    const { sendsAcks = true, mayResume = false } = options;
+    assert(sendsAcks || !mayResume, "Resuming needs a scheduler that acknowledges messages");
     this.#mayResume = mayResume;
     this.#client = options.client;
     this.#heartbeat = options.heartbeat;
-    this.#outbox = new Outbox(tellsNumbers);
-    this.#heard = tellsNumbers ? 0 : Infinity;
+    this.#outbox = new Outbox(sendsAcks);
+    this.#heard = sendsAcks ? 0 : Infinity;
     this.#validates = options.validate ?? false;
     this.#now = options.now;
     this.#nextHeartbeat = options.now + options.heartbeat;
@@ -139,8 +139,8 @@ export class ClientState {
   }
 
   /** Whether a key reference is still live: neither released nor cancelled. */
-  has(want: WantRef): boolean {
-    return this.#current(want) !== undefined;
+  has(keyRef: KeyRefId): boolean {
+    return this.#current(keyRef) !== undefined;
   }
 
   /** Returns the newest key reference of each failed task. */
@@ -152,8 +152,8 @@ export class ClientState {
 
   /** Returns a copy of the state. */
   snapshot(): ClientSnapshot {
-    const keys = Array.from(this.#keys.values(), ({ key, status, wants }) => {
-      return { key, status, futures: wants.reduce((sum, { futures }) => sum + futures, 0) };
+    const keys = Array.from(this.#keys.values(), ({ key, status, keyRefs }) => {
+      return { key, status, futures: keyRefs.reduce((sum, { futures }) => sum + futures, 0) };
     });
     return { keys, functions: this.#functions.counts(), waiting: this.#outbox.size };
   }
@@ -171,8 +171,8 @@ export class ClientState {
     if (this.#validates) validate(this.#keys, this.#functions);
     const effects: ClientEffects = {
       wanted: this.#wanted,
-      messages: this.#leaving,
-      isFlushDue: this.#outbox.size > 0 && !this.#isCutOff,
+      messages: this.#outgoing,
+      isFlushDue: this.#outbox.size > 0 && !this.#isReconnecting,
       ended: this.#ended ?? NONE,
       changed: this.#changed ?? NONE,
       retrying: this.#retrying,
@@ -182,7 +182,7 @@ export class ClientState {
       nextDeadline: this.#nextHeartbeat,
     };
     this.#wanted = undefined;
-    this.#leaving = NONE;
+    this.#outgoing = NONE;
     this.#ended = undefined;
     this.#changed = undefined;
     this.#retrying = NONE;
@@ -194,10 +194,10 @@ export class ClientState {
       case "submit":
         return this.#submit(stimulus);
       case "release":
-        for (const want of stimulus.wants) this.#release(want);
+        for (const keyRef of stimulus.keyRefs) this.#release(keyRef);
         return;
       case "heard":
-        return this.#hear(stimulus.number);
+        return this.#acknowledge(stimulus.number);
       case "key-in-memory":
         return this.#keyInMemory(stimulus);
       case "task-erred": {
@@ -225,13 +225,13 @@ export class ClientState {
       case "beat":
         return this.#outbox.askForAnswer();
       case "retry":
-        return this.#retry(stimulus.wants);
+        return this.#retry(stimulus.keyRefs);
       case "retry-answer":
         return this.#retryAnswer(stimulus);
       case "lacking":
-        for (const want of stimulus.wants) this.#lack(want);
+        for (const keyRef of stimulus.keyRefs) this.#markUnfetchable(keyRef);
         return;
-      case "say":
+      case "send":
         return this.#outbox.pushNumbered(stimulus.message);
       case "flush":
         return this.#flush();
@@ -269,18 +269,18 @@ export class ClientState {
     return this.#cancellations.last > this.#heard;
   }
 
-  #hear(number: number): void {
+  #acknowledge(number: number): void {
     if (number < this.#heard) return; // a refused message is acknowledged before earlier ones
     this.#heard = number;
     this.#sent.heard(number);
-    this.#tell(this.#cancellations.confirm(number));
+    this.#notify(this.#cancellations.confirm(number));
   }
 
   #flush(): void {
-    if (this.#isCutOff) return;
+    if (this.#isReconnecting) return;
     const messages = this.#outbox.take();
     if (this.#mayResume) this.#sent.add(messages);
-    this.#leaving = this.#leaving.length === 0 ? messages : [...this.#leaving, ...messages];
+    this.#outgoing = this.#outgoing.length === 0 ? messages : [...this.#outgoing, ...messages];
     this.#fence = this.#outbox.last;
   }
 
@@ -300,10 +300,10 @@ export class ClientState {
     this.#outbox.addTask(fn, row, annotations, this.#functions.has(fn.hash));
     this.#functions.send(fn.hash);
     this.#functions.add(fn.hash);
-    const want = this.#want(key, fn.hash);
+    const keyRef = this.#keyRef(key, fn.hash);
     assert(this.#outbox.size > 0, "A submitted task is missing from the outbox");
     if (this.#isCancelling) {
-      this.#cancellations.doubt(want, inputs.flatMap((input) => this.#current(input) ?? []));
+      this.#cancellations.suspect(keyRef, inputs.flatMap((input) => this.#current(input) ?? []));
     }
   }
 
@@ -312,7 +312,7 @@ export class ClientState {
     if (this.#isShared(key, canceller)) return;
     // Naming a key that has not arrived would cancel it. The empty message's number marks later reports.
     this.#outbox.desire(isComing ? [] : [key]);
-    this.#want(key, undefined);
+    this.#keyRef(key, undefined);
     if (isComing) this.#fence = this.#outbox.last; // the next reference to the key must request it
   }
 
@@ -326,7 +326,7 @@ export class ClientState {
       client: this.#client,
       ...frees !== undefined && { frees },
     });
-    this.#want(key, undefined);
+    this.#keyRef(key, undefined);
   }
 
   /** Adds a Future to a key reference from this turn. Returns false if the key must be requested instead. */
@@ -336,16 +336,16 @@ export class ClientState {
       if (!this.#outbox.mayMixCallers) this.#outbox.endGraph();
       this.#fence = this.#outbox.last;
     }
-    const want = this.#isCancelling ? undefined : this.#keys.get(key)?.newest;
-    if (want === undefined || want.since <= this.#fence) return false;
+    const keyRef = this.#isCancelling ? undefined : this.#keys.get(key)?.newest;
+    if (keyRef === undefined || keyRef.since <= this.#fence) return false;
     if (needsOwn) {
       this.#outbox.endGraph();
       this.#fence = this.#outbox.last;
       return false;
     }
-    assert(want.futures > 0, "A Future is added to a released key reference");
-    want.futures++;
-    this.#wanted = want;
+    assert(keyRef.futures > 0, "A Future is added to a released key reference");
+    keyRef.futures++;
+    this.#wanted = keyRef;
     return true;
   }
 
@@ -353,7 +353,7 @@ export class ClientState {
    * Adds a reference to a key that the last message requests. If the key already has references, the new one
    * shares their task state until the next report.
    */
-  #want(key: Key, functionHash: FunctionHash | undefined): Want { // hot: per task
+  #keyRef(key: Key, functionHash: FunctionHash | undefined): KeyRef { // hot: per task
     const since = this.#outbox.last;
     assert(since > 0, "A key reference has no message that requested the key");
     let record = this.#keys.get(key);
@@ -361,33 +361,33 @@ export class ClientState {
     // The task may have been cancelled meanwhile.
     else if (this.#isCancelling && record.ended) this.#changing(record)?.restart();
     record.last = since;
-    const want = new Want(record, this.#wants++, since, functionHash);
-    record.add(want);
-    return this.#wanted = want;
+    const keyRef = new KeyRef(record, this.#keyRefs++, since, functionHash);
+    record.add(keyRef);
+    return this.#wanted = keyRef;
   }
 
   /** Creates a Future that is cancelled from the start. */
   #refuse(key: Key, reason: string): void {
     const record = new KeyRecord(key, this.#outbox.last);
     record.cancel(reason);
-    this.#wanted = new Want(record, this.#wants++, record.since, undefined);
+    this.#wanted = new KeyRef(record, this.#keyRefs++, record.since, undefined);
   }
 
   /** Releases one Future's hold on the key. */
-  #release(ref: WantRef): void { // hot: per task
-    const want = this.#current(ref);
-    if (want === undefined || --want.futures > 0) return;
-    assert(want.futures === 0, "A key reference was released more often than it had Futures");
-    this.#giveUp(want);
-    if (!want.ended) this.#cancelAlone(want, undefined);
+  #release(ref: KeyRefId): void { // hot: per task
+    const keyRef = this.#current(ref);
+    if (keyRef === undefined || --keyRef.futures > 0) return;
+    assert(keyRef.futures === 0, "A key reference was released more often than it had Futures");
+    this.#removeRef(keyRef);
+    if (!keyRef.ended) this.#cancelAlone(keyRef, undefined);
   }
 
   /** Removes a key reference. Removing the last one releases the key. */
-  #giveUp(want: Want): void { // hot: per task
-    const { record } = want;
+  #removeRef(keyRef: KeyRef): void { // hot: per task
+    const { record } = keyRef;
     assert(record.count > 0, "A key reference is removed from a record that has none");
-    if (want.functionHash !== undefined) this.#functions.remove(want.functionHash);
-    if (record.count > 1) record.remove(want);
+    if (keyRef.functionHash !== undefined) this.#functions.remove(keyRef.functionHash);
+    if (record.count > 1) record.remove(keyRef);
     else {
       this.#keys.delete(record.key);
       this.#outbox.releaseKey(record.key, record.status === "finished");
@@ -395,72 +395,78 @@ export class ClientState {
   }
 
   /** Cancels one key reference, but not the other references to its key. */
-  #cancelAlone(want: Want, reason: string | undefined): void {
-    assert(this.#keys.get(want.key) !== want.record, "A key reference must be removed before it is cancelled on its own");
-    const hadEnded = want.ended;
-    if (want.status === "finished") (this.#changed ??= []).push(want);
-    want.record.cancel(reason);
-    if (!hadEnded) this.#tell([want]);
+  #cancelAlone(keyRef: KeyRef, reason: string | undefined): void {
+    assert(
+      this.#keys.get(keyRef.key) !== keyRef.record,
+      "A key reference must be removed before it is cancelled on its own",
+    );
+    const hadEnded = keyRef.ended;
+    if (keyRef.status === "finished") (this.#changed ??= []).push(keyRef);
+    keyRef.record.cancel(reason);
+    if (!hadEnded) this.#notify([keyRef]);
   }
 
   /**
    * Cancels keys. The status changes immediately; waiters, also those of dependents, wake on confirmation.
    */
-  #cancelKeys({ wants, force, reason }: Cancel): void {
+  #cancelKeys({ keyRefs, force, reason }: Cancel): void {
     if (this.#disconnected !== undefined) return;
-    const keys = [...new Set(wants.map(({ key }) => key))];
+    const keys = [...new Set(keyRefs.map(({ key }) => key))];
     const records = keys.flatMap((key) => this.#keys.get(key) ?? NONE);
     const ended = records.flatMap((record) => this.#drop(record, reason));
     this.#outbox.cancel({ op: "cancel-keys", keys, force, reason, msg: null }, records.map(({ key }) => key));
     this.#fence = this.#outbox.last;
     this.#cancellations.add(this.#outbox.last, ended);
-    this.#tell(this.#cancellations.confirm(this.#heard)); // immediate if the scheduler sends no acks
+    this.#notify(this.#cancellations.confirm(this.#heard)); // immediate if the scheduler sends no acks
   }
 
-  #abort({ wants }: Abort): void {
-    for (const [ref, reason] of wants) {
-      const want = this.#current(ref);
-      if (want === undefined) continue;
-      this.#giveUp(want);
-      this.#cancelAlone(want, reason);
+  #abort({ keyRefs }: Abort): void {
+    for (const [ref, reason] of keyRefs) {
+      const keyRef = this.#current(ref);
+      if (keyRef === undefined) continue;
+      this.#removeRef(keyRef);
+      this.#cancelAlone(keyRef, reason);
     }
   }
 
-  #retry(wants: readonly WantRef[]): void {
-    const retrying: Want[] = [];
-    for (const ref of wants) {
-      const want = this.#current(ref);
-      if (want?.status !== "error") continue; // a key that is listed twice is already pending
-      want.record.restart();
-      retrying.push(want);
+  #retry(keyRefs: readonly KeyRefId[]): void {
+    const retrying: KeyRef[] = [];
+    for (const ref of keyRefs) {
+      const keyRef = this.#current(ref);
+      if (keyRef?.status !== "error") continue; // a key that is listed twice is already pending
+      keyRef.record.restart();
+      retrying.push(keyRef);
     }
     this.#retrying = [...this.#retrying, ...retrying];
   }
 
   /** Asks the scheduler for the state of the tasks that it did not restart. */
-  #retryAnswer({ wants, running }: RetryAnswer): void {
+  #retryAnswer({ keyRefs, running }: RetryAnswer): void {
     const known = new Set(running);
-    for (const ref of wants) {
-      const want = known.has(ref.key) ? undefined : this.#current(ref);
-      if (want?.ended === false) this.#outbox.push({ op: "report-key", key: want.key });
+    for (const ref of keyRefs) {
+      const keyRef = known.has(ref.key) ? undefined : this.#current(ref);
+      if (keyRef?.ended === false) this.#outbox.push({ op: "report-key", key: keyRef.key });
     }
   }
 
   /** Marks a result that could not be fetched as lost, and asks the scheduler for the key's state. */
-  #lack(ref: WantRef): void {
-    const want = this.#current(ref);
-    if (want?.status !== "finished") return; // a newer report has arrived, or will
-    assert(this.#keys.get(want.key) === want.record, "A key reference does not point to its key's current record");
-    this.#changing(want.record)?.lose();
-    this.#outbox.push({ op: "report-key", key: want.key });
+  #markUnfetchable(ref: KeyRefId): void {
+    const keyRef = this.#current(ref);
+    if (keyRef?.status !== "finished") return; // a newer report has arrived, or will
+    assert(
+      this.#keys.get(keyRef.key) === keyRef.record,
+      "A key reference does not point to its key's current record",
+    );
+    this.#changing(keyRef.record)?.lose();
+    this.#outbox.push({ op: "report-key", key: keyRef.key });
   }
 
   #unsendable({ message, reason }: Unsendable): void {
     const number = "number" in message ? message.number : undefined;
     for (const key of awaitedKeys(message)) {
-      for (const want of this.#keys.get(key)?.wants.filter(({ since }) => since === number) ?? NONE) {
-        this.#giveUp(want);
-        this.#cancelAlone(want, reason);
+      for (const keyRef of this.#keys.get(key)?.keyRefs.filter(({ since }) => since === number) ?? NONE) {
+        this.#removeRef(keyRef);
+        this.#cancelAlone(keyRef, reason);
       }
     }
     // A caller may be waiting for this number to be acknowledged, so send a later one.
@@ -477,10 +483,13 @@ export class ClientState {
   }
 
   #interrupt({ keeps, reason }: Interrupt): void {
-    assert(!this.#isCutOff && this.#disconnected === undefined, "Received "interrupt" while already disconnected");
-    this.#isCutOff = true;
+    assert(
+      !this.#isReconnecting && this.#disconnected === undefined,
+      'Received "interrupt" while already disconnected',
+    );
+    this.#isReconnecting = true;
     this.#nextHeartbeat = Infinity;
-    this.#unnamed = undefined;
+    this.#unlisted = undefined;
     if (!keeps) this.#dropAll(reason);
   }
 
@@ -489,14 +498,14 @@ export class ClientState {
    * all keys that it has for this client.
    */
   #resume(heard: number): void {
-    assert(this.#isCutOff, "Received "resume" without an earlier "interrupt"");
-    assert(this.#unnamed === undefined, "The key list of an earlier reconnect was not cleared");
-    this.#isCutOff = false;
+    assert(this.#isReconnecting, 'Received "resume" without an earlier "interrupt"');
+    assert(this.#unlisted === undefined, "The key list of an earlier reconnect was not cleared");
+    this.#isReconnecting = false;
     this.#nextHeartbeat = this.#now + this.#heartbeat;
     if (!this.#mayResume) return;
     this.#heard = heard;
-    this.#unnamed = new Set(this.#keys.values().filter(({ since }) => since <= heard));
-    this.#leaving = [...this.#leaving, ...this.#sent.after(heard)];
+    this.#unlisted = new Set(this.#keys.values().filter(({ since }) => since <= heard));
+    this.#outgoing = [...this.#outgoing, ...this.#sent.after(heard)];
   }
 
   /** Requests a report for each task that ended during the disconnect, or just before it. */
@@ -504,7 +513,7 @@ export class ClientState {
     for (const key of keys) {
       const record = this.#reported(key);
       if (record === undefined) continue; // released, but the scheduler does not know that yet
-      this.#unnamed?.delete(record);
+      this.#unlisted?.delete(record);
       if (record.status === status) continue;
       if (record.ended) this.#changing(record)?.restart();
       if (status !== "pending") this.#outbox.push({ op: "report-key", key });
@@ -514,25 +523,25 @@ export class ClientState {
   /** Cancels the keys that the scheduler did not list after a reconnect. */
   #resumed(): void {
     const keys: Key[] = [];
-    for (const record of this.#unnamed ?? NONE) {
+    for (const record of this.#unlisted ?? NONE) {
       if (this.#keys.get(record.key) === record) keys.push(record.key);
     }
-    this.#unnamed = undefined;
+    this.#unlisted = undefined;
     if (keys.length > 0) this.#cancelledKeys({ op: "cancelled-keys", keys, reason: MISSED });
-    this.#tell(this.#cancellations.confirm(this.#heard));
+    this.#notify(this.#cancellations.confirm(this.#heard));
   }
 
   #disconnect(reason: string): void {
-    assert(this.#disconnected === undefined, "Received "disconnect" twice");
+    assert(this.#disconnected === undefined, 'Received "disconnect" twice');
     this.#disconnected = reason;
     this.#nextHeartbeat = Infinity;
-    this.#hear(Infinity);
+    this.#acknowledge(Infinity);
     this.#dropAll(reason);
   }
 
   /** Cancels all keys, and drops all unsent messages. */
   #dropAll(reason: string): void {
-    for (const record of this.#keys.values()) this.#tell(this.#drop(record, reason));
+    for (const record of this.#keys.values()) this.#notify(this.#drop(record, reason));
     assert(this.#keys.size === 0, "A client without a scheduler has keys");
     this.#functions.clear();
     this.#outbox.clear();
@@ -565,36 +574,36 @@ export class ClientState {
       if (record === undefined) continue;
       // Scattered values arrive by separate requests, which can overtake a heartbeat.
       const bound = record.newest?.functionHash === undefined ? Infinity : this.#outbox.handledAtMost;
-      const newer = record.wants.filter(({ since }) => since > Math.min(this.#heard, bound));
-      if (newer.length > 0) record.wants = record.wants.slice(0, -newer.length);
-      this.#tell(this.#drop(record, why));
-      if (newer.length > 0) this.#beginAnew(newer, record.last);
+      const newer = record.keyRefs.filter(({ since }) => since > Math.min(this.#heard, bound));
+      if (newer.length > 0) record.keyRefs = record.keyRefs.slice(0, -newer.length);
+      this.#notify(this.#drop(record, why));
+      if (newer.length > 0) this.#startOver(newer, record.last);
       else if (record.last > this.#heard || this.#heard === Infinity) this.#outbox.releaseKey(key);
     }
-    for (const want of reached) {
-      if (!this.has(want)) continue;
-      this.#giveUp(want);
-      this.#cancelAlone(want, why);
+    for (const keyRef of reached) {
+      if (!this.has(keyRef)) continue;
+      this.#removeRef(keyRef);
+      this.#cancelAlone(keyRef, why);
     }
   }
 
   /** Moves key references (oldest first) to a new record. For `last`, see {@linkcode KeyRecord.last}. */
-  #beginAnew(wants: readonly Want[], last: number): void {
-    const [first] = wants;
+  #startOver(keyRefs: readonly KeyRef[], last: number): void {
+    const [first] = keyRefs;
     assert(first !== undefined, "A new record needs at least one key reference");
     assert(last >= first.since, "A key's last request is older than its first");
     assert(!this.#keys.has(first.key), "A key gets a new record while its old one still exists");
     const record = new KeyRecord(first.key, first.since);
     record.last = last;
-    record.wants = wants;
-    for (const want of wants) want.record = record;
+    record.keyRefs = keyRefs;
+    for (const keyRef of keyRefs) keyRef.record = record;
     this.#keys.set(record.key, record);
   }
 
   /** Returns the key reference that a stimulus names, if it still has Futures and was not cancelled. */
-  #current({ key, want }: WantRef): Want | undefined { // hot: per task
-    assert(want < this.#wants, "A stimulus names a key reference that was never created");
-    return this.#keys.get(key)?.find(want);
+  #current({ key, keyRef }: KeyRefId): KeyRef | undefined { // hot: per task
+    assert(keyRef < this.#keyRefs, "A stimulus names a key reference that was never created");
+    return this.#keys.get(key)?.find(keyRef);
   }
 
   /**
@@ -607,22 +616,22 @@ export class ClientState {
   }
 
   /** Cancels all references of a record, and deletes it. Returns the references that had not ended. */
-  #drop(record: KeyRecord, reason: string | undefined): readonly Want[] {
+  #drop(record: KeyRecord, reason: string | undefined): readonly KeyRef[] {
     assertTask(this.#keys.get(record.key) === record, record, "is not wanted");
     this.#keys.delete(record.key);
-    for (const { functionHash } of record.wants) {
+    for (const { functionHash } of record.keyRefs) {
       if (functionHash !== undefined) this.#functions.remove(functionHash);
     }
     const hadEnded = record.ended;
     this.#changing(record)?.cancel(reason);
-    return hadEnded ? NONE : record.wants;
+    return hadEnded ? NONE : record.keyRefs;
   }
 
   #end(record: KeyRecord, status: FutureStatus): void { // hot: per task
     const hadEnded = record.ended;
     record.status = status;
     assertTask(record.ended, record, "ends with a status that is not final");
-    if (!hadEnded) this.#tell(record.wants);
+    if (!hadEnded) this.#notify(record.keyRefs);
   }
 
   /**
@@ -630,18 +639,20 @@ export class ClientState {
    * effect.
    */
   #changing(record: KeyRecord | undefined): KeyRecord | undefined { // hot: per task
-    if (record?.status === "finished") { for (const want of record.wants) (this.#changed ??= []).push(want); }
+    if (record?.status === "finished") {
+      for (const keyRef of record.keyRefs) (this.#changed ??= []).push(keyRef);
+    }
     return record;
   }
 
   /** Adds key references to the `ended` effect, which wakes their waiters. */
-  #tell(wants: readonly Want[]): void { // hot: per task
-    if (wants.length === 0) return;
+  #notify(keyRefs: readonly KeyRef[]): void { // hot: per task
+    if (keyRefs.length === 0) return;
     this.#ended ??= [];
-    for (let i = 0; i < wants.length; i++) {
-      const want = wants[i] as Want;
-      want.ends++;
-      this.#ended.push(want);
+    for (let i = 0; i < keyRefs.length; i++) {
+      const keyRef = keyRefs[i] as KeyRef;
+      keyRef.ends++;
+      this.#ended.push(keyRef);
     }
   }
 }

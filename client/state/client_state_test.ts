@@ -36,12 +36,12 @@ class Client {
     return wantedBy(this.do({ op: "submit", fn, row: row(key), annotations, inputs }));
   }
 
-  release(...wants: KeyState[]): ClientEffects {
-    return this.do({ op: "release", wants });
+  release(...keyRefs: KeyState[]): ClientEffects {
+    return this.do({ op: "release", keyRefs });
   }
 
-  cancel(...wants: KeyState[]): ClientEffects {
-    return this.do({ op: "cancel", wants, force: false, reason: "enough" });
+  cancel(...keyRefs: KeyState[]): ClientEffects {
+    return this.do({ op: "cancel", keyRefs, force: false, reason: "enough" });
   }
 
   flush(): readonly ClientStreamMessage[] {
@@ -210,7 +210,7 @@ Deno.test("ClientState requests a new report for a result that could not be fetc
   const a = client.submit(INC, "a");
   client.told({ op: "key-in-memory", key: a.key, workers: [WORKER] });
   client.flush();
-  client.do({ op: "lacking", wants: [a] });
+  client.do({ op: "lacking", keyRefs: [a] });
   assertEquals([a.status, a.workers], ["lost", []]);
   assertEquals(client.flush(), [{ op: "report-key", key: a.key }]);
 });
@@ -221,7 +221,7 @@ Deno.test("ClientState requests no report for an unfetchable result that was rel
   client.told({ op: "key-in-memory", key: a.key, workers: [WORKER] });
   client.release(a);
   client.flush();
-  client.do({ op: "lacking", wants: [a] });
+  client.do({ op: "lacking", keyRefs: [a] });
   assertEquals(client.flush(), []);
 });
 
@@ -243,7 +243,7 @@ Deno.test("ClientState requests no report for an unfetchable result if a newer r
   client.told({ op: "key-in-memory", key: a.key, workers: [WORKER] });
   client.flush();
   client.told({ op: "cancelled-keys", keys: [a.key], reason: "lost" });
-  client.do({ op: "lacking", wants: [a] });
+  client.do({ op: "lacking", keyRefs: [a] });
   assertEquals([a.status, client.flush()], ["cancelled", []]);
 });
 
@@ -471,17 +471,17 @@ Deno.test("ClientState without acknowledgements applies every report to the curr
     client: CLIENT,
     heartbeat: HEARTBEAT,
     now: 0,
-    tellsNumbers: false,
+    sendsAcks: false,
     validate: true,
   });
   const key = "theirs" as Key;
-  const want = wantedBy(state.handle([{ op: "desire", key }], 0));
+  const keyRef = wantedBy(state.handle([{ op: "desire", key }], 0));
   assertEquals(state.handle([{ op: "flush" }], 0).messages, [{ op: "client-desires-keys", keys: [key] }, {
     op: "report-key",
     key: "theirs" as Key,
   }, { op: "heartbeat-client" }]);
   state.handle([{ op: "key-in-memory", key }], 0);
-  assertEquals(want.status, "finished");
+  assertEquals(keyRef.status, "finished");
   // What it heard of may be an earlier request for the key, and the last one makes the task again.
   state.handle([{ op: "cancelled-keys", keys: [key] }], 0);
   const release = { op: "client-releases-keys" as const, keys: [key] };
@@ -506,10 +506,10 @@ Deno.test("ClientState marks failed tasks as pending during a retry", () => {
   const [a, b, c] = [client.submit(INC, "a"), client.submit(INC, "b"), client.submit(INC, "c")];
   client.flush();
   for (const { key } of [a, b]) client.told({ op: "task-erred", key, exception: "x", traceback: null });
-  const { retrying } = client.do({ op: "retry", wants: [a, b, c, a] });
+  const { retrying } = client.do({ op: "retry", keyRefs: [a, b, c, a] });
   assertEquals(retrying.map((state) => state.key), [a.key, b.key]);
   assertEquals([a.status, b.status, c.status], ["pending", "pending", "pending"]);
-  client.do({ op: "retry-answer", wants: retrying, running: [a.key] });
+  client.do({ op: "retry-answer", keyRefs: retrying, running: [a.key] });
   assertEquals(client.flush(), [{ op: "report-key", key: b.key }]);
 });
 
@@ -531,8 +531,10 @@ Deno.test("ClientState accepts stimuli that went through JSON, as references are
   const client = new Client();
   const a = client.submit(INC, "a");
   client.flush();
-  const { key, want } = a;
-  const stimulus = JSON.parse(JSON.stringify({ op: "release", wants: [{ key, want }] })) as ClientStimulus;
+  const { key, keyRef } = a;
+  const stimulus = JSON.parse(
+    JSON.stringify({ op: "release", keyRefs: [{ key, keyRef }] }),
+  ) as ClientStimulus;
   client.do(stimulus);
   assertEquals(client.state.snapshot().keys, []);
 });
@@ -571,7 +573,7 @@ Deno.test("ClientState reports a change when a result is lost or moves, but not 
     (client) => client.told({ op: "task-erred", key, exception: "lost", traceback: null }),
     (client) => client.told({ op: "cancelled-keys", keys: [key], reason: "lost" }),
     (client, a) => client.cancel(a),
-    (client, a) => client.do({ op: "lacking", wants: [a] }),
+    (client, a) => client.do({ op: "lacking", keyRefs: [a] }),
     (client) => client.do({ op: "disconnect", reason: "closed" }),
   ];
   for (const change of changes) {
@@ -579,7 +581,7 @@ Deno.test("ClientState reports a change when a result is lost or moves, but not 
     const a = client.submit(INC, key);
     client.flush();
     assertEquals(client.told(inMemory, inMemory).changed, []);
-    assertEquals(change(client, a).changed.map(({ want }) => want), [a.want], String(change));
+    assertEquals(change(client, a).changed.map(({ keyRef }) => keyRef), [a.keyRef], String(change));
     assertEquals(client.do().changed, []);
   }
 });
@@ -590,5 +592,5 @@ Deno.test("ClientState does not run a failed task again that was released", () =
   client.flush();
   client.told({ op: "task-erred", key: a.key, exception: "x", traceback: null });
   client.release(a);
-  assertEquals(client.do({ op: "retry", wants: [a] }).retrying, []);
+  assertEquals(client.do({ op: "retry", keyRefs: [a] }).retrying, []);
 });

@@ -27,8 +27,8 @@ class LastingClient {
     return this.do({ op: "submit", fn, row, annotations: {} }).wanted as KeyState;
   }
 
-  release(...wants: KeyState[]): ClientEffects {
-    return this.do({ op: "release", wants });
+  release(...keyRefs: KeyState[]): ClientEffects {
+    return this.do({ op: "release", keyRefs });
   }
 
   flush(): ClientEffects["messages"] {
@@ -130,7 +130,7 @@ Deno.test("ClientState trusts the reports of a scheduler without acknowledgement
     client: "c" as ClientId,
     heartbeat: HEARTBEAT,
     now: 0,
-    tellsNumbers: false,
+    sendsAcks: false,
   });
   const key = "theirs" as Key;
   state.handle([{ op: "interrupt", keeps: false, reason: "it broke" }, { op: "resume", heard: 0 }], 0);

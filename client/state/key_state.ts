@@ -13,18 +13,18 @@ import type { Address, FunctionHash, Key } from "../../protocol/messages/types/c
 export type FutureStatus = "pending" | "finished" | "error" | "cancelled" | "lost";
 
 /** Identifies one reference to a key. A released key can be requested again, under a new reference. */
-export interface WantRef {
+export interface KeyRefId {
   /** Key of the task. */
   readonly key: Key;
   /** Number of the reference, unique within its client. */
-  readonly want: number;
+  readonly keyRef: number;
 }
 
 /**
  * A read-only view of a key reference, shared by all Futures of the key from one event-loop turn. It changes
  * as reports arrive.
  */
-export interface KeyState extends WantRef {
+export interface KeyState extends KeyRefId {
   /** Last state that the scheduler reported. */
   readonly status: FutureStatus;
   /** Whether the task has ended, in success or failure. */
@@ -46,8 +46,8 @@ export interface KeyState extends WantRef {
 }
 
 /** One reference to a key; only `client/state/` mutates it. Later references to the key can outlive it. */
-export class Want implements KeyState {
-  readonly want: number;
+export class KeyRef implements KeyState {
+  readonly keyRef: number;
   /** Sequence number of the message that requested the key, see {@linkcode Outbox}. */
   readonly since: number;
   /** Hash of the function that this client submitted the task with. */
@@ -58,10 +58,10 @@ export class Want implements KeyState {
   futures = 1;
   ends = 0;
 
-  constructor(record: KeyRecord, want: number, since: number, functionHash: FunctionHash | undefined) {
+  constructor(record: KeyRecord, keyRef: number, since: number, functionHash: FunctionHash | undefined) {
     assert(since >= record.since, "A key reference is older than its record");
     this.record = record;
-    this.want = want;
+    this.keyRef = keyRef;
     this.since = since;
     this.functionHash = functionHash;
   }
@@ -103,7 +103,7 @@ export class Want implements KeyState {
   }
 }
 
-const NO_WANTS: readonly Want[] = [];
+const NO_KEY_REFS: readonly KeyRef[] = [];
 const NO_WORKERS: readonly Address[] = [];
 
 /** A client's record of a task, shared by all references to its key that have the same outcome. */
@@ -121,7 +121,7 @@ export class KeyRecord {
    * references are swept lazily, as there may be 100,000 to shift; they point to another record, and are
    * never last.
    */
-  #wants: readonly Want[] = NO_WANTS;
+  #keyRefs: readonly KeyRef[] = NO_KEY_REFS;
   #count = 0;
   status: FutureStatus = "pending";
   workers: readonly Address[] = NO_WORKERS;
@@ -142,14 +142,14 @@ export class KeyRecord {
   }
 
   /** The references with live Futures, oldest first. */
-  get wants(): readonly Want[] { // hot: per task
-    if (this.#count < this.#wants.length) this.#sweep();
-    return this.#wants;
+  get keyRefs(): readonly KeyRef[] { // hot: per task
+    if (this.#count < this.#keyRefs.length) this.#sweep();
+    return this.#keyRefs;
   }
 
-  set wants(wants: readonly Want[]) {
-    this.#wants = wants;
-    this.#count = wants.length;
+  set keyRefs(keyRefs: readonly KeyRef[]) {
+    this.#keyRefs = keyRefs;
+    this.#count = keyRefs.length;
   }
 
   /** Number of live references. */
@@ -158,8 +158,8 @@ export class KeyRecord {
   }
 
   /** The newest reference. */
-  get newest(): Want | undefined {
-    return this.#wants.at(-1);
+  get newest(): KeyRef | undefined {
+    return this.#keyRefs.at(-1);
   }
 
   /** Whether these are the workers that were reported last. */
@@ -168,30 +168,30 @@ export class KeyRecord {
   }
 
   /** Appends a reference. */
-  add(want: Want): void { // hot: per task
-    if (this.#count++ === 0) this.#wants = [want];
-    else (this.#wants as Want[]).push(want);
+  add(keyRef: KeyRef): void { // hot: per task
+    if (this.#count++ === 0) this.#keyRefs = [keyRef];
+    else (this.#keyRefs as KeyRef[]).push(keyRef);
   }
 
   /**
    * Removes one of several references. It gets a snapshot of this record, since it receives no more updates.
    */
-  remove(want: Want): void {
+  remove(keyRef: KeyRef): void {
     assert(this.#count > 1, "The only reference to a key is removed from its record");
-    want.record = Object.assign(new KeyRecord(this.key, this.since), this);
+    keyRef.record = Object.assign(new KeyRecord(this.key, this.since), this);
     this.#count--;
-    while (this.newest?.record !== this) (this.#wants as Want[]).pop();
-    if (2 * this.#count < this.#wants.length) this.#sweep();
+    while (this.newest?.record !== this) (this.#keyRefs as KeyRef[]).pop();
+    if (2 * this.#count < this.#keyRefs.length) this.#sweep();
   }
 
   #sweep(): void {
-    this.#wants = this.#wants.filter(({ record }) => record === this);
+    this.#keyRefs = this.#keyRefs.filter(({ record }) => record === this);
   }
 
   /** Returns the reference with that number, if this record has it. */
-  find(number: number): Want | undefined { // hot: per task
-    const want = this.#wants[this.#indexOf(number)];
-    return want?.want === number && want.record === this ? want : undefined;
+  find(number: number): KeyRef | undefined { // hot: per task
+    const keyRef = this.#keyRefs[this.#indexOf(number)];
+    return keyRef?.keyRef === number && keyRef.record === this ? keyRef : undefined;
   }
 
   /**
@@ -199,10 +199,10 @@ export class KeyRecord {
    */
   #indexOf(number: number): number { // hot: per task
     let low = 0;
-    let high = this.#wants.length - 1;
+    let high = this.#keyRefs.length - 1;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((this.#wants[middle] as Want).want < number) low = middle + 1;
+      if ((this.#keyRefs[middle] as KeyRef).keyRef < number) low = middle + 1;
       else high = middle;
     }
     return low;

@@ -23,8 +23,8 @@ Deno.test("ClientState sends a later number in place of a message that can't be 
 });
 
 Deno.test("ClientState cancels all keys at a restart only if the scheduler sends no acknowledgements", () => {
-  const statuses = [true, false].map((tellsNumbers) => {
-    const state = new ClientState({ client: "Client-a" as ClientId, heartbeat: 5, now: 0, tellsNumbers });
+  const statuses = [true, false].map((sendsAcks) => {
+    const state = new ClientState({ client: "Client-a" as ClientId, heartbeat: 5, now: 0, sendsAcks });
     const { wanted } = state.handle([{ op: "desire", key: "a" as Key }, { op: "flush" }], 0);
     state.handle([{ op: "restart" }], 0);
     return wanted?.status;

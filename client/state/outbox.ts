@@ -68,7 +68,7 @@ export class Outbox {
   #isBeatDue = false;
   /** Sequence number of the last graph. */
   #lastGraph = -1;
-  readonly #tellsNumbers: boolean;
+  readonly #sendsAcks: boolean;
   #messages: ClientStreamMessage[] = [];
   /** The last message, if it is a graph. */
   #graph: GrowingGraph | undefined = undefined;
@@ -77,14 +77,14 @@ export class Outbox {
   /** Keys of the tasks that are queued after `#release`, and of their inputs. */
   #behind: KeyTable<Key, 1> | undefined = undefined;
 
-  /** @param tellsNumbers Whether the scheduler acknowledges sequence numbers; Dask's does not. */
-  constructor(tellsNumbers: boolean) {
-    this.#tellsNumbers = tellsNumbers;
+  /** @param sendsAcks Whether the scheduler acknowledges sequence numbers; Dask's does not. */
+  constructor(sendsAcks: boolean) {
+    this.#sendsAcks = sendsAcks;
   }
 
   /** Whether unrelated tasks may share a graph. Dask's scheduler refuses and orders a graph as a whole. */
   get mayMixCallers(): boolean {
-    return this.#tellsNumbers;
+    return this.#sendsAcks;
   }
 
   /** Number of messages. */
@@ -146,7 +146,7 @@ export class Outbox {
   /** Requests keys that may already be on the cluster. */
   desire(keys: readonly Key[]): void {
     this.pushNumbered({ op: "client-desires-keys", keys });
-    if (this.#tellsNumbers) return;
+    if (this.#sendsAcks) return;
     // Dask's scheduler reports an unknown key only in reply to `report-key`.
     for (const key of keys) this.push({ op: "report-key", key });
     this.#isBeatDue = true;
@@ -155,14 +155,14 @@ export class Outbox {
   /** Adds a heartbeat. */
   beat(): void {
     this.#isBeatDue = false;
-    if (!this.#tellsNumbers) this.#beats.push(this.last);
+    if (!this.#sendsAcks) this.#beats.push(this.last);
     this.push({ op: "heartbeat-client" });
   }
 
   /** Adds a heartbeat, so that {@linkcode Outbox.last} is acknowledged once all messages are handled. */
   askForAnswer(): void {
     // A split graph is acknowledged with its first part, so add a numbered message after it.
-    if (this.#tellsNumbers && this.last === this.#lastGraph) this.desire([]);
+    if (this.#sendsAcks && this.last === this.#lastGraph) this.desire([]);
     this.beat();
   }
 
@@ -175,7 +175,7 @@ export class Outbox {
    * Sequence number of the last message before an answered heartbeat; undefined if the scheduler sends acks.
    */
   get answered(): number | undefined {
-    return this.#tellsNumbers ? undefined : this.#answered;
+    return this.#sendsAcks ? undefined : this.#answered;
   }
 
   /**
@@ -192,7 +192,7 @@ export class Outbox {
    * @param wanted The keys of `message` that this client held until now.
    */
   cancel(message: CancelKeys, wanted: readonly Key[]): void {
-    if (this.#tellsNumbers) return this.pushNumbered(message);
+    if (this.#sendsAcks) return this.pushNumbered(message);
     // Dask's scheduler drops the connection for a key that nobody wants, and keeps a key that others want.
     this.pushNumbered(message.force ? message : { ...message, keys: wanted });
     for (const key of wanted) this.releaseKey(key);
@@ -210,7 +210,7 @@ export class Outbox {
   pushNumbered(message: Numbered): void {
     assert(!("number" in message), "A message gets a second number");
     const number = ++this.last;
-    this.push(this.#tellsNumbers ? { ...message, number } : message);
+    this.push(this.#sendsAcks ? { ...message, number } : message);
   }
 
   /** Adds a message that is not merged with others. */

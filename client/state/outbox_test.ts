@@ -11,8 +11,8 @@ import { Outbox } from "./outbox.ts";
 const fn = { hash: "aa" as FunctionHash, body: new Uint8Array([1]) };
 
 /** Adds a task with each of `given`. Returns the options of the tasks of each graph. */
-function optionsSent(given: readonly GraphAnnotations[], tellsNumbers = true): unknown[][] {
-  const outbox = new Outbox(tellsNumbers);
+function optionsSent(given: readonly GraphAnnotations[], sendsAcks = true): unknown[][] {
+  const outbox = new Outbox(sendsAcks);
   for (const annotations of given) outbox.addTask(fn, [] as unknown as TaskRow, annotations, true);
   return (outbox.take() as UpdateGraph[]).map(({ groups, annotations, variants }) =>
     groups.flatMap(({ tasks, variant = -1 }) => tasks.map(() => variants?.[variant] ?? annotations))
@@ -42,8 +42,8 @@ Deno.test("Outbox puts up to 16 different sets of options into one graph, howeve
  * Returns the messages for some steps. `+x<y` submits `x` with the input `y`, `?x` asks for it, `-x` releases
  * it when it has finished, and `~x` before that.
  */
-function messagesOf(steps: string, tellsNumbers = true): string {
-  const outbox = new Outbox(tellsNumbers);
+function messagesOf(steps: string, sendsAcks = true): string {
+  const outbox = new Outbox(sendsAcks);
   for (const step of steps.split(" ")) {
     const [key, ...inputs] = step.slice(1).split("<") as [Key, ...Key[]];
     const row: TaskRow = [key, new Uint8Array(), inputs.map((input, i) => [input, i])];

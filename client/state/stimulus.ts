@@ -14,7 +14,7 @@ import type {
 import type { ClientReport } from "../../protocol/messages/streams/scheduler_client.ts";
 import type { Address, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
 import type { CoordinationMessage } from "../../protocol/messages/requests/coordination.ts";
-import type { WantRef } from "./key_state.ts";
+import type { KeyRefId } from "./key_state.ts";
 
 /** A serialized function. */
 export interface FunctionBody {
@@ -38,7 +38,7 @@ export interface Submit {
   /** Options of the task. */
   readonly annotations: GraphAnnotations;
   /** References to the task's inputs. If one is cancelled, so is the new Future, for the same reason. */
-  readonly inputs?: readonly (WantRef & { readonly reason?: string | undefined })[];
+  readonly inputs?: readonly (KeyRefId & { readonly reason?: string | undefined })[];
   /**
    * The signal that may {@linkcode Abort} the Future. Futures share no key reference if their signals differ,
    * or if they have both a signal and inputs.
@@ -82,7 +82,7 @@ export interface Announce {
 export interface Release {
   readonly op: "release";
   /** The key references to release. */
-  readonly wants: readonly WantRef[];
+  readonly keyRefs: readonly KeyRefId[];
 }
 
 /**
@@ -92,7 +92,7 @@ export interface Release {
 export interface Cancel {
   readonly op: "cancel";
   /** References to the keys to cancel. */
-  readonly wants: readonly WantRef[];
+  readonly keyRefs: readonly KeyRefId[];
   /** Whether the keys are cancelled for other clients too. */
   readonly force: boolean;
   /** The reason shown in the Futures' errors. */
@@ -106,7 +106,7 @@ export interface Cancel {
 export interface Abort {
   readonly op: "abort";
   /** The key references, each with the reason shown in its Futures' errors. */
-  readonly wants: ReadonlyMap<WantRef, string>;
+  readonly keyRefs: ReadonlyMap<KeyRefId, string>;
 }
 
 /** Sends a heartbeat now. Before replying, the scheduler acknowledges the messages that it has handled. */
@@ -118,14 +118,14 @@ export interface Beat {
 export interface Retry {
   readonly op: "retry";
   /** References to the failed tasks. */
-  readonly wants: readonly WantRef[];
+  readonly keyRefs: readonly KeyRefId[];
 }
 
 /** The scheduler's reply to a retry request. */
 export interface RetryAnswer {
   readonly op: "retry-answer";
   /** The key references from the `retrying` effect of {@linkcode Retry}. */
-  readonly wants: readonly WantRef[];
+  readonly keyRefs: readonly KeyRefId[];
   /** Keys that run again; empty if the request failed. */
   readonly running: readonly Key[];
 }
@@ -134,12 +134,12 @@ export interface RetryAnswer {
 export interface Lacking {
   readonly op: "lacking";
   /** References to the missing results. */
-  readonly wants: readonly WantRef[];
+  readonly keyRefs: readonly KeyRefId[];
 }
 
 /** Sends a message that creates no Future, after all earlier messages. */
-export interface Say {
-  readonly op: "say";
+export interface SendMessage {
+  readonly op: "send";
   /** A coordination message, or a request for keys on behalf of another client (fire-and-forget). */
   readonly message: CoordinationMessage | ClientDesiresKeys;
 }
@@ -202,7 +202,7 @@ export type ClientStimulus =
   | Retry
   | RetryAnswer
   | Lacking
-  | Say
+  | SendMessage
   | Flush
   | Unsendable
   | Tick

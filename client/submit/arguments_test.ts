@@ -3,7 +3,7 @@ import { systemPlatform } from "../../comm/core/platform.ts";
 import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import { extractFutures } from "./arguments.ts";
 import { type Future, type FutureOwner, makeFuture } from "../futures/future.ts";
-import { KeyRecord, Want } from "../state/key_state.ts";
+import { KeyRecord, KeyRef } from "../state/key_state.ts";
 import { replaceFutures } from "./structure.ts";
 
 const OWNER: FutureOwner = {
@@ -27,7 +27,7 @@ const OWNER: FutureOwner = {
 };
 
 function future(key: string): Future<unknown> {
-  return makeFuture<unknown>(OWNER, new Want(new KeyRecord(key as Key, 0), 0, 0, undefined));
+  return makeFuture<unknown>(OWNER, new KeyRef(new KeyRecord(key as Key, 0), 0, 0, undefined));
 }
 
 Deno.test("extractFutures leaves plain arguments alone", () => {

@@ -19,7 +19,7 @@ export interface CancellationHost {
   /** Calls `watcher` once, when the task ends. The task must not have ended yet. */
   watch(state: KeyState, watcher: () => void): void;
   /** Cancels the given Futures, each with its own reason, but not other Futures of the same keys. */
-  abort(wants: ReadonlyMap<KeyState, string>): void;
+  abort(keyRefs: ReadonlyMap<KeyState, string>): void;
 }
 
 /** A task that a signal may cancel. */

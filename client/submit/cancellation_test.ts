@@ -1,19 +1,19 @@
 import { assertEquals } from "@std/assert";
 import type { Key } from "../../protocol/messages/types/common.ts";
-import { KeyRecord, type KeyState, Want } from "../state/key_state.ts";
+import { KeyRecord, KeyRef, type KeyState } from "../state/key_state.ts";
 import { Cancellation, type CancellationHost, inheritedSignal, noteInputs } from "./cancellation.ts";
 
 Deno.test("Tasks downstream of many signals are cancelled by the first, and not visited again", () => {
   const aborted: string[][] = [];
   const host: CancellationHost = {
     watch: () => {},
-    abort(wants): void {
-      aborted.push(Array.from(wants.keys(), ({ key }) => key));
-      for (const want of wants.keys()) if (!want.ended) (want as Want).record.cancel(undefined);
+    abort(keyRefs): void {
+      aborted.push(Array.from(keyRefs.keys(), ({ key }) => key));
+      for (const want of keyRefs.keys()) if (!want.ended) (want as KeyRef).record.cancel(undefined);
     },
   };
   const task = (key: string, ...inputs: KeyState[]) => {
-    const state = new Want(new KeyRecord(key as Key, 0), 0, 0, undefined);
+    const state = new KeyRef(new KeyRecord(key as Key, 0), 0, 0, undefined);
     const signal = inheritedSignal(inputs);
     if (signal !== undefined) noteInputs(state, inputs, signal);
     return state;

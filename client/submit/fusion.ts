@@ -15,7 +15,7 @@ import {
 } from "../../protocol/messages/types/input_use.ts";
 import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import type { NamedFunctionBody } from "../functions/function_source.ts";
-import { fusedStandIn } from "../functions/fused_body.ts";
+import { fusedPlaceholder } from "../functions/fused_body.ts";
 import type { Delayed, DelayedCall } from "./delayed.ts";
 import { ARGUMENT_BYTES_MAX, type GraphNode, graphNodes, type NodeHost } from "./graph_nodes.ts";
 import { warnOfImpurity } from "./submit.ts";
@@ -51,7 +51,7 @@ export function fuseChains(
     const input = node.onlyInput;
     if (input === undefined) continue;
     const chain = chains.get(input) ?? { first: input, later: [], nbytes: 0 };
-    const reason = whyApart(chain, input, node);
+    const reason = whyNotFused(chain, input, node);
     if (reason !== undefined) {
       cuts.add(`"${node.body.name}" is not fused with "${input.body.name}": ${reason}`);
       continue;
@@ -67,7 +67,7 @@ export function fuseChains(
 }
 
 /** Returns why `next` can't join the chain that ends with `last`; undefined if it can. */
-function whyApart({ first, later, nbytes }: Chain, last: GraphNode, next: GraphNode): string | undefined {
+function whyNotFused({ first, later, nbytes }: Chain, last: GraphNode, next: GraphNode): string | undefined {
   if (last.uses.count > 1) return "that result was requested, or has other dependents";
   if (!haveSameOptions(first.options, next.options)) return "their options differ";
   if (next.options.key !== undefined) return "they have a key";
@@ -129,7 +129,7 @@ class FusedCalls {
   #functionOf(bodies: readonly NamedFunctionBody[]): DelayedCall["fn"] {
     const hashes = bodies.map(({ hash }) => hash).join("");
     let fn = this.#functions.get(hashes);
-    if (fn === undefined) this.#functions.set(hashes, fn = fusedStandIn(bodies));
+    if (fn === undefined) this.#functions.set(hashes, fn = fusedPlaceholder(bodies));
     return fn;
   }
 

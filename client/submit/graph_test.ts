@@ -3,7 +3,7 @@ import { systemPlatform } from "../../comm/core/platform.ts";
 import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import { UNLIMITED } from "../../protocol/framing/message_limits.ts";
 import { type Future, type FutureOwner, makeFuture } from "../futures/future.ts";
-import { KeyRecord, type KeyState, Want } from "../state/key_state.ts";
+import { KeyRecord, KeyRef, type KeyState } from "../state/key_state.ts";
 import { type Delayed, delayed } from "./delayed.ts";
 import { GraphSubmission } from "./graph.ts";
 import { KnownTasks } from "./known_tasks.ts";
@@ -27,7 +27,7 @@ class Host implements SubmitHost {
 
   submit(_fn: unknown, [key]: readonly [Key, ...unknown[]]): KeyState {
     this.submitted.push(key.split("-")[0] ?? "");
-    return new Want(new KeyRecord(key, 0), 0, 0, undefined);
+    return new KeyRef(new KeyRecord(key, 0), 0, 0, undefined);
   }
 
   own(): () => void {
@@ -35,7 +35,7 @@ class Host implements SubmitHost {
   }
 
   desire(key: Key): KeyState {
-    return new Want(new KeyRecord(key, 0), 0, 0, undefined);
+    return new KeyRef(new KeyRecord(key, 0), 0, 0, undefined);
   }
 
   release(states: readonly KeyState[]): void {

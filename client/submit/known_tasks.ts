@@ -30,7 +30,7 @@ export class KnownTasks {
   /** Whether no definition was recorded, so that nothing needs to be compared. */
   isEmpty = true;
   /** The warnings already logged, by function and kind. */
-  readonly #told = new Set<string>();
+  readonly #warned = new Set<string>();
 
   /**
    * Records the definition of a key, and warns if it differs from an earlier one: the first definition
@@ -63,8 +63,8 @@ export class KnownTasks {
 
   #warn(fn: NamedFunctionBody, { key, status }: KeyState, what: string): void {
     const kind = `${fn.hash} ${what}`;
-    if (this.#told.has(kind)) return;
-    this.#told.add(kind);
+    if (this.#warned.has(kind)) return;
+    this.#warned.add(kind);
     const cure = status === "error" ? "run it again by retry(), release them" : "release them";
     logger.warning(
       `Task "${key}" was submitted before with ${what}, which still apply while its Futures are held: ${cure}, or ` +

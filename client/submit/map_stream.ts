@@ -8,7 +8,7 @@ import { onAbort } from "../../internal/async/abort.ts";
 import { Gate } from "../../internal/async/gate.ts";
 import type { Future } from "../futures/future.ts";
 import { Change, Source, type StreamHost } from "./source.ts";
-import type { UploadPace } from "./upload_pace.ts";
+import type { UploadBackpressure } from "./upload_pace.ts";
 
 /** Maximum number of tasks that are submitted ahead of the loop over their Futures. */
 const AHEAD = 1000;
@@ -25,7 +25,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
   readonly #host: StreamHost;
   readonly #sources: Source<unknown>[] = [];
   readonly #submit: (row: readonly unknown[]) => Future<T>;
-  readonly #pace: UploadPace;
+  readonly #pace: UploadBackpressure;
   readonly #change = new Change();
   /** Admits one reader at a time, or each element would wake all readers. */
   readonly #readers = new Gate(1);
@@ -42,7 +42,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
     host: StreamHost,
     iterables: Iterables,
     submit: (row: readonly unknown[]) => Future<T>,
-    pace: UploadPace,
+    pace: UploadBackpressure,
     signal: AbortSignal | undefined,
   ) {
     this.#host = host;
@@ -60,7 +60,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
     this.#readers.leave();
     const value = this.#ready.shift();
     if (value !== undefined) {
-      this.#change.tell();
+      this.#change.notify();
       return { done: false, value };
     }
     const end = this.#end ?? {};
@@ -95,7 +95,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
         const steps = await Promise.all(this.#sources.map((source) => source.next()));
         if (this.#end !== undefined || steps.some((step) => step.done === true)) break;
         this.#ready.push(this.#submit(steps.map((step) => step.value)));
-        this.#change.tell();
+        this.#change.notify();
         if (this.#pace.isAhead) await this.#pace.wait();
       }
       await this.#stopSources(undefined);
@@ -115,7 +115,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
   #finish(end: End): void {
     this.#end ??= end;
     this.#stopListening?.();
-    this.#change.tell();
+    this.#change.notify();
   }
 
   async #stopSources(reason: unknown): Promise<void> {

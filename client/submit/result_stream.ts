@@ -13,7 +13,7 @@ import type { Kinds } from "../../internal/options/options.ts";
 import { FetchWindow } from "../futures/fetch_window.ts";
 import { type Future, ownerOf, stateOf } from "../futures/future.ts";
 import { Change, Source, type StreamHost } from "./source.ts";
-import type { UploadPace } from "./upload_pace.ts";
+import type { UploadBackpressure } from "./upload_pace.ts";
 
 /** Default maximum number of elements in flight. */
 const CONCURRENCY = 100;
@@ -56,7 +56,7 @@ export class Results<E, T> implements ResultStream<T> {
   readonly #host: StreamHost;
   readonly #source: Source<E>;
   readonly #submit: (element: E) => Future<T>;
-  readonly #pace: UploadPace;
+  readonly #pace: UploadBackpressure;
   readonly #options: MapStreamOptions;
   /** All tasks, in the order of their elements. */
   readonly #unread = new Set<Unread<T>>();
@@ -83,7 +83,7 @@ export class Results<E, T> implements ResultStream<T> {
     host: StreamHost,
     source: Iterable<E> | AsyncIterable<E>,
     submit: (element: E) => Future<T>,
-    pace: UploadPace,
+    pace: UploadBackpressure,
     options: MapStreamOptions,
   ) {
     this.#host = host;
@@ -155,7 +155,7 @@ export class Results<E, T> implements ResultStream<T> {
     this.#unread.delete(first);
     first.future.release();
     this.#fetch();
-    this.#change.tell();
+    this.#change.notify();
     return value;
   }
 
@@ -190,7 +190,7 @@ export class Results<E, T> implements ResultStream<T> {
     } catch (error) {
       this.#end = { error };
     }
-    this.#change.tell();
+    this.#change.notify();
   }
 
   #add(element: E): void {
@@ -206,7 +206,7 @@ export class Results<E, T> implements ResultStream<T> {
     const isNext = () => {
       if (!this.#unread.has(one)) return;
       this.#next.push(one);
-      this.#change.tell();
+      this.#change.notify();
     };
     if (this.#options.ordered !== false || future.done()) isNext();
     else ownerOf(future).watch(stateOf(future), isNext);
@@ -226,7 +226,7 @@ export class Results<E, T> implements ResultStream<T> {
     for (const { future } of this.#unread) future.release();
     this.#unread.clear();
     this.#next.drop(Infinity);
-    this.#change.tell();
+    this.#change.notify();
     if (this.#end === undefined || this.#wasRefused) await this.#source.stop(reason);
   }
 }

@@ -102,7 +102,7 @@ export class Change {
   }
 
   /** Wakes all waiters. */
-  tell(): void {
+  notify(): void {
     this.#next.resolve();
     this.#next = Promise.withResolvers();
   }
@@ -116,7 +116,7 @@ export class Change {
   async orEndOf(host: StreamHost): Promise<void> {
     host.checkOpen();
     const { next } = this;
-    const disown = host.own({ [Symbol.dispose]: () => this.tell() });
+    const disown = host.own({ [Symbol.dispose]: () => this.notify() });
     await next;
     disown();
   }

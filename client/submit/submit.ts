@@ -37,7 +37,7 @@ import type { KeyState } from "../state/key_state.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { annotationsOf, checkTaskOptions, type TaskOptions, withSignal } from "./task_options.ts";
 import { KEY_PREFIX, keyOf, taskToken } from "./token.ts";
-import { type UploadHost, UploadPace } from "./upload_pace.ts";
+import { UploadBackpressure, type UploadHost } from "./upload_pace.ts";
 import { checkIterables, zip } from "./zip.ts";
 
 const logger = getLogger("distributed.client");
@@ -218,7 +218,7 @@ export class TaskSubmitter {
     const body = functionBody(fn, this.#host.later);
     if (checkIterables("Client.map", iterables)) {
       const sources = iterables as readonly (Iterable<unknown> | AsyncIterable<unknown>)[];
-      const pace = new UploadPace(this.#host);
+      const pace = new UploadBackpressure(this.#host);
       const prepare = this.#elementsOf(body, pace);
       const submit = (args: readonly unknown[]) => this.#send(body, prepare(args), true);
       return new MapStream(this.#host, sources, submit, pace, this.#cancellation?.signal);
@@ -235,7 +235,7 @@ export class TaskSubmitter {
     checkOptions("Client.mapStream", options, MAP_STREAM_OPTIONS);
     checkIterables("Client.mapStream", [source]);
     const body = functionBody(fn, this.#host.later);
-    const pace = new UploadPace(this.#host);
+    const pace = new UploadBackpressure(this.#host);
     const prepare = this.#elementsOf(body, pace);
     const submit = (element: unknown) => this.#send(body, prepare([element]), true);
     const all = withSignal({ ...options }, this.#cancellation?.signal);
@@ -251,7 +251,10 @@ export class TaskSubmitter {
    * Returns a function that prepares the task for each successive element. Its errors include the element's
    * index.
    */
-  #elementsOf(body: NamedFunctionBody, pace?: UploadPace): (args: readonly unknown[]) => PreparedTask {
+  #elementsOf(
+    body: NamedFunctionBody,
+    pace?: UploadBackpressure,
+  ): (args: readonly unknown[]) => PreparedTask {
     let index = 0;
     return (args) => { // hot: per task
       try {

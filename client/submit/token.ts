@@ -49,7 +49,10 @@ export function valueToken(value: Serialized): string {
 }
 
 /** Like {@linkcode valueToken}, but yields to the event loop between chunks: a gigabyte takes a second. */
-export async function valueTokenInTurns(value: Serialized, signal: AbortSignal | undefined): Promise<string> {
+export async function valueTokenYielding(
+  value: Serialized,
+  signal: AbortSignal | undefined,
+): Promise<string> {
   const began = performance.now();
   const hash = createHash("sha256").update(shapeOf(value));
   for (const piece of value.frames.flatMap((frame) => splitFrame(frame, PIECE_BYTES))) {

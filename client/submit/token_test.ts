@@ -3,7 +3,7 @@ import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts"
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { toInline } from "../../protocol/values/payload_kinds.ts";
 import { serializeArguments, serializeValue } from "../../protocol/values/values.ts";
-import { keyOf, taskToken, valueToken, valueTokenInTurns } from "./token.ts";
+import { keyOf, taskToken, valueToken, valueTokenYielding } from "./token.ts";
 
 const F = "f".repeat(64) as FunctionHash;
 const G = "0".repeat(64) as FunctionHash;
@@ -73,7 +73,7 @@ Deno.test("taskToken of long arguments is their plain SHA-256", () => {
   assertEquals(taskToken(F, args, []), "1658734f8f4d9cfb7ae7e8a456de619a"); // made in Python, by docs/wire.md
 });
 
-Deno.test("valueTokenInTurns detects a difference in any chunk, as valueToken does", async () => {
+Deno.test("valueTokenYielding detects a difference in any chunk, as valueToken does", async () => {
   const piece = 256 * 1024;
   const length = 5 * piece + 8;
   const marked = (at: number) => new Uint8Array(length).fill(1, at, at + 1);
@@ -81,14 +81,14 @@ Deno.test("valueTokenInTurns detects a difference in any chunk, as valueToken do
   const values = [...places.map(marked), new Float64Array(marked(0).buffer)].map((one) =>
     serializeValue(one)
   );
-  const tokens = await Promise.all(values.map((value) => valueTokenInTurns(value, undefined)));
+  const tokens = await Promise.all(values.map((value) => valueTokenYielding(value, undefined)));
   assertEquals(new Set(tokens).size, values.length);
   assertEquals(tokens, values.map(valueToken));
 });
 
-Deno.test("valueTokenInTurns lets timers run, and ends when it is aborted", async () => {
+Deno.test("valueTokenYielding lets timers run, and ends when it is aborted", async () => {
   const value = serializeValue(new Uint8Array(2 ** 30)); // never written, so it takes no memory
   const controller = new AbortController();
   setTimeout(() => controller.abort(new RangeError("enough")));
-  await assertRejects(() => valueTokenInTurns(value, controller.signal), RangeError, "enough");
+  await assertRejects(() => valueTokenYielding(value, controller.signal), RangeError, "enough");
 });

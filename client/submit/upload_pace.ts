@@ -8,20 +8,20 @@
 /**
  * Unacknowledged argument bytes at which a stream waits. Sending them takes much longer than a round trip.
  */
-const UNHEARD_BYTES = 64 * 2 ** 20;
+const UNACKED_BYTES = 64 * 2 ** 20;
 
-/** What an {@linkcode UploadPace} needs from its client. */
+/** What an {@linkcode UploadBackpressure} needs from its client. */
 export interface UploadHost {
-  /** Whether the scheduler is Dask's own. */
+  /** Whether the scheduler is Dask's Python scheduler. */
   readonly isPython: boolean;
   /** Resolves when the scheduler has acknowledged all messages sent so far, or is gone. */
   answered(options: undefined): Promise<void>;
 }
 
 /** Counts the unacknowledged argument bytes of one stream. */
-export class UploadPace {
+export class UploadBackpressure {
   readonly #host: UploadHost;
-  #unheard = 0;
+  #unacked = 0;
 
   constructor(host: UploadHost) {
     this.#host = host;
@@ -29,12 +29,12 @@ export class UploadPace {
 
   /** Whether the stream has to wait. Never for Dask's scheduler: some versions would not answer. */
   get isAhead(): boolean { // hot: per task
-    return this.#unheard >= UNHEARD_BYTES && !this.#host.isPython;
+    return this.#unacked >= UNACKED_BYTES && !this.#host.isPython;
   }
 
   /** Records the size of a task's arguments. */
   note(nbytes: number): void { // hot: per task
-    this.#unheard += nbytes;
+    this.#unacked += nbytes;
   }
 
   /**
@@ -42,7 +42,7 @@ export class UploadPace {
    * client.
    */
   async wait(): Promise<void> {
-    this.#unheard = 0;
+    this.#unacked = 0;
     await this.#host.answered(undefined).catch(() => {});
   }
 }

@@ -4,7 +4,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import { getEventListeners } from "node:events";
 import { MapStream } from "../../client/submit/map_stream.ts";
 import type { StreamHost } from "../../client/submit/source.ts";
-import { UploadPace } from "../../client/submit/upload_pace.ts";
+import { UploadBackpressure } from "../../client/submit/upload_pace.ts";
 import { systemPlatform } from "../../comm/core/platform.ts";
 import { delayed, type Future, MessageTooLarge } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
@@ -117,7 +117,7 @@ Deno.test("An element of a map over a stream wakes one of many readers, not all"
   const numbers = Array.from({ length: 200 }, (_, i) => i);
   const futures = cluster.client.map(inc, numbers);
   const submit = ([i]: readonly unknown[]) => futures[i as number] as Future<number>;
-  const pace = new UploadPace({ isPython: false, answered: () => Promise.resolve() });
+  const pace = new UploadBackpressure({ isPython: false, answered: () => Promise.resolve() });
   const stream = new MapStream(host, [ReadableStream.from(numbers)], submit, pace, undefined);
   const steps = await Promise.all(numbers.map(() => stream.next()));
   assertEquals(steps.map(({ value }) => value?.key), futures.map(({ key }) => key));

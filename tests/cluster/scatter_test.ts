@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertNotEquals, assertRejects } from "@std/assert";
 import { Scatterer } from "../../client/fetch/scatter.ts";
-import { SpareMemory } from "../../client/fetch/spare_memory.ts";
+import { ReusableBuffer } from "../../client/fetch/spare_memory.ts";
 import { UPLOADS_MAX } from "../../client/fetch/uploads.ts";
 import { Session } from "../../client/session/session.ts";
 import { CancelledError, Client, CommClosed, type Future, LocalCluster, TimeoutError } from "../../mod.ts";
@@ -56,11 +56,11 @@ for (const protocol of ["inproc", "tls"] as const) {
 Deno.test("Client.scatter copies only values with buffers of the program", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 1, protocol: "tls" });
   const client = await cluster.connectClient();
-  const { copy } = SpareMemory.prototype;
+  const { copy } = ReusableBuffer.prototype;
   using stack = new DisposableStack();
-  stack.defer(() => void (SpareMemory.prototype.copy = copy));
+  stack.defer(() => void (ReusableBuffer.prototype.copy = copy));
   let copies = 0;
-  SpareMemory.prototype.copy = function (payload) {
+  ReusableBuffer.prototype.copy = function (payload) {
     copies++;
     return copy.call(this, payload);
   };

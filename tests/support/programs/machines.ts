@@ -7,7 +7,7 @@
 
 import { ClientState } from "../../../client/state/client_state.ts";
 import type { ClientEffects } from "../../../client/state/effects.ts";
-import type { KeyState, WantRef } from "../../../client/state/key_state.ts";
+import type { KeyRefId, KeyState } from "../../../client/state/key_state.ts";
 import type { ClientStimulus } from "../../../client/state/stimulus.ts";
 import { assert } from "../../../internal/assert.ts";
 import type { ClientReport } from "../../../protocol/messages/streams/scheduler_client.ts";
@@ -48,8 +48,8 @@ class MachineClient extends SimulatedClient {
   }
 
   /** Cancels keys, and sends all that waits. */
-  cancel(wants: readonly WantRef[], force = false): void {
-    this.#cancellation = this.handle({ op: "cancel", wants, force, reason: "by the program" }).last;
+  cancel(keyRefs: readonly KeyRefId[], force = false): void {
+    this.#cancellation = this.handle({ op: "cancel", keyRefs, force, reason: "by the program" }).last;
     this.handle({ op: "flush" });
   }
 
@@ -108,13 +108,13 @@ class Run {
         return this.#scatter(this.#client(step.client), `value(${step.value})` as Key, step.value);
       case "release": {
         const { client, state } = this.#future(step.future);
-        client.handle({ op: "release", wants: [state] });
+        client.handle({ op: "release", keyRefs: [state] });
         return;
       }
       case "cancel": {
         const client = this.#client(step.client);
-        const wants = step.futures.map((future) => this.#future(future).state);
-        client.cancel(wants, step.force);
+        const keyRefs = step.futures.map((future) => this.#future(future).state);
+        client.cancel(keyRefs, step.force);
         if (step.isAwaited) this.#until(() => client.isConfirmed, "a cancellation");
         return;
       }
@@ -158,7 +158,7 @@ class Run {
       const known = client.want({ op: "desire", key });
       this.#until(() => known.ended, `"${key}"`);
       if (known.status === "finished") return void this.#futures.push({ client, state: known });
-      client.handle({ op: "release", wants: [known] });
+      client.handle({ op: "release", keyRefs: [known] });
       const worker = this.#random.pick([...this.#cluster.workers.values()]);
       worker.data.set(key, value);
       const { address, frees } = worker;
@@ -171,17 +171,17 @@ class Run {
       });
       this.#until(() => given.ended, `"${key}"`);
       if (given.status === "finished") return void this.#futures.push({ client, state: given });
-      client.handle({ op: "release", wants: [given] });
+      client.handle({ op: "release", keyRefs: [given] });
     }
   }
 
   #retry(future: number): void {
     const { client, state } = this.#future(future);
     this.#until(() => state.ended, `Future ${future}`);
-    const { retrying } = client.handle({ op: "retry", wants: [state] });
+    const { retrying } = client.handle({ op: "retry", keyRefs: [state] });
     const keys = retrying.map(({ key }) => key);
     const running = this.#cluster.retry(keys);
-    client.handle({ op: "retry-answer", wants: retrying, running });
+    client.handle({ op: "retry-answer", keyRefs: retrying, running });
   }
 
   #wait(future: number, outcome: Outcome): void {
@@ -232,7 +232,7 @@ class Run {
 
   /** What nobody has is cancelled, too, and confirmed behind all that was said before. */
   #sync(): void {
-    for (const client of this.#clients) client.cancel([{ key: "nothing" as Key, want: 0 }]);
+    for (const client of this.#clients) client.cancel([{ key: "nothing" as Key, keyRef: 0 }]);
     this.#until(() => this.#clients.every(({ isConfirmed }) => isConfirmed), "a message");
   }
 
