@@ -1,7 +1,7 @@
 /**
- * `ClusterView`, `Coordinator` and `ClusterControl`: three nested subsets of the methods of `Client`, for code
- * that needs only a part of a client. `Client` defines and documents all the methods. This module derives the
- * subsets from it, and makes every client an `instanceof` them.
+ * `ClusterView`, `Coordinator` and `ClusterControl`: three nested subsets of the methods of `Client`, for
+ * code that needs only a part of a client. `Client` defines and documents all the methods. This module
+ * derives the subsets from it, and makes every client an `instanceof` them.
  *
  * @module
  */

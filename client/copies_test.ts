@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { rebalance, type RebalanceOptions } from "./copies.ts";
 import type { Session } from "./session/session.ts";
 
-/** Returns the workers that Dask's own scheduler is asked to balance, if worker `b` has this status. */
+/** Returns the workers that Dask's scheduler is asked to rebalance, if worker `b` has this status. */
 async function namedToDask(status: string, options: RebalanceOptions): Promise<unknown> {
   const workers = { a: { status: "running" }, b: { status }, c: { status: "paused" } };
   let named: unknown;

@@ -57,7 +57,7 @@ Deno.test("reportPage loads no external resources, and escapes names", () => {
   assert(!/\b(src|href)=|@import|url\(/.test(page), "something is loaded");
   assertStringIncludes(page, "&quot;&gt;&lt;script&gt;alert(1)");
   assertStringIncludes(page, "1 ran, 1 of them failed");
-  assertStringIncludes(page, "4.0 KiB"); // the most that the worker had
+  assertStringIncludes(page, "4.0 KiB"); // the worker's peak memory
 });
 
 Deno.test("reportPage merges narrow neighbouring runs, so that a million runs fit", () => {

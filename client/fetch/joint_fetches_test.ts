@@ -6,7 +6,7 @@ import { deserializeValue, serializeValue } from "../../protocol/values/values.t
 import type { KeyState } from "../state/key_state.ts";
 import { FetchBatcher, type Fetched } from "./joint_fetches.ts";
 
-/** A fetch that ends when the test says so. */
+/** A fetch that the test resolves by hand. */
 interface Asked {
   readonly keys: string;
   readonly signal: AbortSignal | undefined;
@@ -14,12 +14,12 @@ interface Asked {
   fail(error: Error): void;
 }
 
-/** A key begins with its worker. */
+/** Creates the state of a result. The key's prefix names the worker that holds it. */
 function stateOf(key: string, nbytes = 9): KeyState {
   return { key: key as Key, nbytes, workers: [key[0] as Address] } as unknown as KeyState;
 }
 
-/** Fetches of which so many are under way that further ones are joined. */
+/** A batcher with enough fetches in flight that further ones are batched. */
 function busyFetches(underWay = 8) {
   const asked: Asked[] = [];
   const batch = new FetchBatcher((states, fetched, signal) => {

@@ -139,7 +139,7 @@ Deno.test("ResultFetcher warns once if either side refuses the other's certifica
   }
 });
 
-/** A clock whose waits end at once. */
+/** A clock whose sleeps end immediately. */
 const HASTY = {
   ...systemClock,
   sleep: () => Promise.resolve(),

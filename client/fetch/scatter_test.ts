@@ -10,7 +10,10 @@ import { Scatterer, type ScatterHost, type ScatterOptions } from "./scatter.ts";
 
 const WORKER = "tcp://127.0.0.1:1";
 
-/** Returns the workers that Dask's own scheduler is asked to choose from in each try. It loses each value. */
+/**
+ * Returns the workers that Dask's scheduler may choose from in each attempt. That scheduler loses every
+ * value.
+ */
 async function namedToDask(options: ScatterOptions): Promise<unknown[]> {
   const named: unknown[] = [];
   const platform = { ...systemPlatform, isSimulated: true, clock: { sleep: () => Promise.resolve() } };
@@ -41,12 +44,12 @@ Deno.test("Scatterer lists workers to Dask's scheduler only if it must, since on
   assertEquals(await namedToDask({ workers: ["w1"] }), Array(6).fill([WORKER]));
 });
 
-/** A request to store values, which ends when the test says so. */
+/** A scatter request that the test resolves by hand. */
 interface Request extends PromiseWithResolvers<void> {
   readonly count: number;
 }
 
-/** A client of Dask's own scheduler. */
+/** A client of Dask's scheduler. */
 function onDask(parts: Partial<ScatterHost> = {}) {
   const requests: Request[] = [];
   const session = { futures: 0, releases: 0, isClosed: false };
@@ -128,7 +131,7 @@ Deno.test("Scatterer keeps a value for another call when an unbatched call abort
   const [first, second] = await news();
   first?.reject(new Error("no need"));
   await assertRejects(() => givenUp, Error, "no need");
-  assertEquals([session.futures, session.releases], [0, 0]); // to ask for an unknown key releases it, too
+  assertEquals([session.futures, session.releases], [0, 0]); // requesting an unknown key also releases it
   second?.reject(new Error("no need"));
   await assertRejects(() => kept, Error, "no need");
   assertEquals([session.futures, session.releases], [0, 1]);

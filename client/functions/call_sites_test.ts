@@ -4,7 +4,7 @@ import { rememberSite, withSourceLines } from "./call_sites.ts";
 
 Deno.test("withSourceLines searches only once for a function that it can't find", async () => {
   const hash = "0123456789abcdef";
-  // Files of this folder are no call sites.
+  // Frames in this folder are not treated as call sites.
   const file = await Deno.makeTempFile({ suffix: ".mjs" });
   await Deno.writeTextFile(file, "export const submit = (act) => act();");
   const { submit } = await import(pathToFileURL(file).href);

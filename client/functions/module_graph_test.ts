@@ -3,7 +3,7 @@ import { runtime } from "../../internal/runtime.ts";
 import { captureLog } from "../../tests/support/logs.ts";
 import { readModuleGraph } from "./module_graph.ts";
 
-/** Writes files into a folder that is gone at the end of its scope. */
+/** Writes files into a temporary folder, which is deleted on disposal. */
 async function write(files: Readonly<Record<string, string>>) {
   const folder = await Deno.makeTempDir({ prefix: "module-graph-" });
   const put = (name: string, text: string) => Deno.writeTextFileSync(`${folder}/${name}`, text);
@@ -54,7 +54,7 @@ Deno.test("readModuleGraph changes the version of a changed file's importers, an
 
 Deno.test("readModuleGraph follows WebAssembly imports, and distinguishes binaries", async () => {
   await using files = await write({ "a.js": 'import "./b.wasm";', "c.js": "" });
-  // It imports "./c.js", and has a section of its own that begins with `byte`.
+  // A WebAssembly module that imports "./c.js", and has a custom section that starts with `byte`.
   const imports = [2, 13, 1, 6, ...new TextEncoder().encode("./c.js"), 1, 0x63, 3, 0x7f, 0];
   const put = (byte: number) => {
     const wasm = [0, 0x61, 0x73, 0x6d, 1, 0, 0, 0, ...imports, 0, 3, 1, 0x78, byte];
@@ -77,7 +77,7 @@ Deno.test("readModuleGraph resolves names by the program's import map", async ()
   assert(files.url("b.ts") in (graph?.files ?? {}));
 });
 
-/** As Deno writes it: `8` stands for `^8`. */
+/** A lock file as Deno writes it: `8` stands for `^8`. */
 const LOCK = JSON.stringify({
   version: "5",
   specifiers: {
@@ -112,7 +112,7 @@ export const later = () => import("npm:lib@8.x");`,
     "npm:lib@8.x": "npm:lib@8.19.0",
   });
   files.put("deno.lock", LOCK.replace("8.20.0", "8.21.0"));
-  // Workers keep modules by their version.
+  // Workers cache modules by their version.
   assertNotEquals(graph()?.files[files.url("a.ts")]?.[0], before?.files[files.url("a.ts")]?.[0]);
 });
 

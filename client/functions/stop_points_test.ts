@@ -6,7 +6,7 @@ import { functionBody } from "./function_source.ts";
 
 type AnyFunction = (...args: never[]) => unknown;
 
-/** Returns the function of a source, with checks. They throw if one of the flags is set that they look at. */
+/** Compiles a source with its checks inserted. The checks throw if one of their flags is set. */
 function withChecks(source: string, ...flags: number[]): AnyFunction {
   const { body } = functionBody((0, eval)(`(${source}\n)`) as AnyFunction);
   const error = () => new Error("stopped");
@@ -17,7 +17,7 @@ function withChecks(source: string, ...flags: number[]): AnyFunction {
   return loadFunction(body, CHECKS);
 }
 
-/** None of them would end within a day. */
+/** Functions that would each run for more than a day. */
 const ENDLESS: readonly string[] = [
   "() => { for (;;); }",
   "() => { for (;;) {} }",
@@ -60,7 +60,7 @@ Deno.test("Every long-running construct gets a cancellation check", async (t) =>
   }
 });
 
-/** V8 does not look in such loops whether the heap is full. */
+/** Loops in which V8 does not check whether the heap is full. */
 const ARRAYS: readonly string[] = [
   "(n) => { const xs = []; while (xs.length < 3) xs.push(new Array(1000).fill(1)) }",
   "(n) => { for (const row of [1, 2]) [...Array(1000)] }",
@@ -74,7 +74,7 @@ Deno.test("Array allocations get a check in loops that V8 would not interrupt wh
   }
 });
 
-/** Functions where a check could change the meaning, and what they return. */
+/** Functions whose meaning an inserted check could change, with their expected results. */
 const MEANINGS: readonly (readonly [source: string, result: unknown])[] = [
   ["() => [1, 2].map((x) => x * 2)", [2, 4]],
   ["() => [1, 2].map((x) => ({ x }))", [{ x: 1 }, { x: 2 }]],
@@ -119,7 +119,7 @@ Deno.test("Inserted checks do not change a function's result", async (t) => {
 Deno.test("Removing the inserted checks restores a function's original source", () => {
   for (const source of [...ENDLESS, ...MEANINGS.map(([text]) => text)]) {
     if (source.startsWith("{")) continue; // methods are sent in an object
-    // As a task sees it: what is loaded may be a caller around the function.
+    // Read the source from inside a task, because the loaded function may be a wrapper.
     const text = withChecks(`() => String(${source}\n)`, 0)() as string;
     assertEquals(withoutChecks(text), source);
   }

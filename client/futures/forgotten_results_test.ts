@@ -3,7 +3,7 @@ import type { Key } from "../../protocol/messages/types/common.ts";
 import { runToEnd } from "../../tests/support/processes.ts";
 import { GcTrigger } from "./forgotten_results.ts";
 
-/** Returns the rounds with a collection, of 40 that each make a result. */
+/** Runs 40 rounds that each create a result, and returns those that triggered a collection. */
 function collections(program: "keeps" | "drops" | "releases", mib: number, restsUntil = 0): number[] {
   const retries: number[] = [];
   let [round, oldest] = [0, 0];
@@ -71,7 +71,7 @@ Deno.test("GcTrigger frees a loop's earlier results, even if the program creates
       await futures.at(-1).exception();
     };
     for (let i = 0; i < 3; i++) await add(i);
-    gc(); // so V8 has no reason of its own
+    gc(); // so that V8 would not collect by itself
     futures.length = 0;
     await add(3);
     const held = async () => Object.values(await client.hasWhat()).flat().length;

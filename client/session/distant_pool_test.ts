@@ -12,12 +12,12 @@ import { clientPool } from "./distant_pool.ts";
 
 const BURST = 100;
 
-/** A peer that stays far, however soon it answers. */
+/** A peer that always counts as high-latency, however fast it replies. */
 class Far extends Distance {
   override note(): void {}
 }
 
-/** A scheduler that answers requests when `together` of them are there, and a pool of links to it. */
+/** A scheduler that replies once `together` requests have arrived, and a connection pool for it. */
 async function start(together: number, options: Partial<ServerOptions> = {}, distance = new Far(10)) {
   const sides = await sidesOf("tls");
   let held: (() => void)[] = [];

@@ -2,7 +2,9 @@ import { assertEquals } from "@std/assert";
 import { setImmediate } from "node:timers/promises";
 import { FlushTiming } from "./flush_timing.ts";
 
-/** Returns the requests that each flush serves, if these are some microtasks and `gaps` ms apart. */
+/**
+ * Returns the requests that each flush serves, for requests that are a few microtasks and `gaps` ms apart.
+ */
 async function served(gaps: readonly number[], between?: (timing: FlushTiming) => void): Promise<number[]> {
   let now = 0;
   const [waiting, counts]: [number[], number[]] = [[], []];

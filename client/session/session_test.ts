@@ -10,7 +10,7 @@ import { LogWatch } from "../../tests/support/logs.ts";
 import { Client } from "../client.ts";
 import { Session } from "./session.ts";
 
-/** Comms by their first request, positioned after it. */
+/** Accepted comms, indexed by their first request, which has already been read. */
 function listenFor(...ops: readonly string[]): {
   readonly address: Address;
   readonly comms: readonly Promise<{ readonly comm: Comm; readonly request: RawMessage }>[];
@@ -46,7 +46,7 @@ Deno.test("Session waits again for an inlined result that is lost while another 
   await stream.write([{ op: "lost-data", key: "first" }]);
   while (first.status !== "lost") await Promise.resolve();
   await asked?.comm.write({ status: "OK", data: { second: serializeValue(2) } });
-  await new Promise((resolve) => setImmediate(resolve)); // links inside a program need only one turn
+  await new Promise((resolve) => setImmediate(resolve)); // in-process connections need only one turn
   await stream.write([{ ...inMemory, result }]);
   assertEquals(await fetching, [1, 2]);
   const closing = session.close();
@@ -88,7 +88,7 @@ Deno.test("Session immediately disposes of resources that are added after the sc
   session.own(resource);
   registered?.comm.abort();
   while (disposed === 0) await new Promise((resolve) => setImmediate(resolve));
-  session.own(resource)(); // such as the renewal of a lease that was answered on another link
+  session.own(resource)(); // such as renewals of a lease that was granted on another connection
   assertEquals(disposed, 2);
   await session.close();
   await scheduler.close();

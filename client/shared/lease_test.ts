@@ -6,7 +6,7 @@ import type { SharedHost } from "./host.ts";
 import { holdLease } from "./lease.ts";
 import { Semaphore } from "./semaphore.ts";
 
-/** Holds a lease of 30 s, whose clock and answers the test makes. */
+/** Holds a 30 s lease, with a clock and scheduler replies that the test controls. */
 function held(isPython = false) {
   const answers: PromiseWithResolvers<boolean>[] = [];
   let now = 0;
@@ -28,7 +28,7 @@ function held(isPython = false) {
     release: () => Promise.resolve(),
     renewal: { seconds: 30, ask },
   });
-  /** Lets the next renewal be due after some seconds. Returns whether the signal is aborted then. */
+  /** Advances the clock to the next renewal. Returns whether the lease's signal is aborted then. */
   const renew = async (seconds: number, answer?: boolean | Error) => {
     now += 1000 * seconds;
     tick?.();

@@ -4,7 +4,7 @@ import { Config } from "../../runtime/config/config.ts";
 import type { SharedHost } from "./host.ts";
 import { Semaphore } from "./semaphore.ts";
 
-/** Takes a lease. Returns the seconds that it lasts without a renewal, and the milliseconds between two. */
+/** Acquires a lease. Returns its timeout in seconds, and the milliseconds between two renewals. */
 async function leaseOf(settings: Readonly<Record<string, unknown>>): Promise<unknown[]> {
   const seen: unknown[] = [];
   const every = (milliseconds: number) => {

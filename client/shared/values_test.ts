@@ -18,7 +18,7 @@ Deno.test("Queue and Variable reject with a TimeoutError if the scheduler times 
   await assertRejects(() => new Variable<number>(host, "v").set(1, { timeout: 20 }), TimeoutError);
 });
 
-/** Begins a `get` at Dask's own scheduler. Returns when its item is taken out, but has not arrived. */
+/** Starts a `get` on Dask's scheduler. Returns when the item has left the queue, but has not arrived. */
 async function itemOnItsWay() {
   const clock = new ManualClock();
   const taken = Promise.withResolvers<void>();

@@ -234,7 +234,7 @@ Deno.test("ClientState freezes an ended, released reference, even if its key has
   client.told({ op: "key-in-memory", key: a.key, workers: [WORKER] });
   client.release(a);
   client.told({ op: "lost-data", key: a.key });
-  assertEquals([a.status, again.status], ["finished", "lost"]); // nobody would tell `a` of another end
+  assertEquals([a.status, again.status], ["finished", "lost"]); // `a` receives no more updates
 });
 
 Deno.test("ClientState requests no report for an unfetchable result if a newer report has arrived", () => {
@@ -325,7 +325,7 @@ Deno.test("ClientState cancels immediately, informs the scheduler, and can resub
   const messages = client.flush();
   assertEquals(messages.map(({ op }) => op), ["cancel-keys", "update-graph"]);
   assertEquals(messages.map((message) => "number" in message && message.number), [2, 3]);
-  // What is told before the third message was heard is about the first task.
+  // Reports before the third message is acknowledged are about the first task.
   const { key } = a;
   client.do({ op: "heard", number: 1 }, { op: "key-in-memory", key, workers: [WORKER] });
   client.do({ op: "heard", number: 2 }, { op: "cancelled-keys", keys: [key], reason: "enough" });
@@ -378,7 +378,7 @@ Deno.test("ClientState cancels only the key references that the scheduler had ac
   client.told({ op: "key-in-memory", key: b.key, workers: [WORKER] });
   const again = client.submit(INC, "b");
   client.flush();
-  // Another client cancelled what "b" depends on, before the scheduler heard of the second want.
+  // Another client cancelled an input of "b" before the scheduler received the second request for "b".
   const { ended } = client.do({ op: "cancelled-keys", keys: [b.key], reason: "enough" });
   assertEquals([b.status, again.status, ended], ["cancelled", "pending", []]);
   client.told({ op: "key-in-memory", key: b.key, workers: [WORKER] });
@@ -405,7 +405,7 @@ Deno.test("ClientState distrusts a task's known state while a cancellation is in
   client.flush();
   client.told({ op: "task-erred", key: b.key, exception: "boom", traceback: null });
   client.cancel(a);
-  assertEquals(client.submit(INC, "b").status, "pending"); // it may depend on "a", and begin anew
+  assertEquals(client.submit(INC, "b").status, "pending"); // it may depend on "a", and start over
 });
 
 Deno.test("ClientState cancels the current task of a key, whichever of its references is named", () => {
@@ -482,7 +482,7 @@ Deno.test("ClientState without acknowledgements applies every report to the curr
   }, { op: "heartbeat-client" }]);
   state.handle([{ op: "key-in-memory", key }], 0);
   assertEquals(keyRef.status, "finished");
-  // What it heard of may be an earlier request for the key, and the last one makes the task again.
+  // The report may be about an earlier request for the key, and the last request recreates the task.
   state.handle([{ op: "cancelled-keys", keys: [key] }], 0);
   const release = { op: "client-releases-keys" as const, keys: [key] };
   assertEquals(state.handle([{ op: "flush" }], 0).messages, [release]);

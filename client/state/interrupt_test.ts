@@ -9,7 +9,7 @@ const INC: FunctionBody = { hash: "aa" as FunctionHash, body: new Uint8Array([1]
 const WORKER = "tls://127.0.0.1:1" as Address;
 const HEARTBEAT = 5;
 
-/** A machine whose scheduler waits for it if the link breaks. */
+/** A client state machine whose scheduler keeps its keys if the connection breaks. */
 class LastingClient {
   readonly #state: ClientState;
 

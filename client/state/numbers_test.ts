@@ -1,4 +1,4 @@
-/** Waits for the scheduler end when the last number is heard, whatever becomes of its message. */
+/** A wait for the scheduler ends when the last sequence number is acknowledged, even if its message fails. */
 
 import { assertEquals } from "@std/assert";
 import type { ClientId, Key } from "../../protocol/messages/types/common.ts";

@@ -34,6 +34,6 @@ Deno.test("SentLog forgets all that was sent before a heartbeat when that is ans
   log.answered();
   assertEquals(log.size, 3);
   log.answered();
-  log.answered(); // to a heartbeat on a link that broke
+  log.answered(); // replies to a heartbeat from the broken connection
   assertEquals(log.after(1), [release("b")]);
 });

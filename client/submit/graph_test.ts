@@ -12,7 +12,7 @@ import type { SubmitHost } from "./submit.ts";
 
 const ADDRESS = "tls://127.0.0.1:8786" as Address;
 
-/** Notes what is submitted, and what is released. */
+/** A host that records the submitted and released tasks. */
 class Host implements SubmitHost {
   readonly isPython = false;
   readonly answered = () => Promise.resolve();
