@@ -23,7 +23,7 @@ import { patienceWith } from "../../comm/rpc/patience.ts";
 import { splitting } from "../../comm/rpc/splitting.ts";
 import { handleStream, type OnMessages } from "../../comm/rpc/stream.ts";
 import type { TlsContext } from "../../security/live/context.ts";
-import { BackgroundHeartbeats } from "../pulse/pulse.ts";
+import { BackgroundHeartbeats } from "../heartbeat/background_heartbeats.ts";
 import type { DaskMessages } from "../submit/dask_graph.ts";
 
 /** Callbacks of a scheduler connection. */

@@ -28,7 +28,10 @@ export class HeartbeatThread {
 
   private constructor() {
     // The package for Node and Bun is compiled to JavaScript.
-    const entry = new URL(`client/pulse/thread.${import.meta.url.endsWith(".js") ? "js" : "ts"}`, PACKAGE);
+    const entry = new URL(
+      `client/heartbeat/thread.${import.meta.url.endsWith(".js") ? "js" : "ts"}`,
+      PACKAGE,
+    );
     this.#thread = runtime.startThread(
       entry.href,
       (reason) => this.#users.keys().forEach((id) => this.#fail({ id, reason })),
