@@ -7,7 +7,7 @@
 import { withoutPort } from "../comm/core/address.ts";
 import { RESOURCES } from "../protocol/messages/types/names.ts";
 import { EXECUTOR_OPTIONS, type ExecutorChoice } from "../worker/driver/executors.ts";
-import type { Kind } from "../internal/options/kinds.ts";
+import type { Validator } from "../internal/options/kinds.ts";
 import { MEMORY_LIMIT, MOVING_MS, THREAD_HEAP } from "../worker/driver/options.ts";
 import type { HttpOptions } from "../comm/http/options.ts";
 import { mayHaveNanny } from "../worker/nanny/may_have_nanny.ts";
@@ -439,7 +439,7 @@ export function resourcesFrom(text: string): Record<string, number> {
 }
 
 /** The value of a flag, if a worker can read it. Throws {@linkcode UsageError}. */
-function checked(flag: string, text: string, { accepts, wanted }: Kind): string {
+function checked(flag: string, text: string, { accepts, wanted }: Validator): string {
   if (accepts(text)) return text;
   throw new UsageError(`--${flag} must be ${wanted}, got "${text}"`);
 }

@@ -10,7 +10,7 @@ import { CommClosed } from "../comm/core/errors.ts";
 import { currentConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { showAs } from "../internal/inspect.ts";
-import { FUNCTION, type Kind, listOf, whole } from "../internal/options/kinds.ts";
+import { FUNCTION, listOf, type Validator, whole } from "../internal/options/kinds.ts";
 import { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError, TimeoutError, wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions } from "../internal/options/options.ts";
@@ -91,8 +91,8 @@ import { type PythonFunction, SessionSubmitter, type Submitter } from "./submitt
 
 const logger = getLogger("distributed.client");
 
-const LEASES: Kind = whole(1, 2 ** 32);
-const NAMES: Kind = listOf("names", NAME, 1, 1000);
+const LEASES: Validator = whole(1, 2 ** 32);
+const NAMES: Validator = listOf("names", NAME, 1, 1000);
 
 for (const { prototype } of [Dataset, Metadata, MultiLock, Queue, Semaphore, SharedEvent, Topic, Variable]) {
   adviseAgainstSending(

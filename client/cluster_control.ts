@@ -5,8 +5,8 @@
  */
 
 import { messageOf, outOfRange, TimeoutError, wrongArgument } from "../internal/errors.ts";
-import { type Kind, oneOf } from "../internal/options/kinds.ts";
-import { checkArgument, checkOptions, type Kinds } from "../internal/options/options.ts";
+import { oneOf, type Validator } from "../internal/options/kinds.ts";
+import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import type { Address } from "../protocol/messages/types/common.ts";
 import { ANY_PLACES, WORKER_COUNT } from "../protocol/messages/types/names.ts";
@@ -36,9 +36,9 @@ const RESTART_TIMEOUT = "30s";
 /** A command for {@linkcode Client.memoryManager}. */
 export type MemoryManagerOrder = "start" | "stop" | "run_once" | "running";
 
-const ORDER: Kind = oneOf("start", "stop", "run_once", "running");
+const ORDER: Validator = oneOf("start", "stop", "run_once", "running");
 
-const WHICH: Kinds<RetireWorkersOptions> = {
+const WHICH: Validators<RetireWorkersOptions> = {
   workers: ANY_PLACES,
   names: ANY_PLACES,
   n: WORKER_COUNT,

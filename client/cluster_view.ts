@@ -9,8 +9,8 @@ import { dashboardLinks } from "../comm/core/dashboard_link.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { DeadlineOptions } from "../internal/async/deadline.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { BOOLEAN, type Kind, listOf, TEXT, whole } from "../internal/options/kinds.ts";
-import { checkArgument, checkOptions, type Kinds } from "../internal/options/options.ts";
+import { BOOLEAN, listOf, STRING, type Validator, whole } from "../internal/options/kinds.ts";
+import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
 import { ownVersions } from "../internal/versions.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import {
@@ -80,7 +80,7 @@ export interface WorkersOptions extends WaitOptions {
   workers?: readonly string[];
 }
 
-const WORKERS_OPTIONS: Kinds<WorkersOptions> = { ...WAIT_OPTIONS, workers: ANY_PLACES };
+const WORKERS_OPTIONS: Validators<WorkersOptions> = { ...WAIT_OPTIONS, workers: ANY_PLACES };
 
 /** Options of {@linkcode Client.getSchedulerLogs}. */
 export interface LogsOptions extends WaitOptions {
@@ -169,11 +169,11 @@ export interface HardwareSpeeds {
 
 const DATE = { wanted: "a Date", accepts: (value: unknown) => value instanceof Date };
 
-const TASK_STREAM_OPTIONS: Kinds<TaskStreamOptions> = { ...WAIT_OPTIONS, stop: DATE, count: whole(0) };
-const DUMP_OPTIONS: Kinds<DumpOptions> = { ...WAIT_OPTIONS, exclude: listOf("strings", TEXT, 0, 100) };
-const VERSIONS_OPTIONS: Kinds<VersionsOptions> = { ...WAIT_OPTIONS, check: BOOLEAN };
-const LOGS_OPTIONS: Kinds<LogsOptions> = { ...WAIT_OPTIONS, n: whole(1) };
-const WORKER_LOGS_OPTIONS: Kinds<WorkerLogsOptions> = { ...LOGS_OPTIONS, workers: PLACES };
+const TASK_STREAM_OPTIONS: Validators<TaskStreamOptions> = { ...WAIT_OPTIONS, stop: DATE, count: whole(0) };
+const DUMP_OPTIONS: Validators<DumpOptions> = { ...WAIT_OPTIONS, exclude: listOf("strings", STRING, 0, 100) };
+const VERSIONS_OPTIONS: Validators<VersionsOptions> = { ...WAIT_OPTIONS, check: BOOLEAN };
+const LOGS_OPTIONS: Validators<LogsOptions> = { ...WAIT_OPTIONS, n: whole(1) };
+const WORKER_LOGS_OPTIONS: Validators<WorkerLogsOptions> = { ...LOGS_OPTIONS, workers: PLACES };
 
 /** Implements the query methods of `Client`, where they are documented. */
 export class ClusterQueries {
@@ -361,7 +361,7 @@ export class ClusterQueries {
     operation: Operation<Request, Reply>,
     request: FieldsOf<Request>,
     options: DeadlineOptions | undefined,
-    kinds: Kinds<WaitOptions> = WAIT_OPTIONS,
+    kinds: Validators<WaitOptions> = WAIT_OPTIONS,
   ): Promise<Reply> {
     checkOptions(`Client.${method}`, options, kinds);
     return await this.#session.ask(operation, request, options, operation.op);
@@ -435,7 +435,7 @@ function runOf(record: TaskRecord): TaskRun {
   };
 }
 
-const ABOUT: Kind = { ...ANY_KEY, wanted: `a Future, or the key of a task: ${ANY_KEY.wanted}` };
+const ABOUT: Validator = { ...ANY_KEY, wanted: `a Future, or the key of a task: ${ANY_KEY.wanted}` };
 
 /** Returns the key of a Future, or all keys that a string can denote. */
 function keysOf(what: string, about: Future<unknown> | string): readonly Key[] {

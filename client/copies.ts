@@ -8,7 +8,7 @@
 import type { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { whole } from "../internal/options/kinds.ts";
-import { checkOptions, type Kinds } from "../internal/options/options.ts";
+import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import type { Key } from "../protocol/messages/types/common.ts";
 import type { CopyReply } from "../protocol/messages/requests/coordination.ts";
@@ -40,8 +40,8 @@ const KEYS_NAMED = 10;
 /** The reason given for failed keys when the scheduler gives none. */
 const NOT_THERE = "they were lost with a worker, or released. Wait for them, and try again";
 
-const REBALANCE_OPTIONS: Kinds<RebalanceOptions> = { ...WAIT_OPTIONS, workers: PLACES };
-const REPLICATE_OPTIONS: Kinds<ReplicateOptions> = { ...REBALANCE_OPTIONS, n: whole(1, 2 ** 32) };
+const REBALANCE_OPTIONS: Validators<RebalanceOptions> = { ...WAIT_OPTIONS, workers: PLACES };
+const REPLICATE_OPTIONS: Validators<ReplicateOptions> = { ...REBALANCE_OPTIONS, n: whole(1, 2 ** 32) };
 
 /** See `Client.replicate`. */
 export async function replicate(

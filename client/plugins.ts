@@ -8,7 +8,7 @@
 import { TIMER_MAX_MS } from "../internal/async/clock.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { BOOLEAN, FINITE, FUNCTION, oneOf, RECORD, TIMEOUT } from "../internal/options/kinds.ts";
-import { checkArgument, checkOptions, type Kinds } from "../internal/options/options.ts";
+import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
 import { timeoutMs } from "../internal/async/deadline.ts";
 import { checkVariable } from "../internal/variables.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
@@ -39,7 +39,7 @@ export interface RegisterPluginOptions extends WaitOptions {
   idempotent?: boolean;
 }
 
-const REGISTER_OPTIONS: Kinds<RegisterPluginOptions> = { ...WAIT_OPTIONS, idempotent: BOOLEAN };
+const REGISTER_OPTIONS: Validators<RegisterPluginOptions> = { ...WAIT_OPTIONS, idempotent: BOOLEAN };
 
 const PLUGIN = {
   wanted: "a plugin from workerPlugin, nannyPlugin, environ or killWorker",
@@ -144,7 +144,7 @@ export interface KillWorkerOptions {
   mode?: "kill" | "graceful";
 }
 
-const KILL_OPTIONS: Kinds<KillWorkerOptions> = { delay: TIMEOUT, mode: oneOf("kill", "graceful") };
+const KILL_OPTIONS: Validators<KillWorkerOptions> = { delay: TIMEOUT, mode: oneOf("kill", "graceful") };
 
 /**
  * Creates a chaos-testing plugin that stops workers at random times. Dask calls it `KillWorker`.

@@ -5,7 +5,7 @@
  */
 
 import { wrongArgument } from "../internal/errors.ts";
-import { FUNCTION, type Kind, RECORD, text } from "../internal/options/kinds.ts";
+import { FUNCTION, RECORD, text, type Validator } from "../internal/options/kinds.ts";
 import { checkArgument, checkOptions } from "../internal/options/options.ts";
 import type { Address } from "../protocol/messages/types/common.ts";
 import { type Actor, type ActorMaker, actorOf } from "./actors.ts";
@@ -127,9 +127,9 @@ export interface Submitter {
  */
 export type PythonFunction<R> = (...args: readonly unknown[]) => Future<R>;
 
-const PYTHON: Kind = { ...text(1, 1e6), wanted: 'a name such as "math:sqrt", or Python source' };
+const PYTHON: Validator = { ...text(1, 1e6), wanted: 'a name such as "math:sqrt", or Python source' };
 
-const DELAYED: Kind = { wanted: "a delayed task from delayed(fn)(…)", accepts: isDelayed };
+const DELAYED: Validator = { wanted: "a delayed task from delayed(fn)(…)", accepts: isDelayed };
 
 /** Implements {@linkcode Submitter} on a session. */
 export class SessionSubmitter implements Submitter {

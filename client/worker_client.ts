@@ -14,7 +14,7 @@ import { Config } from "../runtime/config/config.ts";
 import { orAborted } from "../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
 import { BOOLEAN } from "../internal/options/kinds.ts";
-import { checkOptions, type Kinds } from "../internal/options/options.ts";
+import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { findPlace, type TaskPlace } from "../internal/task_place.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import type { Address, Key } from "../protocol/messages/types/common.ts";
@@ -43,7 +43,7 @@ export interface WorkerClientOptions extends WaitOptions {
   readonly secede?: boolean | undefined;
 }
 
-const OPTIONS: Kinds<WorkerClientOptions> = { ...WAIT_OPTIONS, secede: BOOLEAN };
+const OPTIONS: Validators<WorkerClientOptions> = { ...WAIT_OPTIONS, secede: BOOLEAN };
 
 /** The platform and configuration that all task clients in this thread share, including their connections. */
 let shared: { readonly platform: Platform; readonly config: Config } | undefined;

@@ -8,7 +8,7 @@ import { Client, onceClosed } from "../client/client.ts";
 import { CLIENT_OPTIONS, type ClientOptions } from "../client/session/client_options.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { showAs } from "../internal/inspect.ts";
-import { type Kind, whole } from "../internal/options/kinds.ts";
+import { type Validator, whole } from "../internal/options/kinds.ts";
 import { checkArgument, checkOptions } from "../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import type { Address } from "../protocol/messages/types/common.ts";
@@ -20,7 +20,7 @@ import type { ClusterRoles } from "../launcher/cluster_roles.ts";
 const { security: _, ...CONNECT_OPTIONS } = CLIENT_OPTIONS;
 
 /** Number of workers. */
-export const SIZE: Kind = whole(0, 100_000);
+export const SIZE: Validator = whole(0, 100_000);
 
 /**
  * A scheduler and workers that a program has started, wherever they run: a {@linkcode LocalCluster}, a

@@ -7,8 +7,8 @@
 import { CONFIG, type Config } from "../runtime/config/config.ts";
 import { currentConfig } from "../runtime/config/load.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { FUNCTION, type Kind, RECORD } from "../internal/options/kinds.ts";
-import { checkOptions, type Kinds } from "../internal/options/options.ts";
+import { FUNCTION, RECORD, type Validator } from "../internal/options/kinds.ts";
+import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import type { Security } from "../security/security.ts";
 import { Cluster, SIZE } from "./cluster.ts";
@@ -34,13 +34,13 @@ export interface SpecClusterOptions extends WaitOptions {
   config?: Config;
 }
 
-const WORKERS: Kind = {
+const WORKERS: Validator = {
   wanted: "an object with a function for each name",
   accepts: (value) => RECORD.accepts(value) && Object.values(value as object).every(FUNCTION.accepts),
 };
 
 /** What {@linkcode SpecClusterOptions} must be. */
-const SPEC_CLUSTER_OPTIONS: Kinds<SpecClusterOptions> = {
+const SPEC_CLUSTER_OPTIONS: Validators<SpecClusterOptions> = {
   ...WAIT_OPTIONS,
   scheduler: FUNCTION,
   worker: FUNCTION,

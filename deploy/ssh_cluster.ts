@@ -8,8 +8,8 @@ import { CONFIG, type Config } from "../runtime/config/config.ts";
 import { currentConfig } from "../runtime/config/load.ts";
 import type { LogLevel } from "../runtime/config/logging.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { type Kind, listOf, RECORD, text } from "../internal/options/kinds.ts";
-import { checkOptions, type Kinds } from "../internal/options/options.ts";
+import { listOf, RECORD, text, type Validator } from "../internal/options/kinds.ts";
+import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { needsPackageFiles, PACKAGE } from "../internal/modules/package_files.ts";
 import { needsDeno } from "../internal/runtime.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
@@ -70,14 +70,14 @@ export interface SSHClusterOptions extends WaitOptions {
   config?: Config;
 }
 
-const URL_TEXT: Kind = {
+const URL_TEXT: Validator = {
   wanted: "a URL",
   accepts: (value) => typeof value === "string" && URL.canParse(value),
 };
 const WORD = text(1, 1000);
 
 /** What {@linkcode SSHClusterOptions} must be. */
-const SSH_CLUSTER_OPTIONS: Kinds<SSHClusterOptions> = {
+const SSH_CLUSTER_OPTIONS: Validators<SSHClusterOptions> = {
   ...WAIT_OPTIONS,
   hosts: listOf("hosts", WORD, 2, 10_000),
   connectOptions: RECORD,

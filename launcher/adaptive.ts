@@ -10,8 +10,8 @@ import { getLogger } from "../runtime/config/logging.ts";
 import type { Clock } from "../internal/async/clock.ts";
 import { orAborted, timeoutMs } from "../internal/async/deadline.ts";
 import { messageOf, outOfRange } from "../internal/errors.ts";
-import { either, type Kind, TIMEOUT, whole } from "../internal/options/kinds.ts";
-import type { Kinds } from "../internal/options/options.ts";
+import { either, TIMEOUT, type Validator, whole } from "../internal/options/kinds.ts";
+import type { Validators } from "../internal/options/options.ts";
 import { type AdaptiveLimits, AdaptiveState } from "./state/adaptive_state.ts";
 import type { Member } from "./member.ts";
 import type { SchedulerControl } from "./scheduler_control.ts";
@@ -44,10 +44,10 @@ export interface AdaptOptions {
   targetDuration?: number | string;
 }
 
-const MAXIMUM: Kind = either(whole(0), { wanted: "Infinity", accepts: (value) => value === Infinity });
+const MAXIMUM: Validator = either(whole(0), { wanted: "Infinity", accepts: (value) => value === Infinity });
 
 /** What {@linkcode AdaptOptions} must be. */
-export const ADAPT_OPTIONS: Kinds<AdaptOptions> = {
+export const ADAPT_OPTIONS: Validators<AdaptOptions> = {
   minimum: whole(0),
   maximum: MAXIMUM,
   interval: TIMEOUT,

@@ -9,8 +9,8 @@ import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options
 import { CONFIG, type Config } from "../runtime/config/config.ts";
 import { currentConfig } from "../runtime/config/load.ts";
 import type { LogLevel } from "../runtime/config/logging.ts";
-import { BOOLEAN, either, type Kind, oneOf, RECORD, whole } from "../internal/options/kinds.ts";
-import type { Kinds } from "../internal/options/options.ts";
+import { BOOLEAN, either, oneOf, RECORD, type Validator, whole } from "../internal/options/kinds.ts";
+import type { Validators } from "../internal/options/options.ts";
 import { RESOURCES } from "../protocol/messages/types/names.ts";
 import { asksForTls, type Security } from "../security/security.ts";
 import { EXECUTOR_OPTIONS, type ExecutorChoice, executorWishes } from "../worker/driver/executors.ts";
@@ -72,16 +72,16 @@ export interface LocalClusterOptions extends WaitOptions, ExecutorChoice {
 }
 
 /** Number of workers in one program; each has threads with a heap of their own. */
-const WORKERS: Kind = whole(0, 1000);
+const WORKERS: Validator = whole(0, 1000);
 
 /** Lowest level of log lines; false for no change. */
-export const SILENCE: Kind = either(
+export const SILENCE: Validator = either(
   oneOf("debug", "info", "warning", "error", "critical"),
   { wanted: "false", accepts: (value) => value === false },
 );
 
 /** What {@linkcode LocalClusterOptions} must be. */
-export const LOCAL_CLUSTER_OPTIONS: Kinds<LocalClusterOptions> = {
+export const LOCAL_CLUSTER_OPTIONS: Validators<LocalClusterOptions> = {
   ...WAIT_OPTIONS,
   ...EXECUTOR_OPTIONS,
   nWorkers: WORKERS,

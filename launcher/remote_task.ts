@@ -8,7 +8,7 @@
 import { withConfigured } from "../comm/core/secure.ts";
 import { Config, type ConfigLayer } from "../runtime/config/config.ts";
 import type { LogLevel } from "../runtime/config/logging.ts";
-import type { Kinds } from "../internal/options/options.ts";
+import type { Validators } from "../internal/options/options.ts";
 import type { Address } from "../protocol/messages/types/common.ts";
 import { SCHEDULER_OPTIONS, type SchedulerOptions } from "../scheduler/driver/options.ts";
 import { portable } from "../security/portable.ts";
@@ -24,9 +24,9 @@ const { config: _c1, plugins: _p1, security: _s1, signal: _a1, ...FOR_SCHEDULERS
 const { config: _c2, plugins: _p2, security: _s2, signal: _a2, ...FOR_WORKERS } = WORKER_OPTIONS;
 
 /** What {@linkcode RemoteSchedulerOptions} must be. */
-export const REMOTE_SCHEDULER_OPTIONS: Kinds<RemoteSchedulerOptions> = FOR_SCHEDULERS;
+export const REMOTE_SCHEDULER_OPTIONS: Validators<RemoteSchedulerOptions> = FOR_SCHEDULERS;
 /** What {@linkcode RemoteWorkerOptions} must be. */
-export const REMOTE_WORKER_OPTIONS: Kinds<RemoteWorkerOptions> = FOR_WORKERS;
+export const REMOTE_WORKER_OPTIONS: Validators<RemoteWorkerOptions> = FOR_WORKERS;
 
 /** Which role is to run. */
 export type RemoteRoleSpec =

@@ -6,7 +6,7 @@
 
 import { DistributedError } from "../internal/errors.ts";
 import { PATH, text, textsByName, whole } from "../internal/options/kinds.ts";
-import type { Kinds } from "../internal/options/options.ts";
+import type { Validators } from "../internal/options/options.ts";
 
 /**
  * How `ssh` connects. What is not set is as for `ssh` on a command line: `~/.ssh/config`, agent and known
@@ -26,7 +26,7 @@ export interface SSHConnectOptions {
 }
 
 /** What {@linkcode SSHConnectOptions} must be. */
-export const SSH_CONNECT_OPTIONS: Kinds<SSHConnectOptions> = {
+export const SSH_CONNECT_OPTIONS: Validators<SSHConnectOptions> = {
   username: text(1, 1000),
   port: whole(1, 65_535),
   clientKey: PATH,

@@ -7,7 +7,7 @@
 import { currentConfig } from "../runtime/config/load.ts";
 import { showAs } from "../internal/inspect.ts";
 import { BOOLEAN, FINITE } from "../internal/options/kinds.ts";
-import { checkOptions, type Kinds } from "../internal/options/options.ts";
+import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { needsDeno } from "../internal/runtime.ts";
 import type { Address } from "../protocol/messages/types/common.ts";
 import { camelCased, type WithDeprecatedFields } from "../protocol/messages/types/camel_case.ts";
@@ -23,7 +23,7 @@ import type { RetireOptions } from "./state/model/retirement.ts";
 export type { SchedulerOptions } from "./driver/options.ts";
 export type { DownscaleOptions, RetireOptions } from "./state/model/retirement.ts";
 
-const RETIRE_OPTIONS: Kinds<RetireOptions> = {
+const RETIRE_OPTIONS: Validators<RetireOptions> = {
   workers: ANY_PLACES,
   names: ANY_PLACES,
   n: WORKER_COUNT,

@@ -13,7 +13,7 @@ import { securityFromConfig } from "./from_config.ts";
 import { hidden } from "./material/hidden.ts";
 import { nearest } from "../internal/options/nearest.ts";
 import { BOOLEAN, oneOf, text } from "../internal/options/kinds.ts";
-import { checkArgument, checkOptions, described, type Kinds } from "../internal/options/options.ts";
+import { checkArgument, checkOptions, described, type Validators } from "../internal/options/options.ts";
 import { isPemText } from "./material/pem.ts";
 import { checkRevoked } from "./revocation.ts";
 import { type TemporaryOptions, temporaryPems } from "./material/temporary.ts";
@@ -98,7 +98,7 @@ export interface SecurityMakers {
   describe(security: Security): Readonly<Record<string, unknown>>;
 }
 
-const TEMPORARY_OPTIONS: Kinds<TemporaryOptions> = {
+const TEMPORARY_OPTIONS: Validators<TemporaryOptions> = {
   shared: BOOLEAN,
   tlsMinVersion: oneOf("1.2", "1.3"),
   tlsMaxVersion: oneOf("1.2", "1.3"),

@@ -5,8 +5,8 @@
  */
 
 import { timeoutMs } from "../internal/async/deadline.ts";
-import { either, type Kind, oneOf, RECORD, text, TIMEOUT, whole } from "../internal/options/kinds.ts";
-import { checkOptions, type Kinds } from "../internal/options/options.ts";
+import { either, oneOf, RECORD, text, TIMEOUT, type Validator, whole } from "../internal/options/kinds.ts";
+import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { Random } from "../internal/random.ts";
 
 /**
@@ -56,7 +56,7 @@ const KINDS = Object.keys(FAULT_WORDS) as FaultKind[];
 const KIND = oneOf(...KINDS);
 const WORKER = text(1, 200);
 
-const RANDOM_FAULTS: Kinds<RandomFaults> = {
+const RANDOM_FAULTS: Validators<RandomFaults> = {
   most: whole(0),
   every: { ...TIMEOUT, accepts: (value) => TIMEOUT.accepts(value) && timeoutMs(value as number) > 0 },
   kinds: {
@@ -65,13 +65,13 @@ const RANDOM_FAULTS: Kinds<RandomFaults> = {
   },
 };
 
-const LIST: Kind = {
+const LIST: Validator = {
   wanted: `a list of faults, such as { kind: "kill", worker: "w1", at: 500, duration: 3000 }`,
   accepts: (value) => Array.isArray(value) && value.every(isFault),
 };
 
 /** What the option `faults` must be. */
-export const FAULTS: Kind = either(LIST, RECORD);
+export const FAULTS: Validator = either(LIST, RECORD);
 
 function isFault(value: unknown): value is Fault {
   const { kind, worker, at, duration } = RECORD.accepts(value) ? value as Fault : {} as Fault;

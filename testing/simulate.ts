@@ -6,7 +6,7 @@
 
 import { DistributedError, keepErrorClasses } from "../internal/errors.ts";
 import { FUNCTION, whole } from "../internal/options/kinds.ts";
-import { checkArgument, checkOptions, type Kinds } from "../internal/options/options.ts";
+import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
 import { type Fault, FAULT_WORDS } from "./faults.ts";
 import { TEST_CLUSTER_OPTIONS, TestCluster, type TestClusterOptions } from "./test_cluster.ts";
 
@@ -16,7 +16,7 @@ export interface SimulateOptions extends TestClusterOptions {
   runs?: number;
 }
 
-const SIMULATE_OPTIONS: Kinds<SimulateOptions> = { ...TEST_CLUSTER_OPTIONS, runs: whole(1, 1_000_000) };
+const SIMULATE_OPTIONS: Validators<SimulateOptions> = { ...TEST_CLUSTER_OPTIONS, runs: whole(1, 1_000_000) };
 
 /** Runs that look for fewer faults. */
 const SHRINKING_MAX = 60;

@@ -12,8 +12,8 @@ import { SILENCE } from "../launcher/options.ts";
 import { timeoutMs } from "../internal/async/deadline.ts";
 import { DistributedError, wrongArgument } from "../internal/errors.ts";
 import { showAs } from "../internal/inspect.ts";
-import { either, FUNCTION, type Kind, listOf, TIMEOUT, whole } from "../internal/options/kinds.ts";
-import { checkArgument, checkOptions, type Kinds } from "../internal/options/options.ts";
+import { either, FUNCTION, listOf, TIMEOUT, type Validator, whole } from "../internal/options/kinds.ts";
+import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
 import { needsDeno } from "../internal/runtime.ts";
 import { parseBytes } from "../internal/units.ts";
 import type { Address } from "../protocol/messages/types/common.ts";
@@ -93,7 +93,7 @@ export interface KillOptions {
 }
 
 const SEED = whole(0, 2 ** 32 - 1);
-const BANDWIDTH: Kind = {
+const BANDWIDTH: Validator = {
   wanted: 'bytes per second, as a number above 0 or a text such as "1 MB"',
   accepts: (value) => {
     try {
@@ -104,16 +104,16 @@ const BANDWIDTH: Kind = {
   },
 };
 /** A time that ends. */
-const TIME: Kind = {
+const TIME: Validator = {
   wanted: 'milliseconds from 0 up, or a text such as "30s"',
   accepts: (value) => TIMEOUT.accepts(value) && timeoutMs(value as number) < Infinity,
   isNumber: true,
 };
 /** Members: one name, or several. */
-const WHO: Kind = either(NAME, listOf("names", NAME, 1, 1000));
+const WHO: Validator = either(NAME, listOf("names", NAME, 1, 1000));
 
 /** What {@linkcode TestClusterOptions} must be. */
-export const TEST_CLUSTER_OPTIONS: Kinds<TestClusterOptions> = {
+export const TEST_CLUSTER_OPTIONS: Validators<TestClusterOptions> = {
   nWorkers: whole(0, 1000),
   threadsPerWorker: THREADS,
   seed: SEED,
@@ -125,9 +125,9 @@ export const TEST_CLUSTER_OPTIONS: Kinds<TestClusterOptions> = {
   silenceLogs: SILENCE,
   config: CONFIG,
 };
-const WORKER_OPTIONS: Kinds<TestWorkerOptions> = { name: NAME, nthreads: THREADS, resources: RESOURCES };
-const SLOW_WAY: Kinds<SlowWay> = { latency: TIMEOUT, bandwidth: BANDWIDTH };
-const KILL_OPTIONS: Kinds<KillOptions> = {
+const WORKER_OPTIONS: Validators<TestWorkerOptions> = { name: NAME, nthreads: THREADS, resources: RESOURCES };
+const SLOW_WAY: Validators<SlowWay> = { latency: TIMEOUT, bandwidth: BANDWIDTH };
+const KILL_OPTIONS: Validators<KillOptions> = {
   silently: { wanted: "true or false", accepts: (value) => typeof value === "boolean" },
 };
 /** There is no other scheduler, and no certificate. */

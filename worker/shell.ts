@@ -13,7 +13,7 @@ import type { Platform } from "../comm/core/platform.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Deadline } from "../internal/async/deadline.ts";
 import { messageOf } from "../internal/errors.ts";
-import { Scope } from "../internal/async/scope.ts";
+import { AsyncTaskGroup } from "../internal/async/scope.ts";
 import { sum } from "../internal/sum.ts";
 import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
 import type { Address, Key, WorkerStatus } from "../protocol/messages/types/common.ts";
@@ -157,7 +157,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #listener: Listener;
   readonly #server: Server;
   readonly #pool: ConnectionPool;
-  readonly #scope = new Scope({ onError: (error) => this.#fail(error) });
+  readonly #scope = new AsyncTaskGroup({ onError: (error) => this.#fail(error) });
   readonly #executor: Executor;
   readonly #store: Store;
   readonly #memory: WorkerMemory | undefined;

@@ -11,7 +11,13 @@ import { announceConfig, currentConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { DeadlineOptions } from "../internal/async/deadline.ts";
 import { SIGNAL, TIMEOUT } from "../internal/options/kinds.ts";
-import { checkArgument, checkOptions, described, type Kinds, listFrom } from "../internal/options/options.ts";
+import {
+  checkArgument,
+  checkOptions,
+  described,
+  listFrom,
+  type Validators,
+} from "../internal/options/options.ts";
 import { needsDeno } from "../internal/runtime.ts";
 import type { Address } from "../protocol/messages/types/common.ts";
 import { camelCased, type WithDeprecatedFields } from "../protocol/messages/types/camel_case.ts";
@@ -24,7 +30,7 @@ import type { RejoiningWorker } from "./rejoining.ts";
 
 export type { WorkerOptions } from "./driver/options.ts";
 
-const LEAVING: Kinds<DeadlineOptions> = { signal: SIGNAL, timeout: TIMEOUT };
+const LEAVING: Validators<DeadlineOptions> = { signal: SIGNAL, timeout: TIMEOUT };
 
 /** The implementation, loaded by the first `Worker.start`, because most importers never start a worker. */
 let loaded: typeof import("./rejoining.ts") | undefined;

@@ -6,8 +6,8 @@
  */
 
 import { timeoutMs } from "../../internal/async/deadline.ts";
-import { BOOLEAN, type Kind, oneOf, text, TIMEOUT } from "../../internal/options/kinds.ts";
-import { checkArgument, checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { BOOLEAN, oneOf, text, TIMEOUT, type Validator } from "../../internal/options/kinds.ts";
+import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
 import { MEMORY_MEASURES, type MemoryMeasure } from "../../protocol/messages/requests/diagnostics.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Client, sessionOf } from "../client.ts";
@@ -47,9 +47,9 @@ export interface MemoryRow {
   readonly bytes: Readonly<Record<string, number | null>>;
 }
 
-const MEASURE: Kind = oneOf(...MEMORY_MEASURES);
-const OPTIONS: Kinds<MemorySampleOptions> = { ...WATCH_OPTIONS, measure: MEASURE, interval: TIMEOUT };
-const TABLE_OPTIONS: Kinds<MemoryTableOptions> = { align: BOOLEAN };
+const MEASURE: Validator = oneOf(...MEMORY_MEASURES);
+const OPTIONS: Validators<MemorySampleOptions> = { ...WATCH_OPTIONS, measure: MEASURE, interval: TIMEOUT };
+const TABLE_OPTIONS: Validators<MemoryTableOptions> = { align: BOOLEAN };
 
 /**
  * Samples the cluster's memory use periodically, under one label per section of a program. The scheduler
@@ -121,4 +121,4 @@ export class MemorySampler {
   }
 }
 
-const LABEL: Kind = text(1, 1000);
+const LABEL: Validator = text(1, 1000);

@@ -7,8 +7,8 @@
 
 import { dirname } from "node:path";
 import { outOfRange } from "../../internal/errors.ts";
-import { type Kind, PATH } from "../../internal/options/kinds.ts";
-import { checkArgument, checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { PATH, type Validator } from "../../internal/options/kinds.ts";
+import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { Client, sessionOf } from "../client.ts";
 import type { SchedulerInfo } from "../cluster_view.ts";
@@ -28,9 +28,9 @@ const SHARE_MAX = 0.02;
  */
 const SAMPLES_MAX = 500;
 
-const OPTIONS: Kinds<WatchOptions> = WATCH_OPTIONS;
+const OPTIONS: Validators<WatchOptions> = WATCH_OPTIONS;
 
-const TARGET: Kind = {
+const TARGET: Validator = {
   wanted: "the path of a file, or a function that receives the HTML",
   accepts: (value) => typeof value === "function" || PATH.accepts(value),
 };

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Client, sessionOf } from "../client.ts";
@@ -28,7 +28,7 @@ const VALUES_MIN = 100_000;
 
 const { get_task_stream_index: INDEX } = SCHEDULER_OPERATIONS;
 
-const OPTIONS: Kinds<WatchOptions> = WATCH_OPTIONS;
+const OPTIONS: Validators<WatchOptions> = WATCH_OPTIONS;
 
 /**
  * Records the tasks that run from now until the result is disposed of. Works with Dask's Python scheduler

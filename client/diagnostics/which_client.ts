@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Kind } from "../../internal/options/kinds.ts";
+import type { Validator } from "../../internal/options/kinds.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { Client } from "../client.ts";
 
@@ -14,7 +14,7 @@ export interface WatchOptions extends WaitOptions {
   client?: Client;
 }
 
-const CLIENT: Kind = { wanted: "a Client", accepts: (value) => value instanceof Client };
+const CLIENT: Validator = { wanted: "a Client", accepts: (value) => value instanceof Client };
 
 /** Validators for {@linkcode WatchOptions}. */
 export const WATCH_OPTIONS = { ...WAIT_OPTIONS, client: CLIENT } as const;

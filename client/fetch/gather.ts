@@ -6,7 +6,7 @@
 
 import { type Deadline, orAborted } from "../../internal/async/deadline.ts";
 import { oneOf } from "../../internal/options/kinds.ts";
-import type { Kinds } from "../../internal/options/options.ts";
+import type { Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { CancelledError, TaskError } from "../futures/errors.ts";
 import { type Future, type FutureOwner, markAwaited, ownerOf, stateOf } from "../futures/future.ts";
@@ -23,7 +23,7 @@ export interface GatherOptions extends WaitOptions {
 }
 
 /** Validators for {@linkcode GatherOptions}. */
-export const GATHER_OPTIONS: Kinds<GatherOptions> = { ...WAIT_OPTIONS, errors: oneOf("raise", "skip") };
+export const GATHER_OPTIONS: Validators<GatherOptions> = { ...WAIT_OPTIONS, errors: oneOf("raise", "skip") };
 
 /** Returns `value` with every Future replaced by its result; see `Client.gather`. */
 export async function gather(

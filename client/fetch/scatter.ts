@@ -12,7 +12,7 @@ import type { Platform } from "../../comm/core/platform.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { type Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
 import { BOOLEAN, either, whole } from "../../internal/options/kinds.ts";
-import type { Kinds } from "../../internal/options/options.ts";
+import type { Validators } from "../../internal/options/options.ts";
 import type { Address, ClientId, Key } from "../../protocol/messages/types/common.ts";
 import { PLACES } from "../../protocol/messages/types/names.ts";
 import type { Scatter, UpdateWorkerDataReply } from "../../protocol/messages/requests/results.ts";
@@ -87,7 +87,7 @@ export interface ScatterOptions extends WaitOptions {
 }
 
 /** Validators for {@linkcode ScatterOptions}. */
-export const SCATTER_OPTIONS: Kinds<ScatterOptions> = {
+export const SCATTER_OPTIONS: Validators<ScatterOptions> = {
   ...WAIT_OPTIONS,
   broadcast: either(BOOLEAN, whole(1)),
   workers: PLACES,

@@ -7,7 +7,7 @@
 
 import { CommAuthError } from "../../comm/core/errors.ts";
 import { TimeoutError } from "../../internal/errors.ts";
-import { Gate } from "../../internal/async/gate.ts";
+import { ConcurrencyLimiter } from "../../internal/async/gate.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
 
 /** Maximum number of concurrent uploads to one worker. */
@@ -20,7 +20,7 @@ const WEIGHT_MAX = UPLOADS_MAX / 2;
 /** The uploads of one client. */
 export class Uploads {
   /** The upload queue of each worker; `taken` counts its successful uploads. */
-  readonly #queues = new Map<Address, { readonly gate: Gate; taken: number }>();
+  readonly #queues = new Map<Address, { readonly gate: ConcurrencyLimiter; taken: number }>();
 
   /**
    * Calls `upload` when slots are free. If an upload times out or is refused, and the worker has accepted no
@@ -33,7 +33,7 @@ export class Uploads {
     nbytes = 0,
   ): Promise<T> {
     const weight = Math.min(Math.ceil(nbytes / UPLOAD_BYTES) || 1, WEIGHT_MAX);
-    const queue = this.#queues.get(worker) ?? { gate: new Gate(UPLOADS_MAX), taken: 0 };
+    const queue = this.#queues.get(worker) ?? { gate: new ConcurrencyLimiter(UPLOADS_MAX), taken: 0 };
     this.#queues.set(worker, queue);
     const { gate } = queue;
     const wait = gate.enter(signal, weight);

@@ -6,7 +6,7 @@
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN } from "../../internal/options/kinds.ts";
-import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { shortName } from "../../internal/short_names.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash } from "./body_hash.ts";
@@ -26,7 +26,7 @@ export interface RemoteModuleOptions {
   readonly upload?: boolean;
 }
 
-const OPTIONS: Kinds<RemoteModuleOptions> = { upload: BOOLEAN };
+const OPTIONS: Validators<RemoteModuleOptions> = { upload: BOOLEAN };
 
 /**
  * Placeholders for a module's functions (for `submit` and `map`) and classes (for `actor`). They can't be

@@ -9,7 +9,7 @@ import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
 import { Deadline, orAborted, timeoutMs } from "../../internal/async/deadline.ts";
 import { oneOf } from "../../internal/options/kinds.ts";
-import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { type Future, futuresOf, isFuture, isReleased, ownerOf, stateOf, whenDone } from "./future.ts";
 
@@ -19,7 +19,7 @@ export interface WaitForManyOptions extends WaitOptions {
   returnWhen?: "all-completed" | "first-completed";
 }
 
-const OPTIONS: Kinds<WaitForManyOptions> = {
+const OPTIONS: Validators<WaitForManyOptions> = {
   ...WAIT_OPTIONS,
   returnWhen: oneOf("all-completed", "first-completed"),
 };

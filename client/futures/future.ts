@@ -14,8 +14,8 @@ import {
   checkArgument,
   checkOptions,
   described,
-  type Kinds,
   listFrom,
+  type Validators,
 } from "../../internal/options/options.ts";
 import { TextSet } from "../../internal/collections/text_map.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
@@ -38,7 +38,7 @@ export interface CancelOptions {
 }
 
 /** Validators for {@linkcode CancelOptions}. */
-export const CANCEL_OPTIONS: Kinds<CancelOptions> = { force: BOOLEAN, reason: REASON };
+export const CANCEL_OPTIONS: Validators<CancelOptions> = { force: BOOLEAN, reason: REASON };
 
 /** What a Future needs from its client. */
 export interface FutureOwner {

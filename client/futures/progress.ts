@@ -9,7 +9,7 @@ import { isatty } from "node:tty";
 import { wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN, TIMEOUT } from "../../internal/options/kinds.ts";
 import { timeoutMs } from "../../internal/async/deadline.ts";
-import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { type Future, futuresOf, ownerOf, statesOf } from "./future.ts";
 import { ProgressBars } from "./progress_bars.ts";
@@ -28,8 +28,8 @@ export interface ProgressOptions extends WaitOptions {
   terminal?: boolean;
 }
 
-const STEP_OPTIONS: Kinds<Omit<ProgressOptions, "terminal">> = { ...WAIT_OPTIONS, interval: TIMEOUT };
-const OPTIONS: Kinds<ProgressOptions> = { ...STEP_OPTIONS, terminal: BOOLEAN };
+const STEP_OPTIONS: Validators<Omit<ProgressOptions, "terminal">> = { ...WAIT_OPTIONS, interval: TIMEOUT };
+const OPTIONS: Validators<ProgressOptions> = { ...STEP_OPTIONS, terminal: BOOLEAN };
 
 /**
  * Shows the progress of `futures` and their dependencies on stderr, with one bar per function. Resolves when

@@ -5,8 +5,8 @@
  */
 
 import { CONFIG, type Config } from "../../runtime/config/config.ts";
-import { BOOLEAN, type Kind, PATH, RECORD, TIMEOUT } from "../../internal/options/kinds.ts";
-import type { Kinds } from "../../internal/options/options.ts";
+import { BOOLEAN, PATH, RECORD, TIMEOUT, type Validator } from "../../internal/options/kinds.ts";
+import type { Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { NAME, PLACE } from "../../protocol/messages/types/names.ts";
 import type { Security } from "../../security/security.ts";
@@ -44,7 +44,7 @@ export interface ClientOptions extends WaitOptions {
 }
 
 /** Validators for {@linkcode ClientOptions}. */
-export const CLIENT_OPTIONS: Kinds<ClientOptions> = {
+export const CLIENT_OPTIONS: Validators<ClientOptions> = {
   ...WAIT_OPTIONS,
   security: RECORD,
   name: NAME,
@@ -55,7 +55,7 @@ export const CLIENT_OPTIONS: Kinds<ClientOptions> = {
 };
 
 /** Validator for the scheduler's address. Its error message shows the right way to connect. */
-export const SCHEDULER: Kind = {
+export const SCHEDULER: Validator = {
   ...PLACE,
   wanted: `the scheduler's address, such as "tls://10.0.0.5:8786" (options come second; a LocalCluster has ` +
     `"connectClient")`,

@@ -7,7 +7,7 @@
 import { Deadline } from "../../internal/async/deadline.ts";
 import { DistributedError, TimeoutError } from "../../internal/errors.ts";
 import { BOOLEAN } from "../../internal/options/kinds.ts";
-import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { TextMap } from "../../internal/collections/text_map.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
@@ -29,7 +29,7 @@ export interface PublishOptions extends WaitOptions {
   override?: boolean;
 }
 
-const PUBLISH_OPTIONS: Kinds<PublishOptions> = { ...WAIT_OPTIONS, override: BOOLEAN };
+const PUBLISH_OPTIONS: Validators<PublishOptions> = { ...WAIT_OPTIONS, override: BOOLEAN };
 
 const FUTURE = new PyGlobal("distributed.client", "Future");
 

@@ -6,7 +6,7 @@
 
 import { outOfRange } from "../../internal/errors.ts";
 import { whole } from "../../internal/options/kinds.ts";
-import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
@@ -23,7 +23,7 @@ export interface MultiLockOptions extends WaitOptions {
   count?: number;
 }
 
-const MULTI_LOCK_OPTIONS: Kinds<MultiLockOptions> = { ...WAIT_OPTIONS, count: whole(1, 2 ** 32) };
+const MULTI_LOCK_OPTIONS: Validators<MultiLockOptions> = { ...WAIT_OPTIONS, count: whole(1, 2 ** 32) };
 
 /**
  * Several locks that are acquired at once, so that clients with overlapping sets of locks can't deadlock.

@@ -8,7 +8,7 @@
 import type { Config } from "../../runtime/config/config.ts";
 import { Deadline, orAborted, timeoutMs } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
-import { Gate } from "../../internal/async/gate.ts";
+import { ConcurrencyLimiter } from "../../internal/async/gate.ts";
 import { checkOptions } from "../../internal/options/options.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
@@ -20,7 +20,7 @@ import { holdLease, type Lease } from "./lease.ts";
  * The local queue of callers, by client and semaphore. At most `maxLeases` of them ask the scheduler at a
  * time, because each request occupies a connection.
  */
-const GATES = new WeakMap<SharedHost, Map<string, Gate>>();
+const GATES = new WeakMap<SharedHost, Map<string, ConcurrencyLimiter>>();
 
 /**
  * Returns the seconds after which the scheduler expires a lease whose client stopped renewing it; null for
@@ -84,9 +84,9 @@ export class Semaphore {
     const milliseconds = timeoutMs(options?.timeout);
     const until = clock.now() + milliseconds;
     const tooLate = () => new TimeoutError(`Gave up waiting for ${this.#what} after ${milliseconds} ms`);
-    const gates = GATES.get(this.#host) ?? new Map<string, Gate>();
+    const gates = GATES.get(this.#host) ?? new Map<string, ConcurrencyLimiter>();
     const id = `${this.maxLeases} ${this.name}`;
-    const gate = gates.get(id) ?? new Gate(this.maxLeases);
+    const gate = gates.get(id) ?? new ConcurrencyLimiter(this.maxLeases);
     GATES.set(this.#host, gates.set(id, gate));
     {
       using deadline = new Deadline(options, tooLate, clock);

@@ -7,7 +7,7 @@
 
 import { showAs } from "../../internal/inspect.ts";
 import { BOOLEAN, FUNCTION } from "../../internal/options/kinds.ts";
-import { checkArgument, checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { adviseAgainstSending } from "../../protocol/values/unsendable.ts";
 import { functionBody, refuseAsTask } from "../functions/function_source.ts";
@@ -75,9 +75,9 @@ export interface GraphOptions {
 }
 
 /** Validators for {@linkcode GraphOptions}. */
-export const GRAPH_OPTIONS: Kinds<GraphOptions> = { fuse: BOOLEAN };
+export const GRAPH_OPTIONS: Validators<GraphOptions> = { fuse: BOOLEAN };
 
-const COMPUTE_OPTIONS: Kinds<WaitOptions & GraphOptions> = { ...WAIT_OPTIONS, ...GRAPH_OPTIONS };
+const COMPUTE_OPTIONS: Validators<WaitOptions & GraphOptions> = { ...WAIT_OPTIONS, ...GRAPH_OPTIONS };
 
 /** The call that a delayed task stands for. */
 export interface DelayedCall {

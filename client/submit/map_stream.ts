@@ -5,7 +5,7 @@
  */
 
 import { onAbort } from "../../internal/async/abort.ts";
-import { Gate } from "../../internal/async/gate.ts";
+import { ConcurrencyLimiter } from "../../internal/async/gate.ts";
 import type { Future } from "../futures/future.ts";
 import { Change, Source, type StreamHost } from "./source.ts";
 import type { UploadBackpressure } from "./upload_pace.ts";
@@ -28,7 +28,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
   readonly #pace: UploadBackpressure;
   readonly #change = new Change();
   /** Admits one reader at a time, or each element would wake all readers. */
-  readonly #readers = new Gate(1);
+  readonly #readers = new ConcurrencyLimiter(1);
   #ready: Future<T>[] = [];
   #end: End | undefined = undefined;
   #stopListening: (() => void) | undefined;

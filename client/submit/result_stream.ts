@@ -9,7 +9,7 @@ import { onAbort } from "../../internal/async/abort.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
 import { BOOLEAN, SIGNAL, whole } from "../../internal/options/kinds.ts";
-import type { Kinds } from "../../internal/options/options.ts";
+import type { Validators } from "../../internal/options/options.ts";
 import { FetchWindow } from "../futures/fetch_window.ts";
 import { type Future, ownerOf, stateOf } from "../futures/future.ts";
 import { Change, Source, type StreamHost } from "./source.ts";
@@ -35,7 +35,7 @@ export interface MapStreamOptions {
 }
 
 /** Validators for {@linkcode MapStreamOptions}. */
-export const MAP_STREAM_OPTIONS: Kinds<MapStreamOptions> = {
+export const MAP_STREAM_OPTIONS: Validators<MapStreamOptions> = {
   concurrency: whole(1, 1e6),
   ordered: BOOLEAN,
   signal: SIGNAL,

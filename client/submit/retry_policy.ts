@@ -6,8 +6,8 @@
 
 import { timeoutMs } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";
-import { either, type Kind, listOf, text, TIMEOUT, whole } from "../../internal/options/kinds.ts";
-import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { either, listOf, text, TIMEOUT, type Validator, whole } from "../../internal/options/kinds.ts";
+import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import type { ErrorClass } from "../futures/error_classes.ts";
 import { ERRORS_MAX, type RetryPolicy as PolicyMessage } from "../../protocol/messages/types/retry_policy.ts";
 
@@ -51,13 +51,13 @@ export interface RetryPolicy {
   readonly errors?: readonly (string | ErrorClass)[];
 }
 
-const ERROR: Kind = {
+const ERROR: Validator = {
   wanted: "an error class, or its name",
   accepts: (value) => text(1, 200).accepts(value) || (typeof value === "function" && value.name !== ""),
 };
 
 /** Returns a validator for a number in a range. */
-function between(least: number, most: number): Kind {
+function between(least: number, most: number): Validator {
   return {
     wanted: `a number from ${least} to ${most}`,
     accepts: (value) => typeof value === "number" && value >= least && value <= most,
@@ -65,7 +65,7 @@ function between(least: number, most: number): Kind {
   };
 }
 
-const POLICY: Kinds<RetryPolicy> = {
+const POLICY: Validators<RetryPolicy> = {
   times: whole(0),
   delay: TIMEOUT,
   factor: between(1, 1e6),
@@ -75,7 +75,7 @@ const POLICY: Kinds<RetryPolicy> = {
 };
 
 /** Validator for the `retries` option of `Client.with`. */
-export const RETRIES: Kind = either(whole(0), {
+export const RETRIES: Validator = either(whole(0), {
   wanted: 'a policy such as { times: 3, delay: "1s" }',
   accepts: (value) => typeof value === "object" && value !== null && !Array.isArray(value),
 });

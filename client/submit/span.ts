@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type Kind, text } from "../../internal/options/kinds.ts";
+import { text, type Validator } from "../../internal/options/kinds.ts";
 import { checkArgument } from "../../internal/options/options.ts";
 import { systemIds } from "../../internal/ids.ts";
 
@@ -37,10 +37,10 @@ export class TaskSpan {
   }
 }
 
-const NAME: Kind = text(1, 200);
+const NAME: Validator = text(1, 200);
 
 /** Validator for the `span` option. */
-export const SPAN: Kind = {
+export const SPAN: Validator = {
   wanted: 'a span from span("name")',
   accepts: (value) => value instanceof TaskSpan,
 };

@@ -6,8 +6,8 @@
 
 import { timeoutMs } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";
-import { BOOLEAN, FINITE, type Kind, SIGNAL, TIMEOUT } from "../../internal/options/kinds.ts";
-import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { BOOLEAN, FINITE, SIGNAL, TIMEOUT, type Validator } from "../../internal/options/kinds.ts";
+import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import type { GraphAnnotations } from "../../protocol/messages/streams/client_scheduler.ts";
 import { KEY, OWN_ANNOTATIONS, PLACES, RESOURCES } from "../../protocol/messages/types/names.ts";
 import {
@@ -93,13 +93,13 @@ export interface TaskOptions {
   signal?: AbortSignal;
 }
 
-const RUN_TIMEOUT: Kind = {
+const RUN_TIMEOUT: Validator = {
   ...TIMEOUT,
   wanted: 'milliseconds above 0, a string such as "30s", or Infinity',
   accepts: (value) => TIMEOUT.accepts(value) && timeoutMs(value as number | string) > 0,
 };
 
-const OPTIONS: Kinds<TaskOptions> = {
+const OPTIONS: Validators<TaskOptions> = {
   key: KEY,
   pure: BOOLEAN,
   workers: PLACES,

@@ -11,7 +11,7 @@
 
 import { createHash } from "node:crypto";
 import { TOKEN_LENGTH } from "../../internal/ids.ts";
-import type { Kind } from "../../internal/options/kinds.ts";
+import type { Validator } from "../../internal/options/kinds.ts";
 import { pauseIfBusy } from "../../internal/async/turns.ts";
 import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
 import { KEY_MAX } from "../../protocol/messages/types/keys.ts";
@@ -64,7 +64,7 @@ export async function valueTokenYielding(
 }
 
 /** Validator for user-chosen key prefixes, which are followed by a dash and a token. */
-export const KEY_PREFIX: Kind = keyKind(KEY_MAX - 1 - TOKEN_LENGTH);
+export const KEY_PREFIX: Validator = keyKind(KEY_MAX - 1 - TOKEN_LENGTH);
 
 /** Joins a key from a name and, if there is one, a token. */
 export function keyOf(name: string, token?: string): Key { // hot: per task

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { Gate } from "../../internal/async/gate.ts";
+import { ConcurrencyLimiter } from "../../internal/async/gate.ts";
 import { pauseIfBusy } from "../../internal/async/turns.ts";
 import { decodeMessage, decodeMessageInSlices } from "../../protocol/framing/message.ts";
 import type { DecodeLimits } from "../../protocol/msgpack/decode_limits.ts";
@@ -14,7 +14,7 @@ import type { DecodeLimits } from "../../protocol/msgpack/decode_limits.ts";
  */
 const SMALL_BYTES = 64 * 1024;
 /** Allows one large message at a time, because a decoded message can take 60 times its size in memory. */
-const large = new Gate(1);
+const large = new ConcurrencyLimiter(1);
 
 /**
  * Decodes a message: synchronously if it is small; otherwise in slices, returning a promise.

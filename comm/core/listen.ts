@@ -7,7 +7,7 @@
 import { isIP } from "node:net";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { runtime } from "../../internal/runtime.ts";
-import { Scope } from "../../internal/async/scope.ts";
+import { AsyncTaskGroup } from "../../internal/async/scope.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { addressHost, formatAddress, parseAddress, type ParsedAddress, type Scheme } from "./address.ts";
@@ -127,7 +127,7 @@ async function listenBy(
   take: (stream: ByteStream, accepted: Accepted) => Promise<boolean>,
 ): Promise<Listener> {
   const { scheme, host, port = 0 } = parsed;
-  const handshakes = new Scope();
+  const handshakes = new AsyncTaskGroup();
   const hostname = host === "" || host === "*" ? "0.0.0.0" : host;
   const admission = new Admission(options.limits);
   const { limits } = admission;
@@ -242,13 +242,13 @@ class StreamListener implements Listener {
   readonly listenAddress: Address;
   readonly contactAddress: Address;
   readonly #bound: { close(): Promise<void> };
-  readonly #handshakes: Scope;
+  readonly #handshakes: AsyncTaskGroup;
   #closing: Promise<void> | undefined = undefined;
 
   constructor(
     scheme: Scheme,
     bound: { readonly addr: SocketAddress; close(): Promise<void> },
-    handshakes: Scope,
+    handshakes: AsyncTaskGroup,
     defaultHost: string | undefined,
   ) {
     const { hostname, port } = bound.addr;

@@ -7,7 +7,7 @@
 import { parseAddress } from "../core/address.ts";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN, PATH, text } from "../../internal/options/kinds.ts";
-import type { Kinds } from "../../internal/options/options.ts";
+import type { Validators } from "../../internal/options/options.ts";
 
 /** HTTP services of a scheduler or worker. All are off by default. */
 export interface HttpOptions {
@@ -37,7 +37,7 @@ export interface HttpOptions {
 }
 
 /** Validators for {@linkcode HttpOptions}. */
-export const HTTP_OPTIONS: Kinds<HttpOptions> = {
+export const HTTP_OPTIONS: Validators<HttpOptions> = {
   dashboard: BOOLEAN,
   dashboardAddress: text(1, 1000),
   dashboardPrefix: text(0, 200),

@@ -15,7 +15,7 @@ import { NotAskedError } from "../core/knock.ts";
 import type { Platform } from "../core/platform.ts";
 import type { SchedulerRoute } from "../core/scheduler_route.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { Scope } from "../../internal/async/scope.ts";
+import { AsyncTaskGroup } from "../../internal/async/scope.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
 
 /**
@@ -102,7 +102,7 @@ export class LivenessMonitor {
   readonly #clock: Clock;
   readonly #stepMs: number;
   readonly #watched = new Set<Watched>();
-  readonly #inquiries = new Scope();
+  readonly #inquiries = new AsyncTaskGroup();
   #stopTimer: (() => void) | undefined;
 
   constructor(options: LivenessOptions) {

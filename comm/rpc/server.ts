@@ -9,7 +9,7 @@
  */
 
 import { getLogger, type Logger } from "../../runtime/config/logging.ts";
-import { Scope } from "../../internal/async/scope.ts";
+import { AsyncTaskGroup } from "../../internal/async/scope.ts";
 import { CHANNEL_OPERATIONS, type ChannelsStart } from "../../protocol/messages/requests/channels.ts";
 import { isRecord, MessageError, type RawMessage } from "../../protocol/messages/types/common.ts";
 import { encodeFrames } from "../../protocol/framing/frames.ts";
@@ -110,7 +110,7 @@ export class Server implements AsyncDisposable {
   readonly #peers: PeerLog;
   readonly #listeners: Listener[] = [];
   readonly #comms = new Set<Comm>();
-  readonly #tasks: Scope;
+  readonly #tasks: AsyncTaskGroup;
   /** Reads that were started while a request was handled; each yields the next request or the disconnect. */
   readonly #ahead = new WeakMap<Comm, Promise<unknown>>();
   #closing: Promise<void> | undefined = undefined;
@@ -138,7 +138,7 @@ export class Server implements AsyncDisposable {
     this.#keepAlive = new KeepAlive(beatMs(options.silenceTimeout), this.#platform.clock);
     this.#logger = getLogger("distributed.core");
     this.#peers = PeerLog.warnings(this.#logger, this.#platform.clock);
-    this.#tasks = new Scope({
+    this.#tasks = new AsyncTaskGroup({
       onError: (error) => this.#logger.error(`${this.#name}: a connection failed: ${messageOf(error)}`),
     });
   }

@@ -10,7 +10,7 @@
  */
 
 import type { Clock } from "../../internal/async/clock.ts";
-import { Gate } from "../../internal/async/gate.ts";
+import { ConcurrencyLimiter } from "../../internal/async/gate.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
 import type { Dials } from "./dials.ts";
 import type { Distance } from "./distance.ts";
@@ -98,7 +98,7 @@ export class Throttle {
   readonly #address: Address;
   readonly #parts: ThrottleParts;
   readonly #home: Map<Address, Throttle>;
-  readonly #gate: Gate;
+  readonly #gate: ConcurrencyLimiter;
   readonly #isWait: boolean;
   /** Whether a request has finished since the last check that was not skipped. */
   #hasMoved = false;
@@ -115,7 +115,7 @@ export class Throttle {
     this.#address = address;
     this.#parts = parts;
     this.#home = home;
-    this.#gate = new Gate(parts.opensFreely ? parts.limit : 1);
+    this.#gate = new ConcurrencyLimiter(parts.opensFreely ? parts.limit : 1);
   }
 
   /** Whether another request would have to wait. */
@@ -130,7 +130,10 @@ export class Throttle {
     return this.#roundTripMs > 0 ? Infinity : DIALS_MAX - this.#parts.dials.beside(this.#address, DIALS_MAX);
   }
 
-  /** Takes a slot, like {@linkcode Gate.enter}. Widens the throttle if an idle connection is available. */
+  /**
+   * Takes a slot, like {@linkcode ConcurrencyLimiter.enter}. Widens the throttle if an idle connection is
+   * available.
+   */
   enter(hasIdleLink: boolean, signal?: AbortSignal): Promise<void> | undefined { // hot: per request
     const gate = this.#gate;
     const isCheap = hasIdleLink || (gate.inside < FEW && this.#freeDials > 0);

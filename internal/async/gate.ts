@@ -16,7 +16,7 @@ interface Waiter {
 }
 
 /** A semaphore that admits callers in order of arrival. */
-export class Gate {
+export class ConcurrencyLimiter {
   #width: number;
   #inside = 0;
   #waiting = 0;

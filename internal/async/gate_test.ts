@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
-import { Gate } from "./gate.ts";
+import { ConcurrencyLimiter } from "./gate.ts";
 
 /** Callers of a semaphore that record how their waits end. */
-function callersOf(gate: Gate) {
+function callersOf(gate: ConcurrencyLimiter) {
   const seen: string[] = [];
   return {
     come(name: string, signal?: AbortSignal): void {
@@ -15,8 +15,8 @@ function callersOf(gate: Gate) {
   };
 }
 
-Deno.test("Gate admits callers in order as permits are released or added", async () => {
-  const gate = new Gate(2);
+Deno.test("ConcurrencyLimiter admits callers in order as permits are released or added", async () => {
+  const gate = new ConcurrencyLimiter(2);
   const { come, news } = callersOf(gate);
   for (const name of "abcdef") come(name);
   assertEquals([await news(), gate.inside, gate.waiting], [["a", "b"], 2, 4]);
@@ -29,8 +29,8 @@ Deno.test("Gate admits callers in order as permits are released or added", async
   assertEquals([await news(), gate.inside, gate.waiting], [["d", "e", "f"], 5, 1]);
 });
 
-Deno.test("Gate gives no permit to aborted or rejected callers", async () => {
-  const gate = new Gate(1);
+Deno.test("ConcurrencyLimiter gives no permit to aborted or rejected callers", async () => {
+  const gate = new ConcurrencyLimiter(1);
   const { come, news } = callersOf(gate);
   const controller = new AbortController();
   come("a", controller.signal);

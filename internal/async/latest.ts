@@ -10,7 +10,7 @@ import type { Clock } from "./clock.ts";
  * Caches the result of `make` for `freshMs` milliseconds, so that many callers cost one computation. A
  * rejection reaches all callers that share it, but is not cached.
  */
-export function latest<T>(
+export function ttlCached<T>(
   clock: Clock,
   freshMs: number,
   make: (signal: AbortSignal) => Promise<T>,

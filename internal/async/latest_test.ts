@@ -1,10 +1,10 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { systemClock } from "./clock.ts";
-import { latest } from "./latest.ts";
+import { ttlCached } from "./latest.ts";
 
-Deno.test("latest shares one result among concurrent callers, and retries after an error", async () => {
+Deno.test("ttlCached shares one result among concurrent callers, and retries after an error", async () => {
   let [now, made] = [0, 0];
-  const ask = latest({ ...systemClock, now: () => now }, 1000, () => {
+  const ask = ttlCached({ ...systemClock, now: () => now }, 1000, () => {
     return ++made === 3 ? Promise.reject(new Error("broken")) : Promise.resolve(made);
   });
   assertEquals(await Promise.all([ask(), ask()]), [1, 1]);

@@ -5,8 +5,8 @@
  * @module
  */
 
-/** Options of a {@linkcode Scope}. */
-export interface ScopeOptions {
+/** Options of a {@linkcode AsyncTaskGroup}. */
+export interface AsyncTaskGroupOptions {
   /** Called when a task fails before the group is aborted. Must not throw. */
   readonly onError?: (error: unknown) => void;
   /** Parent signal: aborting it aborts the group. */
@@ -14,7 +14,7 @@ export interface ScopeOptions {
 }
 
 /** A group of background tasks that share one abort signal. */
-export class Scope implements AsyncDisposable {
+export class AsyncTaskGroup implements AsyncDisposable {
   readonly #controller = new AbortController();
   readonly #tasks = new Set<Promise<void>>();
   readonly #onError: ((error: unknown) => void) | undefined;
@@ -23,7 +23,7 @@ export class Scope implements AsyncDisposable {
   #failed = false;
 
   /** Creates an empty group. */
-  constructor(options: ScopeOptions = {}) {
+  constructor(options: AsyncTaskGroupOptions = {}) {
     this.#onError = options.onError;
     this.#parent = options.signal;
     if (options.signal === undefined) {

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStrictEquals } from "@std/assert";
-import { Scope } from "./scope.ts";
+import { AsyncTaskGroup } from "./scope.ts";
 
 /** Ends when its signal is aborted, by throwing its reason. */
 function untilAborted(signal: AbortSignal): Promise<never> {
@@ -9,8 +9,8 @@ function untilAborted(signal: AbortSignal): Promise<never> {
   return promise;
 }
 
-Deno.test("Scope tracks and awaits its tasks, including those added during the wait", async () => {
-  const group = new Scope();
+Deno.test("AsyncTaskGroup tracks and awaits its tasks, including those added during the wait", async () => {
+  const group = new AsyncTaskGroup();
   const order: string[] = [];
   group.add(async () => {
     await Promise.resolve();
@@ -25,9 +25,9 @@ Deno.test("Scope tracks and awaits its tasks, including those added during the w
   assertEquals([order, group.size], [["first", "second"], 0]);
 });
 
-Deno.test("Scope reports failures, and lets the others run", async () => {
+Deno.test("AsyncTaskGroup reports failures, and lets the others run", async () => {
   const errors: unknown[] = [];
-  const group = new Scope({ onError: (error) => errors.push(error) });
+  const group = new AsyncTaskGroup({ onError: (error) => errors.push(error) });
   const first = new Error("first");
   const second = new Error("second");
   let finished = false;
@@ -47,9 +47,9 @@ Deno.test("Scope reports failures, and lets the others run", async () => {
   assert(!group.signal.aborted);
 });
 
-Deno.test("Scope reports a task that throws before its first wait", async () => {
+Deno.test("AsyncTaskGroup reports a task that throws before its first wait", async () => {
   const errors: unknown[] = [];
-  const group = new Scope({ onError: (error) => errors.push(error) });
+  const group = new AsyncTaskGroup({ onError: (error) => errors.push(error) });
   group.add(() => {
     throw new Error("at once");
   });
@@ -57,9 +57,9 @@ Deno.test("Scope reports a task that throws before its first wait", async () => 
   assertEquals(errors.length, 1);
 });
 
-Deno.test("Scope.close aborts and awaits its tasks, and does not report the abort as a failure", async () => {
+Deno.test("AsyncTaskGroup.close aborts and awaits its tasks, and does not report the abort as a failure", async () => {
   const errors: unknown[] = [];
-  const group = new Scope({ onError: (error) => errors.push(error) });
+  const group = new AsyncTaskGroup({ onError: (error) => errors.push(error) });
   let cleaned = false;
   group.add(async (signal) => {
     try {
@@ -75,8 +75,8 @@ Deno.test("Scope.close aborts and awaits its tasks, and does not report the abor
   assertEquals(errors, []);
 });
 
-Deno.test("Scope starts no task after it is aborted", async () => {
-  const group = new Scope();
+Deno.test("AsyncTaskGroup starts no task after it is aborted", async () => {
+  const group = new AsyncTaskGroup();
   group.abort();
   let started = false;
   const added = group.add(() => {
@@ -87,22 +87,22 @@ Deno.test("Scope starts no task after it is aborted", async () => {
   await group.close();
 });
 
-Deno.test("Scope ends with its parent's signal, with the same reason", async () => {
+Deno.test("AsyncTaskGroup ends with its parent's signal, with the same reason", async () => {
   const parent = new AbortController();
-  const group = new Scope({ signal: parent.signal });
+  const group = new AsyncTaskGroup({ signal: parent.signal });
   let reason: unknown;
   group.add((signal) => untilAborted(signal).catch((error) => reason = error));
   parent.abort("over");
   await group.idle();
   assertEquals(reason, "over");
-  const late = new Scope({ signal: parent.signal });
+  const late = new AsyncTaskGroup({ signal: parent.signal });
   assert(late.signal.aborted);
 });
 
-Deno.test("Scope is closed by `await using`", async () => {
+Deno.test("AsyncTaskGroup is closed by `await using`", async () => {
   let ended = false;
   {
-    await using group = new Scope();
+    await using group = new AsyncTaskGroup();
     group.add((signal) => untilAborted(signal).catch(() => ended = true));
   }
   assert(ended);

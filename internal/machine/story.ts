@@ -150,7 +150,7 @@ export class Story<StateName extends string> {
    * from the top down, and each pushes its own above itself. So one pass can match each transition to the
    * entry that recommended it.
    */
-  told(keysOrStimuli?: ReadonlySet<string>): EntryWithRecommendations<StateName>[] {
+  withRecommendations(keysOrStimuli?: ReadonlySet<string>): EntryWithRecommendations<StateName>[] {
     const all: EntryWithRecommendations<StateName>[] = [];
     let open: Recommender<StateName>[] = [];
     let lastStimulus = "";

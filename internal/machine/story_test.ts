@@ -58,12 +58,17 @@ Deno.test("Story reconstructs each transition's recommendations, at any nesting 
   add("b", 0, 1);
   add("e", 0, 1);
   add("f", 0, 0, "another");
-  const told = story.told().map(({ key, recommendations }) => [key, Object.keys(recommendations)]);
+  const told = story.withRecommendations().map((
+    { key, recommendations },
+  ) => [key, Object.keys(recommendations)]);
   assertEquals(told, [["a", ["c", "b"]], ["c", ["d"]], ["d", []], ["b", ["e"]], ["e", []], ["f", []]]);
-  assertEquals(story.told(new Set(["b", "f"])).map(({ recommendations }) => ({ ...recommendations })), [
-    { e: "old" },
-    {},
-  ]);
+  assertEquals(
+    story.withRecommendations(new Set(["b", "f"])).map(({ recommendations }) => ({ ...recommendations })),
+    [
+      { e: "old" },
+      {},
+    ],
+  );
 });
 
 Deno.test("Story keeps each entry's cause when its ring buffer wraps around", () => {

@@ -7,7 +7,7 @@
 import { timeoutMs } from "../async/deadline.ts";
 
 /** A validator: tests a value, and describes valid values for error messages. */
-export interface Kind {
+export interface Validator {
   /** Description that follows "must be" in an error message, such as `"true or false"`. */
   readonly wanted: string;
   /** Whether a value is valid. */
@@ -19,47 +19,50 @@ export interface Kind {
   /**
    * Validator for the items of a list or the values of an object, so that errors can name the invalid one.
    */
-  readonly parts?: Kind;
+  readonly parts?: Validator;
   /** Describes an invalid value for the error message. Returns undefined to use the default description. */
   fault?(value: unknown): string | undefined;
 }
 
 /** `true` or `false`. */
-export const BOOLEAN: Kind = { wanted: "true or false", accepts: (value) => typeof value === "boolean" };
+export const BOOLEAN: Validator = { wanted: "true or false", accepts: (value) => typeof value === "boolean" };
 
 /** Any number except NaN and ±Infinity. */
-export const FINITE: Kind = { wanted: "a finite number", accepts: Number.isFinite, isNumber: true };
+export const FINITE: Validator = { wanted: "a finite number", accepts: Number.isFinite, isNumber: true };
 
 /** A time-out, as `Deadline` accepts it. */
-export const TIMEOUT: Kind = {
+export const TIMEOUT: Validator = {
   wanted: 'a number of milliseconds >= 0, a string such as "30s", or Infinity',
   accepts: isTimeout,
   isNumber: true,
 };
 
 /** An `AbortSignal`. */
-export const SIGNAL: Kind = { wanted: "an AbortSignal", accepts: (value) => value instanceof AbortSignal };
+export const SIGNAL: Validator = {
+  wanted: "an AbortSignal",
+  accepts: (value) => value instanceof AbortSignal,
+};
 
 /** A function. */
-export const FUNCTION: Kind = { wanted: "a function", accepts: (value) => typeof value === "function" };
+export const FUNCTION: Validator = { wanted: "a function", accepts: (value) => typeof value === "function" };
 
 /** `null`, for options where it differs from leaving the option out. */
-export const NOTHING: Kind = { wanted: "null", accepts: (value) => value === null };
+export const NOTHING: Validator = { wanted: "null", accepts: (value) => value === null };
 
 /** Path of a file. */
-export const PATH: Kind = {
+export const PATH: Validator = {
   wanted: "a path",
   accepts: (value) => typeof value === "string" && value !== "" && !value.includes("\0"),
 };
 
 /** An object whose fields are validated elsewhere. */
-export const RECORD: Kind = {
+export const RECORD: Validator = {
   wanted: "an object",
   accepts: (value) => typeof value === "object" && value !== null && !Array.isArray(value),
 };
 
 /** A well-formed Unicode string of `min` to `max` characters. */
-export function text(min: number, max: number): Kind {
+export function text(min: number, max: number): Validator {
   return {
     wanted: `a string of ${min} to ${max} characters`,
     accepts: (value) =>
@@ -68,7 +71,7 @@ export function text(min: number, max: number): Kind {
 }
 
 /** A list of `min` to `max` items. `what` names the items in the plural. */
-export function listOf(what: string, item: Kind, min: number, max: number): Kind {
+export function listOf(what: string, item: Validator, min: number, max: number): Validator {
   return {
     wanted: `a list of ${min} to ${max} ${what}, each ${item.wanted}`,
     accepts: (value) =>
@@ -79,7 +82,7 @@ export function listOf(what: string, item: Kind, min: number, max: number): Kind
 }
 
 /** A whole number between `min` and `max`. */
-export function whole(min: number, max: number = Number.MAX_SAFE_INTEGER): Kind {
+export function whole(min: number, max: number = Number.MAX_SAFE_INTEGER): Validator {
   return {
     wanted: max === Number.MAX_SAFE_INTEGER
       ? `a whole number of at least ${min}`
@@ -90,26 +93,26 @@ export function whole(min: number, max: number = Number.MAX_SAFE_INTEGER): Kind 
 }
 
 /** A port; 0 means any. */
-export const PORT: Kind = whole(0, 65_535);
+export const PORT: Validator = whole(0, 65_535);
 
 /** A port, or a range to choose from. */
-export const PORTS: Kind = either(PORT, listOf("ports", PORT, 2, 2));
+export const PORTS: Validator = either(PORT, listOf("ports", PORT, 2, 2));
 
 /** Any string. */
-export const TEXT: Kind = { wanted: "a string", accepts: (value) => typeof value === "string" };
+export const STRING: Validator = { wanted: "a string", accepts: (value) => typeof value === "string" };
 
 /** An object whose values are strings. `wanted` is the description for error messages. */
-export function textsByName(wanted: string): Kind {
+export function textsByName(wanted: string): Validator {
   return {
     wanted,
     accepts: (value) =>
-      RECORD.accepts(value) && Object.values(value as object).every((one) => TEXT.accepts(one)),
-    parts: TEXT,
+      RECORD.accepts(value) && Object.values(value as object).every((one) => STRING.accepts(one)),
+    parts: STRING,
   };
 }
 
 /** One of the given strings. */
-export function oneOf(...texts: readonly string[]): Kind {
+export function oneOf(...texts: readonly string[]): Validator {
   return {
     wanted: texts.map((one) => JSON.stringify(one)).join(" or "),
     accepts: (value) => typeof value === "string" && texts.includes(value),
@@ -118,19 +121,19 @@ export function oneOf(...texts: readonly string[]): Kind {
 }
 
 /** An instance of a class. `wanted` is the description for error messages, and should say how to get one. */
-export function instanceOf(Class: new (...args: never[]) => unknown, wanted: string): Kind {
+export function instanceOf(Class: new (...args: never[]) => unknown, wanted: string): Validator {
   return { wanted, accepts: (value) => value instanceof Class };
 }
 
 /** A value that any of the given validators accepts. */
-export function either(...kinds: readonly Kind[]): Kind {
-  const parts = kinds.find((kind) => kind.parts !== undefined)?.parts;
+export function either(...validators: readonly Validator[]): Validator {
+  const parts = validators.find((validator) => validator.parts !== undefined)?.parts;
   return {
     ...parts !== undefined && { parts },
-    wanted: kinds.map((kind) => kind.wanted).join(", or "),
-    accepts: (value) => kinds.some((kind) => kind.accepts(value)),
-    isNumber: kinds.some((kind) => kind.isNumber === true),
-    texts: kinds.flatMap((kind) => kind.texts ?? []),
+    wanted: validators.map((validator) => validator.wanted).join(", or "),
+    accepts: (value) => validators.some((validator) => validator.accepts(value)),
+    isNumber: validators.some((validator) => validator.isNumber === true),
+    texts: validators.flatMap((validator) => validator.texts ?? []),
   };
 }
 

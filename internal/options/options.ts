@@ -7,11 +7,11 @@
 
 import { outOfRange, wrongArgument } from "../errors.ts";
 import { classNameOf } from "../short_names.ts";
-import type { Kind } from "./kinds.ts";
+import type { Validator } from "./kinds.ts";
 import { nearest } from "./nearest.ts";
 
 /** A validator for each option of `T`. The compiler requires one per option, also for union types. */
-export type Kinds<T> = { readonly [Name in NamesOf<T>]: Kind };
+export type Validators<T> = { readonly [Name in NamesOf<T>]: Validator };
 
 type NamesOf<T> = T extends unknown ? keyof T & string : never;
 
@@ -25,15 +25,15 @@ type NamesOf<T> = T extends unknown ? keyof T & string : never;
 export function checkOptions<T extends object>(
   what: string,
   options: T | undefined,
-  kinds: Kinds<T>,
+  validators: Validators<T>,
 ): void { // hot: per call
   if (options === undefined) return;
-  if (!isPlain(options)) throw notOptions(what, options, Object.keys(kinds));
+  if (!isPlain(options)) throw notOptions(what, options, Object.keys(validators));
   for (const name of Object.keys(options)) {
-    const kind = Object.hasOwn(kinds, name) ? kinds[name as NamesOf<T>] : undefined;
-    if (kind === undefined) throw unknownOption(what, name, Object.keys(kinds));
+    const validator = Object.hasOwn(validators, name) ? validators[name as NamesOf<T>] : undefined;
+    if (validator === undefined) throw unknownOption(what, name, Object.keys(validators));
     const value: unknown = options[name as keyof T];
-    if (value !== undefined && !kind.accepts(value)) throw wrongValue(what, name, value, kind);
+    if (value !== undefined && !validator.accepts(value)) throw wrongValue(what, name, value, validator);
   }
 }
 
@@ -43,8 +43,8 @@ export function checkOptions<T extends object>(
  * @throws {TypeError} If its type is wrong; the message names it.
  * @throws {RangeError} If it has the right type and is out of range.
  */
-export function checkArgument(what: string, name: string, value: unknown, kind: Kind): void {
-  if (!kind.accepts(value)) throw wrongValue(what, name, value, kind);
+export function checkArgument(what: string, name: string, value: unknown, validator: Validator): void {
+  if (!validator.accepts(value)) throw wrongValue(what, name, value, validator);
 }
 
 /** Returns an array with the items of `value`, which must be iterable. */
@@ -103,7 +103,7 @@ function unknownOption(what: string, name: string, known: readonly string[]): Ty
 }
 
 /** Describes the first invalid item of a list or plain object; undefined if no item is invalid. */
-function wrongPart(value: unknown, { parts }: Kind): string | undefined {
+function wrongPart(value: unknown, { parts }: Validator): string | undefined {
   if (parts === undefined || !(Array.isArray(value) || isPlain(value))) return undefined;
   const entries = Array.isArray(value) ? Array.from(value.entries()) : Object.entries(value);
   const wrong = entries.find(([, part]) => !parts.accepts(part));
@@ -115,11 +115,11 @@ function wrongPart(value: unknown, { parts }: Kind): string | undefined {
   return `${where} is ${described(part)}`;
 }
 
-function wrongValue(what: string, name: string, value: unknown, kind: Kind): Error {
-  const close = typeof value === "string" ? nearest(value, kind.texts ?? []) : undefined;
+function wrongValue(what: string, name: string, value: unknown, validator: Validator): Error {
+  const close = typeof value === "string" ? nearest(value, validator.texts ?? []) : undefined;
   const hint = close === undefined ? "" : `; did you mean "${close}"?`;
-  const given = kind.fault?.(value) ?? wrongPart(value, kind) ?? described(value);
-  const text = `"${name}" of ${what} must be ${kind.wanted}, not ${given}${hint}`;
-  const isOutOfRange = kind.isNumber === true && typeof value === "number" && !Number.isNaN(value);
+  const given = validator.fault?.(value) ?? wrongPart(value, validator) ?? described(value);
+  const text = `"${name}" of ${what} must be ${validator.wanted}, not ${given}${hint}`;
+  const isOutOfRange = validator.isNumber === true && typeof value === "number" && !Number.isNaN(value);
   return isOutOfRange ? outOfRange(text) : wrongArgument(text);
 }

@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { BOOLEAN, either, FINITE, listOf, oneOf, SIGNAL, text, TIMEOUT, whole } from "./kinds.ts";
-import { checkArgument, checkOptions, described, type Kinds, listFrom } from "./options.ts";
+import { checkArgument, checkOptions, described, listFrom, type Validators } from "./options.ts";
 
 interface Options {
   readonly timeout?: number | string;
@@ -8,7 +8,7 @@ interface Options {
   readonly when?: "first-completed" | "all-completed";
 }
 
-const KINDS: Kinds<Options> = {
+const KINDS: Validators<Options> = {
   timeout: TIMEOUT,
   signal: SIGNAL,
   when: oneOf("first-completed", "all-completed"),

@@ -5,7 +5,7 @@
  */
 
 import { SIGNAL, TIMEOUT } from "./kinds.ts";
-import type { Kinds } from "./options.ts";
+import type { Validators } from "./options.ts";
 
 /** Options of all methods that wait. */
 export interface WaitOptions {
@@ -16,4 +16,4 @@ export interface WaitOptions {
 }
 
 /** Validators for {@linkcode WaitOptions}. */
-export const WAIT_OPTIONS: Kinds<WaitOptions> = { signal: SIGNAL, timeout: TIMEOUT };
+export const WAIT_OPTIONS: Validators<WaitOptions> = { signal: SIGNAL, timeout: TIMEOUT };

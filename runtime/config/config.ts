@@ -4,7 +4,7 @@
  * @module
  */
 
-import { instanceOf, type Kind, RECORD, TEXT } from "../../internal/options/kinds.ts";
+import { instanceOf, RECORD, STRING, type Validator } from "../../internal/options/kinds.ts";
 import { checkArgument, described } from "../../internal/options/options.ts";
 import { bytesText, parseBytes, parseTimedelta } from "../../internal/units.ts";
 import { DEFAULTS } from "./defaults.ts";
@@ -89,7 +89,7 @@ export class Config {
    * is not set.
    */
   get(key: string): unknown {
-    checkArgument("Config.get", "key", key, TEXT);
+    checkArgument("Config.get", "key", key, STRING);
     return this.#tree.get(key);
   }
 
@@ -235,4 +235,4 @@ export function shown(value: unknown): string {
 }
 
 /** What an option `config` must be. */
-export const CONFIG: Kind = instanceOf(Config, "a Config, such as loadConfig returns");
+export const CONFIG: Validator = instanceOf(Config, "a Config, such as loadConfig returns");

@@ -8,8 +8,8 @@
 import { checkStrictKeys, uselessSettings } from "./check.ts";
 import { Config } from "./config.ts";
 import { ConfigError } from "./errors.ts";
-import { type Kind, PATH, RECORD } from "../../internal/options/kinds.ts";
-import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { PATH, RECORD, type Validator } from "../../internal/options/kinds.ts";
+import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { getLogger } from "./logging.ts";
 import { withNewNames } from "./old_names.ts";
@@ -36,14 +36,14 @@ export interface LoadOptions {
   readonly settings?: Readonly<Record<string, unknown>> | undefined;
 }
 
-const ENVIRONMENT: Kind = {
+const ENVIRONMENT: Validator = {
   wanted: "an object with texts, such as Deno.env.toObject() returns",
   accepts: (value) =>
     typeof value === "object" && value !== null && !Array.isArray(value) &&
     Object.values(value).every((text) => typeof text === "string"),
 };
 
-const OPTIONS: Kinds<LoadOptions> = { path: PATH, env: ENVIRONMENT, settings: RECORD };
+const OPTIONS: Validators<LoadOptions> = { path: PATH, env: ENVIRONMENT, settings: RECORD };
 
 /**
  * Reads settings from Dask's files and environment variables. It never prompts for a permission: places that

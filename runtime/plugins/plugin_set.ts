@@ -8,7 +8,7 @@ import type { Logger } from "../config/logging.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { messageOf } from "../../internal/errors.ts";
-import type { Kind } from "../../internal/options/kinds.ts";
+import type { Validator } from "../../internal/options/kinds.ts";
 import { classNameOf } from "../../internal/short_names.ts";
 
 /** What all plugins have in common. */
@@ -25,7 +25,7 @@ export interface AnyPlugin<Host> {
 type Hook<Plugin> = Exclude<keyof Plugin & string, "name" | "setup" | "teardown">;
 
 /** What a plugin must be. */
-export const PLUGIN: Kind = {
+export const PLUGIN: Validator = {
   wanted: "a plugin: an object with methods such as setup and teardown",
   accepts: (value) => {
     if (typeof value !== "object" || value === null || Array.isArray(value)) return false;

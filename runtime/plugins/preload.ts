@@ -13,7 +13,7 @@ import type { Logger } from "../config/logging.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { DistributedError, messageOf, wrongArgument } from "../../internal/errors.ts";
 import { importModule } from "../../internal/modules/import_module.ts";
-import { type Kind, listOf, text } from "../../internal/options/kinds.ts";
+import { listOf, text, type Validator } from "../../internal/options/kinds.ts";
 import type { AnyPlugin } from "./plugin_set.ts";
 
 /** Modules, and what they are told. */
@@ -25,9 +25,9 @@ export interface PreloadOptions {
 }
 
 /** What the options of {@linkcode PreloadOptions} must be. */
-export const MODULES: Kind = listOf("modules", text(1, 10_000), 0, 100);
+export const MODULES: Validator = listOf("modules", text(1, 10_000), 0, 100);
 /** Texts for {@linkcode PreloadOptions.preloadArgv}. */
-export const ARGV: Kind = listOf("texts", text(0, 10_000), 0, 1000);
+export const ARGV: Validator = listOf("texts", text(0, 10_000), 0, 1000);
 
 /** Characters of a module's URL in the log; those of `data:` are long. */
 const NAME_MAX = 200;

@@ -26,7 +26,7 @@ import {
   whole,
 } from "../../internal/options/kinds.ts";
 import { timeoutMs } from "../../internal/async/deadline.ts";
-import type { Kinds } from "../../internal/options/options.ts";
+import type { Validators } from "../../internal/options/options.ts";
 import { parseTimedelta } from "../../internal/units.ts";
 import { MEMORY_MEASURES } from "../../protocol/messages/requests/diagnostics.ts";
 import { PLACE } from "../../protocol/messages/types/names.ts";
@@ -39,7 +39,7 @@ import { memoryPolicies } from "./policies.ts";
 import type { StandardOptions } from "./standard_state.ts";
 
 /** Validators for {@linkcode SchedulerOptions}. */
-export const SCHEDULER_OPTIONS: Kinds<SchedulerOptions> = {
+export const SCHEDULER_OPTIONS: Validators<SchedulerOptions> = {
   host: text(0, 1000),
   port: PORT,
   protocol: oneOf("tcp", "tls", "inproc"),

@@ -8,7 +8,7 @@
 import { recentLines } from "../../runtime/config/logging.ts";
 import { PAGE_FILES, type PageFile } from "../../comm/http/dashboard/file_names.ts";
 import { json, type Route, type Routes } from "../../comm/http/http_side.ts";
-import { latest } from "../../internal/async/latest.ts";
+import { ttlCached } from "../../internal/async/latest.ts";
 import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import type { LinkFacts, SchedulerIdentity } from "../../protocol/messages/types/facts.ts";
 import { isOfTasks } from "../../protocol/messages/streams/scheduler_worker.ts";
@@ -38,7 +38,7 @@ const SEARCH_COST = 40;
 /** Returns the HTTP routes by path. */
 export function dashboardRoutes(scheduler: DashboardHost): Routes {
   const pictures = new DashboardSnapshots(scheduler);
-  const graph = latest(scheduler.clock, GRAPH_MS, async (signal) => {
+  const graph = ttlCached(scheduler.clock, GRAPH_MS, async (signal) => {
     return JSON.stringify(await scheduler.request({ op: "task_graph" }, signal));
   });
   const ask = (request: (query: URLSearchParams) => ExtensionRequest): Route => ({

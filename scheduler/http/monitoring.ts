@@ -10,7 +10,7 @@ import { EXPOSITION, exposition } from "../../comm/http/exposition.ts";
 import { json, type Routes, text } from "../../comm/http/http_side.ts";
 import { healthRoutes } from "../../comm/http/http_sides.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { latest } from "../../internal/async/latest.ts";
+import { ttlCached } from "../../internal/async/latest.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
 import { type MetricsHost, metricsOf, wantedWorkers } from "./prometheus.ts";
 import type { RetireOptions } from "../state/model/retirement.ts";
@@ -34,8 +34,8 @@ export interface MonitoredScheduler extends MetricsHost {
 export function monitoringRoutes(scheduler: MonitoredScheduler): Routes {
   const { clock } = scheduler;
   void scheduler.request({ op: "run_totals" }, new AbortController().signal); // starts the counting
-  const numbers = latest(clock, CACHE_MS, (signal) => counts(scheduler, signal));
-  const metrics = latest(clock, CACHE_MS, (signal) => metricsText(scheduler, signal));
+  const numbers = ttlCached(clock, CACHE_MS, (signal) => counts(scheduler, signal));
+  const metrics = ttlCached(clock, CACHE_MS, (signal) => metricsText(scheduler, signal));
   return {
     ...healthRoutes(() => scheduler.whyNotReady()),
     "/metrics": {

@@ -8,7 +8,7 @@
 import { CommAuthError, isLinkFailure } from "../../comm/core/errors.ts";
 import type { LinkOptions } from "../../comm/core/link_options.ts";
 import type { Platform } from "../../comm/core/platform.ts";
-import type { Scope } from "../../internal/async/scope.ts";
+import type { AsyncTaskGroup } from "../../internal/async/scope.ts";
 import { NONE_BEGUN } from "../../protocol/messages/requests/actor_handles.ts";
 import type { ActorReplies, ActorReply } from "../../protocol/messages/requests/actors.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
@@ -36,7 +36,7 @@ export interface ActorRoutesParts {
   /** Clock and network. */
   readonly platform: Platform;
   /** Runs the calls in progress, and aborts them when the worker closes. */
-  readonly scope: Scope;
+  readonly scope: AsyncTaskGroup;
   /** Address of this worker. */
   readonly contact: Address;
   /** The actors on this worker. */

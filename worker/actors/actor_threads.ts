@@ -8,7 +8,7 @@
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { Scope } from "../../internal/async/scope.ts";
+import { AsyncTaskGroup } from "../../internal/async/scope.ts";
 import { TextMap, TextSet } from "../../internal/collections/text_map.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, ExecutorOptions } from "../executor/executor.ts";
@@ -185,7 +185,7 @@ export class ActorThreads {
   readonly #shared = new Set<ActorThread>();
   /** Empty shared threads, each with the function that cancels its close timer. */
   readonly #idle = new Map<ActorThread, () => void>();
-  readonly #ending = new Scope({
+  readonly #ending = new AsyncTaskGroup({
     onError: (error) => logger.error(`Failed to close an actor thread: ${messageOf(error)}`),
   });
   #hasWarned = false;

@@ -9,7 +9,7 @@ import { createHash } from "node:crypto";
 import { onAbort } from "../../internal/async/abort.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
-import { Scope } from "../../internal/async/scope.ts";
+import { AsyncTaskGroup } from "../../internal/async/scope.ts";
 import { type FunctionHash, isRecord, type Key, MessageError } from "../../protocol/messages/types/common.ts";
 import type { Run, RunReply } from "../../protocol/messages/requests/worker_operations.ts";
 import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
@@ -45,7 +45,7 @@ export class RunThreads {
   readonly #startExecutor: StartExecutor;
   readonly #clock: Pick<Clock, "now" | "timer">;
   /** Runs the starting and stopping of threads. */
-  readonly #scope = new Scope();
+  readonly #scope = new AsyncTaskGroup();
   /** Calls waiting for a thread, oldest first. */
   readonly #waiting = new Set<PromiseWithResolvers<RunThread>>();
   readonly #maxThreads: number;

@@ -12,7 +12,7 @@ import { DistributedError, wrongArgument } from "../../internal/errors.ts";
 import { mayLoadPackage, needsPackageFiles, PACKAGE } from "../../internal/modules/package_files.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { oneOf, whole } from "../../internal/options/kinds.ts";
-import type { Kinds } from "../../internal/options/options.ts";
+import type { Validators } from "../../internal/options/options.ts";
 import {
   PERMISSIONS,
   type Permissions,
@@ -43,7 +43,7 @@ export interface ExecutorChoice {
 }
 
 /** Validators for {@linkcode ExecutorChoice}. */
-export const EXECUTOR_OPTIONS: Kinds<ExecutorChoice> = {
+export const EXECUTOR_OPTIONS: Validators<ExecutorChoice> = {
   executor: oneOf("threads", "processes"),
   taskPermissions: PERMISSIONS,
   tasksPerProcess: whole(1),

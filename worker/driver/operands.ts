@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import type { Scope } from "../../internal/async/scope.ts";
+import type { AsyncTaskGroup } from "../../internal/async/scope.ts";
 import { KeyTable } from "../../internal/collections/key_table.ts";
 import { TextMap } from "../../internal/collections/text_map.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
@@ -21,13 +21,13 @@ const NONE: Values = [];
 /** Holds the inputs of the tasks that are in the executor, or that are waiting for a disk read. */
 export class TaskInputs {
   readonly #store: Store;
-  readonly #scope: Scope;
+  readonly #scope: AsyncTaskGroup;
   readonly #held = new KeyTable<Key, Held>();
   /** Tasks whose inputs are being read from disk. */
   readonly #awaited = new TextMap<Key, Execute>();
 
   /** Takes inputs from `store`. Disk reads run in `scope`, which receives their errors. */
-  constructor(store: Store, scope: Scope) {
+  constructor(store: Store, scope: AsyncTaskGroup) {
     this.#store = store;
     this.#scope = scope;
   }

@@ -11,7 +11,6 @@ import { ConfigError } from "../../runtime/config/errors.ts";
 import { HTTP_OPTIONS, type HttpOptions } from "../../comm/http/options.ts";
 import {
   BOOLEAN,
-  type Kind,
   listOf,
   oneOf,
   PATH,
@@ -20,9 +19,10 @@ import {
   SIGNAL,
   text,
   TIMEOUT,
+  type Validator,
   whole,
 } from "../../internal/options/kinds.ts";
-import type { Kinds } from "../../internal/options/options.ts";
+import type { Validators } from "../../internal/options/options.ts";
 import { NTHREADS_MAX } from "../../protocol/messages/requests/membership.ts";
 import { isResources, NAME, PLACE, RESOURCES } from "../../protocol/messages/types/names.ts";
 import { parseBytes } from "../../internal/units.ts";
@@ -42,13 +42,13 @@ import type { WorkerStateOptions } from "../state/worker_state.ts";
 export const MOVING_MS = 10_000;
 
 /** Validator for `nthreads`. */
-export const THREADS: Kind = whole(1, NTHREADS_MAX);
+export const THREADS: Validator = whole(1, NTHREADS_MAX);
 
 /** Validator for `tasksPerThread`. Bounded, because each concurrent task holds its inputs in memory. */
-const TASKS_PER_THREAD: Kind = whole(1, 1000);
+const TASKS_PER_THREAD: Validator = whole(1, 1000);
 
 /** Validator for `memoryLimit`. */
-export const MEMORY_LIMIT: Kind = {
+export const MEMORY_LIMIT: Validator = {
   wanted: 'a number of bytes, or a string such as "4GiB", "0.5" or "auto"',
   accepts: isMemoryLimit,
 };
@@ -61,7 +61,7 @@ function isMemoryLimit(value: unknown): boolean {
 const HEAP_BYTES_MIN = 2 ** 24;
 
 /** Validator for `threadHeap`. */
-export const THREAD_HEAP: Kind = {
+export const THREAD_HEAP: Validator = {
   wanted: 'a number of bytes, or a string such as "4GiB", of at least 16 MiB',
   accepts: (value) => bytesOf(value) >= HEAP_BYTES_MIN,
 };
@@ -78,7 +78,7 @@ function bytesOf(value: unknown): number {
 }
 
 /** Validators for {@linkcode WorkerOptions}. */
-export const WORKER_OPTIONS: Kinds<WorkerOptions> = {
+export const WORKER_OPTIONS: Validators<WorkerOptions> = {
   ...EXECUTOR_OPTIONS,
   ...HTTP_OPTIONS,
   nthreads: THREADS,

@@ -12,7 +12,7 @@ import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { sum } from "../../internal/sum.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import type { Scope } from "../../internal/async/scope.ts";
+import type { AsyncTaskGroup } from "../../internal/async/scope.ts";
 import { type StoryEntry, TRANSITION } from "../../internal/machine/story.ts";
 import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
@@ -67,7 +67,7 @@ export interface WorkerDriverParts {
   /** Fetches results from peers. */
   readonly peers: PeerData;
   /** Runs transfers and disk reads, and aborts them when the worker closes. */
-  readonly scope: Scope;
+  readonly scope: AsyncTaskGroup;
   /** Sends messages to the scheduler. */
   readonly stream: { send(message: SchedulerMessage | CheckData, mayWait: boolean): void; hurry(): void };
   /** Returns the seconds by which the scheduler's clock is ahead, to adjust reported times. Default: 0. */

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
-import { Scope } from "../../internal/async/scope.ts";
+import { AsyncTaskGroup } from "../../internal/async/scope.ts";
 import type { Address, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { ComputeTask } from "../../protocol/messages/streams/scheduler_worker.ts";
@@ -55,7 +55,7 @@ function compute(key: Key, run_spec: RunSpec, whoHas: Readonly<Record<string, Ad
 function performerOf(
   store: Store,
   executor: Executor,
-  scope: Scope,
+  scope: AsyncTaskGroup,
   sent: SchedulerMessage[],
   clock: Clock = systemClock,
   hasProfile = true,
@@ -85,7 +85,7 @@ function performerOf(
 }
 
 /** A driver that has "x" in a slow store, and was assigned task "y", which depends on it. */
-function waitingForX(scope: Scope, clock?: Clock) {
+function waitingForX(scope: AsyncTaskGroup, clock?: Clock) {
   const store = new LaterStore();
   const requests: ExecutionRequest[] = [];
   const sent: SchedulerMessage[] = [];
@@ -102,7 +102,7 @@ function waitingForX(scope: Scope, clock?: Clock) {
 }
 
 Deno.test("WorkerDriver waits for inputs to be read from disk, and holds them until the task finishes", async () => {
-  await using scope = new Scope();
+  await using scope = new AsyncTaskGroup();
   const { store, requests, sent, driver } = waitingForX(scope);
   driver.handle([{ op: "remove-replicas", keys: [X], stimulus_id: "remove" }]); // inputs in use stay
   store.read();
@@ -121,7 +121,7 @@ Deno.test("WorkerDriver waits for inputs to be read from disk, and holds them un
 });
 
 Deno.test("WorkerDriver records function run times, unless profiling is off", async () => {
-  await using scope = new Scope();
+  await using scope = new AsyncTaskGroup();
   const samples = [true, false].map((hasProfile) => {
     const driver = performerOf(
       new LaterStore(),
@@ -141,7 +141,7 @@ Deno.test("WorkerDriver records function run times, unless profiling is off", as
 });
 
 Deno.test("WorkerDriver converts to local time when it asks the executor for stacks", async () => {
-  await using scope = new Scope();
+  await using scope = new AsyncTaskGroup();
   const asked: unknown[] = [];
   const driver = performerOf(
     new LaterStore(),
@@ -155,7 +155,7 @@ Deno.test("WorkerDriver converts to local time when it asks the executor for sta
 });
 
 Deno.test("WorkerDriver does not run a task that is withdrawn while its inputs are read", async () => {
-  await using scope = new Scope();
+  await using scope = new AsyncTaskGroup();
   const { store, requests, sent, driver } = waitingForX(scope);
   driver.handle([{ op: "free-keys", keys: [Y], stimulus_id: "free" }]);
   driver.handle([{ op: "free-keys", keys: [X], stimulus_id: "free" }]);
@@ -167,7 +167,7 @@ Deno.test("WorkerDriver does not run a task that is withdrawn while its inputs a
 });
 
 Deno.test("WorkerDriver sets no timer when a task that has not started is cancelled", async () => {
-  await using scope = new Scope();
+  await using scope = new AsyncTaskGroup();
   const timers = new Set<symbol>();
   const timer = () => {
     const own = Symbol();
@@ -183,7 +183,7 @@ Deno.test("WorkerDriver sets no timer when a task that has not started is cancel
 
 Deno.test("WorkerDriver fails a task of another runtime with a clear message, and continues", async () => {
   const sent: SchedulerMessage[] = [];
-  await using scope = new Scope();
+  await using scope = new AsyncTaskGroup();
   const driver = performerOf(new MemoryStore(), UNUSED, scope, sent);
   const foreign = new Pickled({ serializer: "pickle" }, [new Uint8Array([0x80, 5, 0x2e])]);
   driver.handle([compute("load-1" as Key, foreign)]);
@@ -199,7 +199,7 @@ Deno.test("WorkerDriver fails a task of another runtime with a clear message, an
 
 Deno.test("WorkerDriver does not count a lost result as a free-keys", async () => {
   const sent: SchedulerMessage[] = [];
-  await using scope = new Scope();
+  await using scope = new AsyncTaskGroup();
   const driver = performerOf(new MemoryStore(), UNUSED, scope, sent);
   driver.takeData(new Map([[X, VALUE]]));
   driver.lose(X);
@@ -209,7 +209,7 @@ Deno.test("WorkerDriver does not count a lost result as a free-keys", async () =
 });
 
 Deno.test("WorkerDriver flushes a pending release of a value before it acknowledges the value again", async () => {
-  await using scope = new Scope();
+  await using scope = new AsyncTaskGroup();
   const waiting: SchedulerMessage[] = [];
   const driver = performerOf(
     new MemoryStore(),

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { Scope } from "../../internal/async/scope.ts";
+import { AsyncTaskGroup } from "../../internal/async/scope.ts";
 import { sharedMemory } from "../../internal/v8/shared_memory.ts";
 import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
 import { bytesPayload } from "../../protocol/values/values.ts";
@@ -20,7 +20,7 @@ const SMALL = bytesPayload(new Uint8Array(1));
 
 function spilling(recycler: Recycler): SpillingStore {
   const openFolder = () => new Promise<never>(() => {}); // spills never complete
-  const [scope, clock] = [new Scope(), new ManualClock()];
+  const [scope, clock] = [new AsyncTaskGroup(), new ManualClock()];
   return new SpillingStore({ openFolder, target: 1e9, maxSpill: 1e9, recycler, scope, clock, onLost() {} });
 }
 
@@ -65,7 +65,7 @@ Deno.test("Recycler does not reuse a result that is being written to disk", () =
 /** Returns a store whose only result, X, is on disk, and the buffer that X used to occupy. */
 async function withSpilled(stack: AsyncDisposableStack, target = 1e9) {
   const parent = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
-  const [scope, clock] = [new Scope(), new ManualClock()];
+  const [scope, clock] = [new AsyncTaskGroup(), new ManualClock()];
   const recycler = new Recycler(clock, Infinity);
   const parts = { openFolder: () => SpillFolder.create(parent), recycler, scope, clock, onLost() {} };
   const store = stack.use(new SpillingStore({ ...parts, target, maxSpill: 1e9 }));

@@ -8,7 +8,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { assert } from "../../internal/assert.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
-import type { Scope } from "../../internal/async/scope.ts";
+import type { AsyncTaskGroup } from "../../internal/async/scope.ts";
 import { KeyTable } from "../../internal/collections/key_table.ts";
 import { TextMap } from "../../internal/collections/text_map.ts";
 import { bytesText } from "../../internal/units.ts";
@@ -54,7 +54,7 @@ export interface SpillingStoreParts {
   /** See {@linkcode Store.recycler}. */
   readonly recycler?: Recycler;
   /** Runs the background writes, and aborts them on close. */
-  readonly scope: Scope;
+  readonly scope: AsyncTaskGroup;
   readonly clock: Clock;
   /** Called with the key of a spilled result that is unreadable. The store has already dropped it. */
   readonly onLost: (key: Key) => void;

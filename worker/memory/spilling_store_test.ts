@@ -2,7 +2,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
-import { Scope } from "../../internal/async/scope.ts";
+import { AsyncTaskGroup } from "../../internal/async/scope.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { HastyClock, ManualClock } from "../../tests/support/manual_clock.ts";
@@ -13,7 +13,7 @@ import { removeLeftOvers } from "./work_space.ts";
 /** A store with a target of 10 kB, and its own spill directory. */
 class Fixture extends AsyncDisposableStack {
   readonly parent = Deno.makeTempDirSync({ prefix: "dask-spill-" });
-  readonly scope = new Scope();
+  readonly scope = new AsyncTaskGroup();
   readonly store: SpillingStore;
   /** Keys of results that could not be read. */
   readonly lost: Key[] = [];

@@ -7,7 +7,7 @@
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { Scope } from "../../internal/async/scope.ts";
+import { AsyncTaskGroup } from "../../internal/async/scope.ts";
 import { droppedBytes, freeAtEnd, makeRoom } from "../../internal/v8/shared_memory.ts";
 import { bytesText } from "../../internal/units.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
@@ -57,7 +57,7 @@ export class WorkerMemory implements AsyncDisposable {
   readonly store: Store;
   readonly #settings: MemorySettings;
   readonly #clock: Clock;
-  readonly #scope: Scope | undefined;
+  readonly #scope: AsyncTaskGroup | undefined;
   readonly #trimmer: Trimmer;
   #guard: MemoryGuard | undefined;
   #closing: Promise<void> | undefined;
@@ -79,7 +79,7 @@ export class WorkerMemory implements AsyncDisposable {
       this.store = new MemoryStore(recycler);
       return;
     }
-    this.#scope = new Scope();
+    this.#scope = new AsyncTaskGroup();
     this.store = new SpillingStore({
       openFolder: () => SpillFolder.create(directory, settings.spillCompression),
       target: limit * settings.target,

@@ -8,8 +8,15 @@ import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { timeoutMs } from "../../internal/async/deadline.ts";
 import { outOfRange } from "../../internal/errors.ts";
-import { BOOLEAN, type Kind, listOf, PORTS, textsByName, TIMEOUT } from "../../internal/options/kinds.ts";
-import type { Kinds } from "../../internal/options/options.ts";
+import {
+  BOOLEAN,
+  listOf,
+  PORTS,
+  textsByName,
+  TIMEOUT,
+  type Validator,
+} from "../../internal/options/kinds.ts";
+import type { Validators } from "../../internal/options/options.ts";
 import type { NannyPlugin } from "../../runtime/plugins/plugins.ts";
 import { ARGV, MODULES, type PreloadOptions, preloadsOf } from "../../runtime/plugins/preload.ts";
 import type { KnownNeed } from "../../runtime/processes/flags.ts";
@@ -53,13 +60,13 @@ export interface NannyOptions extends Omit<WorkerOptions, "plugins"> {
   denoFlags?: readonly string[];
 }
 
-const FLAG: Kind = {
+const FLAG: Validator = {
   wanted: "a flag of Deno, such as --allow-ffi",
   accepts: (value) => typeof value === "string" && /^-\w|^--\w/.test(value),
 };
 
 /** Validators for {@linkcode NannyOptions}. */
-export const NANNY_OPTIONS: Kinds<NannyOptions> = {
+export const NANNY_OPTIONS: Validators<NannyOptions> = {
   ...WORKER_OPTIONS,
   nannyPort: PORTS,
   env: textsByName("a record of strings"),

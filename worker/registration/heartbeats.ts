@@ -8,7 +8,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { type Clock, TIMER_MAX_MS } from "../../internal/async/clock.ts";
 import { freeIfIdle } from "../../internal/v8/shared_memory.ts";
 import { messageOf } from "../../internal/errors.ts";
-import type { Scope } from "../../internal/async/scope.ts";
+import type { AsyncTaskGroup } from "../../internal/async/scope.ts";
 import type { HeartbeatWorkerReply } from "../../protocol/messages/requests/membership.ts";
 
 const logger = getLogger("distributed.worker");
@@ -23,7 +23,7 @@ const TOLERANCE_SECONDS = 0.01;
 export interface HeartbeatsParts {
   readonly clock: Clock;
   /** Runs the heartbeat requests, and aborts them when the worker closes. */
-  readonly scope: Scope;
+  readonly scope: AsyncTaskGroup;
   /** Sends a heartbeat. */
   readonly send: (signal: AbortSignal) => Promise<HeartbeatWorkerReply>;
   /**

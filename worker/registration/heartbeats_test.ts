@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { Scope } from "../../internal/async/scope.ts";
+import { AsyncTaskGroup } from "../../internal/async/scope.ts";
 import type { HeartbeatWorkerReply } from "../../protocol/messages/requests/membership.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { Heartbeats } from "./heartbeats.ts";
@@ -9,7 +9,7 @@ async function isLostAfter(
   ...answers: (HeartbeatWorkerReply["status"] | "fails" | "retired")[]
 ): Promise<boolean> {
   const clock = new ManualClock();
-  const scope = new Scope();
+  const scope = new AsyncTaskGroup();
   const told = Promise.withResolvers<boolean>();
   const heartbeats = new Heartbeats({
     clock,
@@ -44,7 +44,7 @@ Deno.test('Heartbeats: an explicit "retired" reply takes precedence over an earl
 
 Deno.test("Heartbeats estimate the scheduler's clock offset, unaffected by slow replies", async () => {
   const clock = new ManualClock(); // its time stays 0
-  await using scope = new Scope();
+  await using scope = new AsyncTaskGroup();
   let answer = { time: 0, milliseconds: 0 };
   const heartbeats = new Heartbeats({
     clock,

@@ -9,7 +9,7 @@ import { Config } from "../../../runtime/config/config.ts";
 import { ConfigError } from "../../../runtime/config/errors.ts";
 import { timeoutMs } from "../../../internal/async/deadline.ts";
 import { TIMEOUT } from "../../../internal/options/kinds.ts";
-import { checkOptions, type Kinds } from "../../../internal/options/options.ts";
+import { checkOptions, type Validators } from "../../../internal/options/options.ts";
 import { TIMER_MAX_MS } from "../../../internal/async/clock.ts";
 
 /** Limits on incoming connections. The defaults suit large clusters, yet keep a process from overloading. */
@@ -136,7 +136,7 @@ const OPTIONS = Object.fromEntries(NAMES.map((name) => {
       (read === "milliseconds" || Number.isSafeInteger(value));
   };
   return [name, { wanted: wanted(name), accepts, isNumber: true }];
-})) as Kinds<LinkLimits>;
+})) as Validators<LinkLimits>;
 
 /** Converts a duration such as `"5s"` to milliseconds; returns other values unchanged. */
 function inMs(value: unknown): unknown {

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Kind, listOf, text, whole } from "../../../internal/options/kinds.ts";
+import { listOf, text, type Validator, whole } from "../../../internal/options/kinds.ts";
 import { MARK } from "../../msgpack/keys.ts";
 import { isMarker } from "../../msgpack/plain_data.ts";
 import { KEY_MAX } from "./keys.ts";
@@ -18,13 +18,13 @@ const PLACE_MAX = 1000;
 const PLACES_MAX = 10_000;
 
 /** Validates a new task key. A leading control character is reserved for Python's non-string keys. */
-export const KEY: Kind = keyKind(KEY_MAX);
+export const KEY: Validator = keyKind(KEY_MAX);
 
 /** Validates a key in a query, which may also be the canonical form of a non-string Python key. */
-export const ANY_KEY: Kind = text(1, KEY_MAX);
+export const ANY_KEY: Validator = text(1, KEY_MAX);
 
 /** Returns a validator for keys of at most `most` characters. */
-export function keyKind(most: number): Kind {
+export function keyKind(most: number): Validator {
   const { wanted, accepts } = text(1, most);
   return {
     wanted: `${wanted} that does not start with a control character`,
@@ -33,36 +33,36 @@ export function keyKind(most: number): Kind {
 }
 
 /** Validates the name of a client or worker. */
-export const NAME: Kind = text(1, NAME_MAX);
+export const NAME: Validator = text(1, NAME_MAX);
 
 /** Validates a human-readable reason. */
-export const REASON: Kind = text(0, KEY_MAX);
+export const REASON: Validator = text(0, KEY_MAX);
 
 /** Validates the address, name or host of a worker. */
-export const PLACE: Kind = text(1, PLACE_MAX);
+export const PLACE: Validator = text(1, PLACE_MAX);
 
 /** Validates the address of a scheduler. */
-export const SCHEDULER: Kind = {
+export const SCHEDULER: Validator = {
   ...PLACE,
   wanted: `the scheduler's address, such as "tls://10.0.0.5:8786"`,
 };
 
 /** Validates a non-empty list of workers to choose from. */
-export const PLACES: Kind = listOf("addresses, names or hosts", PLACE, 1, PLACES_MAX);
+export const PLACES: Validator = listOf("addresses, names or hosts", PLACE, 1, PLACES_MAX);
 
 /** Validates a list of workers to act on, which may be empty. */
-export const ANY_PLACES: Kind = listOf("addresses or names", PLACE, 0, PLACES_MAX);
+export const ANY_PLACES: Validator = listOf("addresses or names", PLACE, 0, PLACES_MAX);
 
 /** Maximum number of distinct abstract resources of a worker or a task. */
 const RESOURCES_MAX = 100;
 
-const AMOUNT: Kind = {
+const AMOUNT: Validator = {
   wanted: "a number from 0 up",
   accepts: (value) => Number.isFinite(value) && value as number >= 0,
 };
 
 /** Validates amounts of abstract resources by name, such as `{ GPU: 2 }`. */
-export const RESOURCES: Kind = {
+export const RESOURCES: Validator = {
   wanted: `an object of at most ${RESOURCES_MAX} names with numbers from 0 up, such as { GPU: 2 }`,
   accepts: isResources,
   parts: AMOUNT,
@@ -103,7 +103,7 @@ const RESERVED_ANNOTATIONS: readonly string[] = [
 const ANNOTATIONS_MAX = 10_000;
 
 /** Validates user-defined annotations. */
-export const OWN_ANNOTATIONS: Kind = {
+export const OWN_ANNOTATIONS: Validator = {
   wanted: `an object that JSON can hold, of at most ${ANNOTATIONS_MAX} characters, without the names ${
     RESERVED_ANNOTATIONS.join(", ")
   }, which are reserved`,
@@ -142,4 +142,4 @@ function isPlainRecord(value: unknown): value is Readonly<Record<string, unknown
 }
 
 /** Validates a number of workers. */
-export const WORKER_COUNT: Kind = whole(0, 2 ** 32);
+export const WORKER_COUNT: Validator = whole(0, 2 ** 32);

@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import type { Kind } from "../../../internal/options/kinds.ts";
+import type { Validator } from "../../../internal/options/kinds.ts";
 import {
   ANY_PLACES,
   KEY,
@@ -32,7 +32,7 @@ function nested(depth: number): object {
 }
 
 /** Values that each validator accepts, and values that it rejects. */
-const KINDS: readonly (readonly [kind: Kind, valid: readonly unknown[], wrong: readonly unknown[]])[] = [
+const KINDS: readonly (readonly [kind: Validator, valid: readonly unknown[], wrong: readonly unknown[]])[] = [
   [NAME, ["x", long(200)], ["", long(201), 1]],
   [REASON, ["", long(10_000)], [long(10_001), null]],
   [PLACE, ["tls://h:1", long(1000)], ["", long(1001), null]],

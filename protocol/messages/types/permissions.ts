@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Kind } from "../../../internal/options/kinds.ts";
+import type { Validator } from "../../../internal/options/kinds.ts";
 import { isRecord } from "./common.ts";
 
 /** Name of one of Deno's permissions. */
@@ -28,7 +28,7 @@ export type TaskPermissions = string | { readonly [Name in PermissionName]?: boo
 const VALUES_MAX = 10_000;
 
 /** Validates {@linkcode TaskPermissions}. */
-export const PERMISSIONS: Kind = {
+export const PERMISSIONS: Validator = {
   wanted:
     `"none", a string such as "read=/data,net=example.com", or an object such as { read: ["/data"] }, with ` +
     `Deno's permissions ${PERMISSION_NAMES.join(", ")}`,

@@ -63,9 +63,11 @@ export class Introspection implements Extension {
       return states;
     },
     get_story: (m, { keys_or_stimuli: names }) =>
-      m.story.told(new TextSet(names)).map(({ key, start, finish, recommendations, stimulusId, time }) => {
-        return [key, start, finish, recommendations, stimulusId, time];
-      }),
+      m.story.withRecommendations(new TextSet(names)).map(
+        ({ key, start, finish, recommendations, stimulusId, time }) => {
+          return [key, start, finish, recommendations, stimulusId, time];
+        },
+      ),
     explain: (m, { keys }) => explain(m, keys),
     similar_keys: (m, { text }) => similarKeys(m.tasks.keys(), text),
     get_error_cause: (m, { keys }) =>

@@ -32,7 +32,7 @@ export function dump(m: SchedulerMachine, exclude: ReadonlySet<string>): Fields 
   const textsOf = errorTexts();
   const parts: Readonly<Record<string, () => unknown>> = {
     transition_log: () =>
-      m.story.told().map(({ key, start, finish, recommendations, stimulusId, time }) => {
+      m.story.withRecommendations().map(({ key, start, finish, recommendations, stimulusId, time }) => {
         return [keyText(key), start, finish, byText(recommendations), stimulusId, time];
       }),
     transition_counter: () => m.transitionCounter,
