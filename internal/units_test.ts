@@ -67,7 +67,7 @@ Deno.test("durationText formats durations compactly", () => {
 });
 
 Deno.test("parseTimedelta takes linear time on hostile strings", () => {
-  // To try each place where the number could end would take hours.
+  // Backtracking over every possible end of the number would take hours.
   for (const text of [`${"a".repeat(2 ** 22)}1`, `${"1".repeat(2 ** 22)}!`]) {
     assertThrows(() => parseTimedelta(text), RangeError, "it needs a number");
   }

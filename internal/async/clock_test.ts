@@ -9,7 +9,7 @@ Deno.test("systemClock does not fire very long or infinite timers at once", asyn
     const controller = new AbortController();
     const slept = systemClock.sleep(milliseconds, controller.signal);
     await systemClock.sleep(1);
-    await systemClock.sleep(1); // a timer that was cut to a millisecond is over
+    await systemClock.sleep(1); // a timer that overflowed to 1 ms would have fired by now
     controller.abort(new TypeError("woken"));
     await assertRejects(() => slept, TypeError, "woken");
     cancel();

@@ -11,7 +11,7 @@ function busyUntilPause(): Promise<void> {
 }
 
 Deno.test("pauseIfBusy pauses after a period of uninterrupted work", async () => {
-  // The machine can keep this process waiting for longer than it may go on.
+  // Retry: on a busy machine, the process can be descheduled for longer than its time budget.
   do await busyUntilPause(); while (pauseIfBusy("go on") !== undefined);
 });
 

@@ -10,7 +10,7 @@ const byValue = (left: Item, right: Item) => left.value < right.value;
 const item = (value: number): Item => ({ value, heapIndex: -1 });
 
 Deno.test("Heap gives items back in order, whatever was pushed and removed in between", () => {
-  // A positive number is pushed; a negative one removes the item that is so far from the front of the list.
+  // A positive number is pushed; a negative one removes the item at that distance from the front of the list.
   const steps = fc.array(fc.integer({ min: -20, max: 100 }), { maxLength: 200 });
   fc.assert(
     fc.property(steps, (numbers) => {

@@ -11,9 +11,9 @@ Deno.test("collectGarbage frees unreachable objects, even in a large heap", asyn
   onCollected(() => ends++);
   dropped = [];
   let looks = 0;
-  // No event tells that a rest is over, or that the system has the memory back.
+  // Poll, as no event signals that the cool-down is over, or that the memory was returned to the system.
   await pollUntil(() => {
-    assert(looks++ < 3000, "nothing was freed"); // it rests longer on a busy machine
+    assert(looks++ < 3000, "nothing was freed"); // cool-downs are longer on a busy machine
     collectGarbage();
     return ends > 0 && used() <= before - 200e6;
   }, 10);

@@ -8,13 +8,13 @@ Deno.test("collectGarbage starts a collection on its first call, even in a heap 
 
     globalThis.heap = Array.from({ length: 400 }, () => new Array(2 ** 17).fill(0.5));
     setTimeout(() => { throw new Error("No look has begun"); }, 100_000);
-    for (let looks = 0; looks < 4; looks++) { // after some of them V8 lets the heap grow most
+    for (let looks = 0; looks < 4; looks++) { // V8 lets the heap grow most after a few collections
       const begun = performance.now();
       await new Promise((resolve) => {
         onCollected(resolve);
         collectGarbage(Infinity);
       });
-      await new Promise((resolve) => setTimeout(resolve, performance.now() - begun + 10)); // its rest
+      await new Promise((resolve) => setTimeout(resolve, performance.now() - begun + 10)); // the cool-down
     }
     Deno.exit();
   `;

@@ -7,7 +7,7 @@ const MIB = 2 ** 20;
 /** Calls `look` until too few dropped bytes remain to trigger a collection. */
 async function untilFree(look: () => void): Promise<void> {
   for (let looks = 0; freeDropped(false); looks++) {
-    assert(looks < 3000, "nobody looks for garbage"); // it rests longer on a busy machine
+    assert(looks < 3000, "nobody looks for garbage"); // cool-downs are longer on a busy machine
     look();
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
@@ -33,7 +33,7 @@ Deno.test("freeIfIdle treats a thread that drops little as idle", async () => {
   });
 });
 
-// A process of its own, as it depends on the size of the heap.
+// Runs in a separate process, as the behaviour depends on the size of the heap.
 Deno.test("makeRoom collects synchronously for a paused worker, unless the heap is large", async () => {
   const program = `
     import { onCollected } from "${import.meta.resolve("./garbage.ts")}";

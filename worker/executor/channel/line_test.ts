@@ -132,7 +132,7 @@ Deno.test("ThreadChannel marks the last of consecutive batches with the same op"
   await using line = makeLine();
   const seen: string[] = [];
   let next = Promise.withResolvers<void>();
-  line.thread.listen(() => {}); // else its port never tells that it is closed
+  line.thread.listen(() => {}); // without a listener, the port never emits "close"
   line.main.listen(({ op }, isLast) => {
     seen.push(`${op} ${isLast}`);
     next.resolve();

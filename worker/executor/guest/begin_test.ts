@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 
 Deno.test("startTaskLoop exits its thread once, although both a message and the slots request it", async () => {
   const beside = (name: string) => JSON.stringify(import.meta.resolve(name));
-  // In a thread of its own, as it takes over the console and the listeners of errors.
+  // Runs in a separate thread, as the task loop replaces the console and the error listeners.
   const source = `
     import { startTaskLoop } from ${beside("./begin.ts")};
     import { ALL, Slots } from ${beside("../channel/slots.ts")};

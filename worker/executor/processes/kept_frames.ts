@@ -84,7 +84,8 @@ export class PipedFrames {
   /**
    * Replaces a batch's cached frames by placeholders. Returns the frames to pipe, and the cache instructions.
    */
-  pipe(frames: readonly Uint8Array[]): [piped: readonly Uint8Array[], update?: CacheUpdate] { // hot: per batch
+  // hot: per batch
+  pipe(frames: readonly Uint8Array[]): [piped: readonly Uint8Array[], update?: CacheUpdate] {
     if (frames.length === 0 && !this.hasDropped) return [frames];
     const numbers: number[] = [];
     const piped = frames.map((frame) => {

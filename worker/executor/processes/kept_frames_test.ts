@@ -5,7 +5,7 @@ import { deserializeValue, serializeValue } from "../../../protocol/values/value
 import { type AnyFunction, Harness, success } from "../../../tests/support/executor_harness.ts";
 import { keptBytesOf, KeptFrames, PipedFrames } from "./kept_frames.ts";
 
-/** Both ends, for a process that may keep 100 bytes. */
+/** Both sides of a frame cache of 100 bytes. */
 function ends() {
   const [worker, process] = [new PipedFrames(100), new KeptFrames()];
   /** Sends a batch, and checks what arrives. Returns the bytes that were piped. */
@@ -13,7 +13,8 @@ function ends() {
     const [piped, keeping = { numbers: [], dropped: [] }] = worker.pipe(frames);
     const arrived = process.complete(piped.map((frame) => frame.slice().buffer), keeping);
     assertEquals(arrived.map((buffer) => [...new Uint8Array(buffer)]), frames.map((frame) => [...frame]));
-    for (const buffer of arrived) if (buffer instanceof ArrayBuffer) new Uint8Array(buffer).fill(0); // a task's
+    // A task may overwrite the buffers that it owns.
+    for (const buffer of arrived) if (buffer instanceof ArrayBuffer) new Uint8Array(buffer).fill(0);
     return piped.reduce((bytes, { length }) => bytes + length, 0);
   };
   const poll = (times: number) => Array.from({ length: times }, () => worker.poll());

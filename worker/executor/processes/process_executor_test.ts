@@ -39,7 +39,7 @@ Deno.test("ProcessExecutor reports a result as it was when its task returned", a
 Deno.test("ProcessExecutor runs every task of a large batch, over all processes", async () => {
   await using harness = await Harness.startProcesses({ nthreads: 2 });
   const threads = new Set<number>();
-  // A process that gets no processor for a while loses its share to the other one.
+  // A process that is descheduled for a while loses its tasks to the other process.
   for (let round = 0; round < 10 && threads.size < 2; round++) {
     const batch = Array.from(
       { length: 10_000 },
@@ -133,7 +133,7 @@ Deno.test("ProcessExecutor reports TaskTimeoutError for a task that only killing
   await using harness = await Harness.startProcesses();
   const path = await Deno.makeTempFile();
   const loop = async (file: string, text: string) => {
-    await 0; // from here on no time-out of the platform counts
+    await 0; // the `node:vm` time-out does not apply after an await
     Deno.writeTextFileSync(file, "begun");
     (0, eval)(text);
   };
@@ -300,7 +300,7 @@ Deno.test("ProcessExecutor.usage ignores impossible figures from a process", asy
   const forge = async (memory: number, cpuSeconds: number) => {
     const { writeSync } = await import("node:fs");
     const bytes = (...numbers: number[]) => new Uint8Array(new Float64Array(numbers).buffer);
-    // In one piece, so that no true report gets in between.
+    // Written in one call, so that no real report is interleaved.
     writeSync(1, Uint8Array.of(...bytes(3, 4, 1, 16), 0x80, ...bytes(memory, cpuSeconds)));
   };
   for (const [memory, seconds] of [[2 ** 31, 0], [NaN, 0], [-1, 0], [0, 1e9], [0, Infinity], [0, NaN]]) {
@@ -361,7 +361,7 @@ Deno.test("ProcessExecutor recovers from a period in which the system can't spaw
   try {
     assertEquals([await harness.run(() => 1), await harness.run(() => 2)], [1, 2]);
     refusals = Infinity;
-    assertEquals(await harness.run(() => 3), 3); // its process was there
+    assertEquals(await harness.run(() => 3), 3); // runs in the existing process
     assertMatch((await harness.fail(() => 4)).exceptionText, /could not start: Too many open files/);
     refusals = 0;
     assertEquals(await harness.run(() => 5), 5);

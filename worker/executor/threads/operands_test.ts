@@ -47,7 +47,7 @@ function ofModule(fn: AnyFunction | string, declarations = ""): AnyFunction {
   return remoteModule<{ fn: AnyFunction }>(`data:text/javascript,${encodeURIComponent(text)}`).fn;
 }
 
-/** Returns a function that counts how often a task copies its operand. */
+/** Returns a function that counts how often a task copies its input. */
 function countCopies(harness: Harness): (fn: AnyFunction, input?: Serialized) => Promise<number> {
   const inThread = () =>
     harness.run(() => (globalThis as unknown as { copiedForTest: typeof copied }).copiedForTest.bytes);
@@ -197,7 +197,7 @@ Deno.test("With validation, a task that modifies a read-only input fails", async
   await using harness = await Harness.start({ validate: true });
   const input = stored();
   assertEquals(await apply(harness, (x: Uint8Array) => x.length, input), SIZE);
-  const source = "(x) => x.fill(1).length"; // a client would not say that it only reads
+  const source = "(x) => x.fill(1).length"; // a real client would not mark this as read-only
   const body = encodeMsgpack({ kind: "source", name: "f", source, shares: "memory" });
   const request = requestFor(harness, (x: Uint8Array) => x.length, input);
   harness.executor.addFunction("wrong" as FunctionHash, body);
@@ -252,7 +252,7 @@ Deno.test("Tasks that change nothing share an operand, and never see what others
 
 /** Returns a function that runs a task, and tells how many tasks have got the same object for `input`. */
 function countUses(harness: Harness, input: Serialized): () => Promise<unknown> {
-  // Its body says that it changes nothing, which no client would say of this function.
+  // The body claims that the function is read-only, which a real client would not.
   const source = "(table) => table.uses = (table.uses ?? 0) + 1";
   const functionHash = "wrong" as FunctionHash;
   harness.executor.addFunction(
@@ -270,7 +270,7 @@ Deno.test("A thread decodes an operand for few of the tasks that only read it", 
   await using harness = await Harness.start();
   const use = countUses(harness, serializeValue({ text: "x".repeat(5000) }));
   let uses: unknown = 0;
-  // A collection of garbage lets it begin anew.
+  // A garbage collection may restart the count.
   for (let i = 0; i < 100 && uses !== 3; i++) uses = await use();
   assertEquals(uses, 3);
 });
@@ -283,7 +283,7 @@ Deno.test("A thread keeps a table that tasks go on using over collections of gar
   );
   const count = countUses(harness, serializeValue({ text: "x".repeat(SIZE) }));
   const use = () => harness.run(collect).then(count);
-  // On a busy machine, it may be unused for too long.
+  // On a busy machine, the cached input may expire.
   for (let tries = 0; await use() !== 2; tries++) assert(tries < 30, "it is decoded each time");
   harness.executor.collectGarbage();
   assertEquals(await use(), 1);
@@ -384,7 +384,7 @@ Deno.test("Two results in the same memory are two arrays for a task that passes 
   assertEquals([x?.fill(0)[0], y?.[0]], [0, 65]);
 });
 
-/** Breaks the promise of `readOnly`, to tell how many tasks have got the same object. */
+/** Breaks the promise of `readOnly`, to count how many tasks have received the same object. */
 const count = (table: { bytes: Uint8Array }) => Atomics.add(table.bytes, 0, 1) + 1;
 
 Deno.test("Read-only functions share any operand, and one that changes it harms no other function", async () => {
@@ -393,7 +393,7 @@ Deno.test("Read-only functions share any operand, and one that changes it harms 
     for (const bytes of [column(0), Buffer.alloc(SIZE)]) {
       const input = storedValue({ bytes, text: "x".repeat(5000) });
       const use = (fn: AnyFunction) => apply(harness, fn, input);
-      // On a busy machine, it may be unused for too long.
+      // On a busy machine, the cached input may expire.
       for (let tries = 0; await use(readOnly(fn)) !== 3; tries++) {
         assert(tries < 30, "it is decoded each time");
       }

@@ -37,7 +37,7 @@ Deno.test("ThreadExecutor ends a loop that is cancelled, keeps its thread, and t
     try {
       while (path !== "") rounds++;
     } catch {
-      // It returns half a result.
+      // The task returns a partial result.
     }
     return rounds;
   };
@@ -197,7 +197,7 @@ Deno.test("ThreadExecutor replaces the thread of a task that does not end, and r
   );
 });
 
-/** What could keep a thread from ending when it is asked to. */
+/** Things that a task can do that might keep its thread from exiting on request. */
 const HINDRANCES: Readonly<Record<string, string>> = {
   "gave all objects a then, so that no message arrives": "Object.prototype.then = () => {}",
   "did that, and throws when its thread ends":

@@ -15,7 +15,8 @@ Deno.test("ThreadExecutor.collectGarbage frees the inputs of a task, also if it 
   const before = used();
   assertEquals(await run(size), size);
   for (let polls = 0; used() > before + size / 2; polls++) {
-    assert(polls < 5000, `${used() - before} bytes more are used`); // it rests longer on a busy machine
+    // Garbage collection has longer cool-downs on a busy machine.
+    assert(polls < 5000, `${used() - before} bytes more are used`);
     collectGarbage();
     harness.executor.collectGarbage();
     await new Promise((resolve) => setTimeout(resolve, 10));

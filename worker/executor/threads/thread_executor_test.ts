@@ -55,7 +55,7 @@ Deno.test("ThreadExecutor reports key, run id, type, times and thread", async ()
   assertEquals([outcome.key as string, outcome.runId, outcome.thread], ["k", request.runId, 1]);
   assertEquals(outcome.typename, "Float64Array");
   assertEquals(outcome.result.nbytes, 16);
-  const slack = 100; // clocks of threads begin apart
+  const slack = 100; // threads have different time origins
   assert(
     before - slack <= outcome.start * 1000 && outcome.start <= outcome.stop,
     `${before} ${outcome.start}`,
@@ -289,7 +289,7 @@ Deno.test({
     });
     await harness.executor.close();
     const isThere = () => Deno.stat(`/proc/${thread}`).then(() => true, () => false);
-    while (await isThere()); // one that stays would keep a core busy for ever
+    while (await isThere()); // a thread that never exits would keep a core busy
   },
 });
 
@@ -300,7 +300,7 @@ Deno.test("ThreadExecutor counts a thread that a synchronous call keeps from end
   await Deno.remove(path);
   const spin = (file: string) => {
     Deno.writeTextFileSync(file, "begun");
-    // Until the file is gone, not for ever: nothing can stop evaluated text.
+    // Loop only until the file is removed, as evaluated source has no stop checks.
     (0, eval)("(file) => { for (;;) try { Deno.statSync(file) } catch { return } }")(file);
   };
   harness.executor.execute([harness.request(spin, [path], { key: "spin" })]);

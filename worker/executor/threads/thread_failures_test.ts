@@ -170,7 +170,7 @@ Deno.test("ThreadExecutor has loops that make arrays call a function from time t
   await using harness = await Harness.start();
   const wait = () => {
     const flag = (globalThis as unknown as { dask_stop_flag: Int32Array }).dask_stop_flag;
-    while (Atomics.load(flag, 2) === 0); // until the executor wants it
+    while (Atomics.load(flag, 2) === 0); // until the executor requests a heap check
     const row = new Array(3);
     return [row.length, Atomics.load(flag, 2)]; // the function was called
   };
@@ -225,7 +225,7 @@ Deno.test("ThreadExecutor fails a running asynchronous task with its uncaught er
     },
     "promise that nobody awaits": async () => {
       (async () => void JSON.parse(await "{"))();
-      await new Promise((resolve) => setTimeout(resolve, 60_000)); // that the task can't be done before
+      await new Promise((resolve) => setTimeout(resolve, 60_000)); // keeps the task running until the error
     },
   };
   for (const [name, fail] of Object.entries(failing)) {

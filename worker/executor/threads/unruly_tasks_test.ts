@@ -3,9 +3,10 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { type AnyFunction, failure, Harness } from "../../../tests/support/executor_harness.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";
 
-// Tasks that do to their thread what they can. They get a result or an error, and so do the tasks after them.
+// Tests of tasks that tamper with their thread. Each must get a result or an error, as must the tasks after
+// it.
 
-/** The task after an unruly one: it uses what most functions use. */
+/** The task that runs after a misbehaving one. It uses the most common built-ins. */
 const next = async (xs: readonly number[]) => {
   const doubled = new Map(xs.map((x) => [x, 2 * x]));
   await new Promise((resolve) => setTimeout(resolve, 0));
@@ -23,7 +24,7 @@ async function check(harness: Harness, name: string, unruly: AnyFunction): Promi
   assertEquals(await harness.run(next, [[1, 2, 3]], { key: `after ${name}` }), "[4,6]", name);
 }
 
-/** What tasks change, and leave changed. */
+/** Lasting changes that tasks make to built-ins. */
 const CHANGES: Readonly<Record<string, AnyFunction>> = {
   "Array.prototype.map": () => {
     Array.prototype.map = () => {
@@ -110,7 +111,7 @@ Deno.test("ThreadExecutor runs other tasks as usual after one that modified buil
   }
 });
 
-/** What tasks do to the platform and to their thread. */
+/** Ways in which tasks tamper with the platform and their thread. */
 const PLATFORM: Readonly<Record<string, AnyFunction>> = {
   "timers and clocks": () => {
     const { setTimeout } = globalThis;
@@ -203,11 +204,11 @@ Deno.test("ThreadExecutor goes on after a timer that a task left behind blocks i
   using log = new LogWatch();
   await using harness = await Harness.start();
   const path = await Deno.makeTempFile();
-  const leave = (file: string) => { // in text that is evaluated, where it can't be stopped
+  const leave = (file: string) => { // evaluated source has no stop checks
     const spin = (0, eval)("(file) => { for (;;) try { Deno.statSync(file) } catch { return } }");
     setTimeout(() => spin(file), 0);
   };
-  // One that waits would be cut off if it began before the timer.
+  // An asynchronous task would be cut off if it started before the timer fires.
   const double = (xs: readonly number[]) => xs.map((x) => 2 * x);
   await harness.run(leave, [path]);
   let told: string | undefined;
@@ -240,7 +241,7 @@ Deno.test("ThreadExecutor gives back tasks whose outcomes are stuck behind one t
     return "short";
   };
   let kind = "success";
-  while (kind === "success") { // its thread lost its core between the two, and reported the first one
+  while (kind === "success") { // retry if the first outcome was reported before the second task began
     await Deno.writeTextFile(path, "");
     for (let i = 0; i < 100; i++) await harness.run(spinIf, [null]); // from now on it is known to be short
     harness.executor.execute([

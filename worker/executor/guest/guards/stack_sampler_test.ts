@@ -50,7 +50,7 @@ Deno.test("ThreadExecutor samples the stacks of its tasks", async () => {
     const inner = Object.values(task?.children ?? {}).map(({ description }) => description.name);
     return task !== undefined && task.count > 5 && inner.includes("burn");
   };
-  // While others keep the processor busy, V8 looks less often. Later it counts both functions as one.
+  // On a busy machine V8 samples less often. Later, inlining makes it count both functions as one.
   for (let round = 0; round < 100 && !isSeen(); round++) await harness.run(load);
   assert(isSeen(), JSON.stringify(executor.stacks(all)));
   assertEquals(executor.stacks({ ...all, key: "other" })?.count, 0);

@@ -24,7 +24,7 @@ Deno.test("GcTrigger collects before a long task if the heap has grown, and only
 Deno.test("GcTrigger collects large buffers, and leaves smaller ones to V8", () => {
   const garbage = withAmpleMemory(48 * 2 ** 20);
   const buffers = [new ArrayBuffer(128 * 2 ** 20)];
-  garbage.beforeTask(Infinity); // learns what is alive, also of other tests
+  garbage.beforeTask(Infinity); // sets the baseline, which includes other tests' data
   let collections = 0;
   using stack = new DisposableStack();
   stack.defer(onCollected(() => collections++));

@@ -5,7 +5,7 @@ import { UsedInputs } from "./used_inputs.ts";
 
 const LARGE = 50 * 2 ** 20;
 
-// A thread has it until its end, so its last timer is nobody's.
+// The object lives as long as its thread, so nothing clears its last timer.
 const name = "UsedInputs has a thread look for garbage when it has been idle for a while";
 Deno.test({
   name,
@@ -19,7 +19,7 @@ Deno.test({
     assertEquals(freeDropped(true), false, "the task still uses them");
     inputs.rest();
     for (let waits = 0; polls === 0 || freeDropped(false); waits++) {
-      assert(waits < 3000, "nobody looks for garbage"); // it rests longer on a busy machine
+      assert(waits < 3000, "nobody looks for garbage"); // cool-downs are longer on a busy machine
       await new Promise((resolve) => setTimeout(resolve, 10));
     }
   },

@@ -6,7 +6,7 @@ import type { Job } from "./job.ts";
 import * as loaded from "./load_function.ts";
 import { Slots } from "../../channel/slots.ts";
 
-// For the whole isolate, so this module has one of its own (`tools/test_groups.ts`).
+// This affects the whole isolate, so this file runs in its own (`tools/test_groups.ts`).
 hostFusedRuns(new Slots(), () => ({ slot: 0, isEnded: false }) as Job);
 
 function fusedOf(...steps: readonly object[]): loaded.TaskFunction {

@@ -44,7 +44,7 @@ Deno.test("cleanStack restores the original positions, whatever was inserted int
 });
 
 Deno.test("cleanStack reads a message in one pass, also one that lists names such as task:7", () => {
-  // To look from each name to the end of the list would take hours.
+  // Scanning from each name to the end of the list would take hours.
   const stack = `Error: ${JSON.stringify(Array.from({ length: 500_000 }, (_, i) => `task:${i}`))}`;
   assert(cleanStack(stack) === stack);
 });

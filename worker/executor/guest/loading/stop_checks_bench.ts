@@ -1,4 +1,5 @@
-// What checks in loops cost: the same functions with and without them. Run with `deno bench -A FILE`.
+// Measures the cost of stop checks, on the same functions with and without them. Run with `deno bench -A
+// FILE`.
 
 import { functionBody } from "../../../../client/functions/function_source.ts";
 import { loadFunction } from "./load_function.ts";
