@@ -95,7 +95,7 @@ Deno.test("explain tells what a task waits for, and what is in the way of each w
   const text = await fetchExplanation(asked, later.key as Key);
   assertMatch(text, new RegExp(`^${later.key} +waiting +it needs 1 result that is not there yet$`, "m"));
   assertMatch(text, new RegExp(`^${needy.key} +no-worker +no worker has the resources {"GPU":1}$`, "m"));
-  const reason = `lacks resources: it has {}, and not {"GPU":1}`;
+  const reason = `lacks resources: it has {}, but the task needs {"GPU":1}`;
   assertMatch(
     await fetchExplanation(asked, needy.key as Key),
     new RegExp(`^w0 \\(tls:\\S+\\) +${reason}$`, "m"),

@@ -468,5 +468,5 @@ Deno.test("authorization lets a nanny log that its worker used too much memory, 
   const log = (...topic: string[]) =>
     pool.call(cluster.scheduler.address, SCHEDULER_OPERATIONS.log_event, { topic, msg: 1 });
   await log("worker-restart-memory");
-  await assertRejects(() => log("worker-restart-memory", "all"), RpcError, "logs on its stream");
+  await assertRejects(() => log("worker-restart-memory", "all"), RpcError, "must log on its stream");
 });
