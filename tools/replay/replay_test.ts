@@ -329,7 +329,11 @@ Deno.test("A recording preserves every value of a message exactly", () => {
     }),
     { seed: 20260801, numRuns: 500 },
   );
-  assertThrows(() => decodeEntry(`{"now":1,"stimuli":[{"$what":1}]}`), SyntaxError, `no "$what"`);
+  assertThrows(
+    () => decodeEntry(`{"now":1,"stimuli":[{"$what":1}]}`),
+    SyntaxError,
+    `Unknown type tag "$what"`,
+  );
 });
 
 /** Returns a value without the prototypes of its plain objects, which are not recorded. */
