@@ -31,7 +31,9 @@ export function schedulerFromFlags(
 ): SchedulerWish {
   const schedulerFile = text["scheduler-file"];
   if (address !== undefined && schedulerFile !== undefined) {
-    throw new UsageError(`"${address}" and --scheduler-file both say where the scheduler is: leave one out`);
+    throw new UsageError(
+      `"${address}" and --scheduler-file both specify the scheduler: give only one of them`,
+    );
   }
   if ((address ?? schedulerFile ?? config.text("scheduler-address")) !== undefined) {
     return { address: address === undefined ? undefined : readableAddress(address), schedulerFile };

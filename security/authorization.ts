@@ -73,7 +73,9 @@ export function checkAuthorization(value: unknown): Authorization {
     throw new SecurityError('Security option "authorization" must be a record { rules: [{ role, … }, …] }');
   }
   for (const field of Object.keys(value)) {
-    if (field !== "rules") throw new SecurityError(`Unknown option "authorization.${field}": known is rules`);
+    if (field !== "rules") {
+      throw new SecurityError(`Unknown option "authorization.${field}": the only option is "rules"`);
+    }
   }
   const rules: readonly unknown[] = value["rules"];
   if (rules.length === 0) {
@@ -101,7 +103,7 @@ function checkRule(rule: unknown, path: string): void {
     // Reject an explicit `undefined`: the field was meant to narrow the rule, which might otherwise match
     // anyone.
     if (typeof value !== "string" || value === "") {
-      throw new SecurityError(`"${path}.${field}" must be text that is not empty`);
+      throw new SecurityError(`"${path}.${field}" must be a non-empty string`);
     }
   }
   const { role, access, fingerprint } = rule as Partial<Record<string, string>>;

@@ -59,7 +59,7 @@ Deno.test("Rules match OU, CN and fingerprint, all that a rule names", async () 
   assertEquals(role({}), "worker");
 });
 
-Deno.test("Rules take * for at least one character, and a byte order mark for a character", async () => {
+Deno.test("Rules: * matches at least one character, and a byte order mark counts as a character", async () => {
   const granted = async (rule: Omit<CertificateRule, "role">, options: TestCertificateOptions) =>
     new Rules({ rules: [{ ...rule, role: "worker" }] }).grant(await certificate(options)) !== undefined;
   assertEquals(await granted({ uri: "spiffe://acme/worker/*" }, { uris: ["spiffe://acme/worker/"] }), false);
@@ -68,7 +68,7 @@ Deno.test("Rules take * for at least one character, and a byte order mark for a 
   assertEquals(await granted({ cn: "admin" }, { subject: [["CN", "\ufeffadmin"]] }), false);
 });
 
-Deno.test("checkAuthorization copies rules: who changes the record afterwards changes nothing", () => {
+Deno.test("checkAuthorization copies the rules, so that later changes to the record have no effect", () => {
   const rules: { cn: string; role: "client" }[] = [{ cn: "ann", role: "client" }];
   const checked = checkAuthorization({ rules });
   rules[0] = { cn: "*", role: "client" };
@@ -76,7 +76,7 @@ Deno.test("checkAuthorization copies rules: who changes the record afterwards ch
   assertEquals(checked, { rules: [{ cn: "ann", role: "client" }] });
 });
 
-Deno.test("Rules take the first that matches, and a client may submit unless it says otherwise", async () => {
+Deno.test("Rules apply the first match, and a client's default access is submit", async () => {
   const cert = await certificate({ subject: [["CN", "ann"]] });
   const rules = new Rules({
     rules: [
@@ -102,13 +102,13 @@ for (
     ["an unknown field", { rules: [{ role: "client", ur: "x" }] }, 'did you mean "uri"?'],
     ["an unknown access", { rules: [{ role: "client", access: "all" }] }, '.access" must be'],
     ["access of a worker", { rules: [{ role: "worker", access: "submit" }] }, "is for clients"],
-    ["an empty pattern", { rules: [{ role: "worker", cn: "" }] }, "not empty"],
-    ["a pattern that is no text", { rules: [{ role: "worker", cn: 3 }] }, "must be text"],
-    // Such as of an environment variable that is not set: without it, the rule would fit everybody.
+    ["an empty pattern", { rules: [{ role: "worker", cn: "" }] }, "non-empty"],
+    ["a pattern that is no text", { rules: [{ role: "worker", cn: 3 }] }, "must be a non-empty string"],
+    // An unset environment variable gives this; ignoring the field would make the rule match everybody.
     [
       "a pattern that is undefined",
       { rules: [{ role: "client", access: "administer", cn: undefined }] },
-      "must be text",
+      "must be a non-empty string",
     ],
     ["a short fingerprint", { rules: [{ role: "worker", fingerprint: "AB:CD" }] }, "64 digits"],
   ] as const
@@ -118,7 +118,7 @@ for (
   });
 }
 
-Deno.test("Rules with several stars don't try each way to share a name among them", async () => {
+Deno.test("Rules with several stars do not backtrack", async () => {
   const cert = await certificate({ uris: [`spiffe://acme/${"a-".repeat(5000)}x`] });
   assertEquals(roleOf([{ uri: "spiffe://acme/*-*-*-*-prod", role: "worker" }], cert), undefined);
   assertEquals(roleOf([{ uri: "spiffe://acme/*-*-*-*-x", role: "worker" }], cert), "worker");

@@ -42,13 +42,13 @@ Deno.test("Security.fromConfig reads every setting", () => {
   });
 });
 
-Deno.test("Security.fromConfig of the built-in settings asks for nothing", () => {
+Deno.test("Security.fromConfig does not enable TLS for the built-in settings", () => {
   const security = Security.fromConfig(new Config());
   assertEquals<unknown>({ ...security }, {});
   assertEquals([asksForTls(security), requiresEncryption(security)], [false, false]);
 });
 
-Deno.test("Security.fromConfig of what Dask writes into its own file asks for nothing", () => {
+Deno.test("Security.fromConfig does not enable TLS for Dask's default file", () => {
   const config = tls({ "ca-file": null, ciphers: null, "min-version": 1.2, "max-version": null });
   assertEquals(asksForTls(Security.fromConfig(config)), false);
 });
@@ -108,7 +108,7 @@ for (const [settings, type, message] of REFUSED) {
   });
 }
 
-Deno.test("withConfigured: what is given counts more, field by field, and pairs stay together", () => {
+Deno.test("withConfigured: given fields override the configuration, and a key stays with its certificate", () => {
   const config = tls({
     "ca-file": "ca.pem",
     "min-version": 1.3,

@@ -40,7 +40,7 @@ export interface TlsContextOptions {
 }
 
 /** Result of a TLS handshake. */
-export interface HandshakeFacts {
+export interface HandshakeResult {
   /** Whether the TLS layer verified the peer's chain against our CA. */
   readonly authorized: boolean;
   /** The peer's certificate, DER; `undefined` if it presented none. */
@@ -60,7 +60,7 @@ const VERSIONS: readonly string[] = ["TLSv1.2", "TLSv1.3"];
  * @throws {TlsRefusedError} If the peer is refused; the refusal is always final.
  */
 export function checkPeer(
-  facts: HandshakeFacts,
+  facts: HandshakeResult,
   context: Pick<TlsContextOptions, "ciphers" | "minVersion" | "maxVersion">,
   peer: TlsPeer,
 ): TlsInfo {

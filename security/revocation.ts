@@ -157,7 +157,7 @@ export function checkLists(
     const named = issuers.filter((issuer) => nameText(issuer.subject) === nameText(list.issuer));
     if (named.length === 0) {
       throw new SecurityError(
-        `${name} is of no CA in "tlsCaFile": take it out, or replace it in the same step as the CA`,
+        `${name} is not from any CA in "tlsCaFile": remove it, or replace it in the same step as the CA`,
       );
     }
     if (!named.some((issuer) => issuer.extensions.signsCrls && isSignedBy(list.raw, issuer))) {
@@ -168,13 +168,13 @@ export function checkLists(
     }
     if (list.thisUpdate > now) {
       throw new SecurityError(
-        `${name} begins ${list.thisUpdate.toISOString()}, which is not yet: compare the clocks`,
+        `${name} is not valid before ${list.thisUpdate.toISOString()}: compare the clocks`,
       );
     }
     if (list.nextUpdate !== undefined && list.nextUpdate < now) {
-      const text = `${name} has expired ${list.nextUpdate.toISOString()}: fetch the present one`;
+      const text = `${name} has expired ${list.nextUpdate.toISOString()}: fetch the current one`;
       if (!isHeld(list)) throw new SecurityError(text);
-      logger.warning(`${text}; until then nobody new of its CA is let in`);
+      logger.warning(`${text}; until then, new peers with certificates from its CA are refused`);
     }
   }
 }
@@ -186,12 +186,12 @@ export function checkLists(
  */
 export function checkRevoked(value: unknown): readonly string[] {
   if (!Array.isArray(value)) {
-    throw new SecurityError('Security option "tlsRevoked" must be an array of texts');
+    throw new SecurityError('Security option "tlsRevoked" must be an array of strings');
   }
   for (const [at, entry] of (value as unknown[]).entries()) {
     if (typeof entry !== "string") {
       throw new SecurityError(
-        `"tlsRevoked[${at}]" must be text (in YAML, put it in quotes), not ${described(entry)}`,
+        `"tlsRevoked[${at}]" must be a string (in YAML, put it in quotes), not ${described(entry)}`,
       );
     }
     if (!/^(?:[0-9A-F]{64}|[0-9A-F]{1,40})$/.test(hexOf(entry))) {
@@ -273,7 +273,7 @@ export class Revocation {
       if (own.length === 0 || dated.length < own.length || dated.some((until) => until >= now)) continue;
       return `can't be checked: the revocation list of "${
         nameText(issuer)
-      }" has expired; fetch the present one`;
+      }" has expired; fetch the current one`;
     }
     return undefined;
   }

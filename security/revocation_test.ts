@@ -23,7 +23,7 @@ Deno.test("parseLists reads PEM and DER, one and several, with text around", asy
   assertEquals(parseLists(ders, "x").map((list) => list.serials), serials);
 });
 
-Deno.test("parseLists refuses what is no list, or cut off", async () => {
+Deno.test("parseLists rejects input that is truncated or not a revocation list", async () => {
   const cut = (await (await TestCa.make()).crl([])).subarray(0, 40);
   const ca = await TestCa.make();
   assertThrows(() => parseLists(new Uint8Array(), "FILE"), SecurityError, "FILE holds no revocation list");
@@ -67,11 +67,11 @@ Deno.test("checkLists takes a list of a trusted CA, and refuses others, wrong si
     ca.crl([], { thisUpdate: later(1), nextUpdate: later(2) }),
     ca.crl([], { thisUpdate: later(-9), nextUpdate: later(-1) }),
   ]);
-  const reasons = ["is of no CA", "wrong signature", "not yet", "has expired"];
+  const reasons = ["is not from any CA", "wrong signature", "not valid before", "has expired"];
   for (const [at, der] of wrong.entries()) assertThrows(() => check(der), SecurityError, reasons[at]);
 });
 
-Deno.test("checkLists refuses a list that was signed by a CA's certificate without the right to", async () => {
+Deno.test("checkLists refuses a list from a CA whose key usage does not allow signing lists", async () => {
   const ca = await TestCa.make();
   const leaf = await ca.intermediate("leaf", { ca: false });
   const list = parseLists(await leaf.crl([]), "x");
@@ -97,15 +97,15 @@ Deno.test("Revocation knows revoked certificates by list, serial and fingerprint
   assertEquals(reason(listed), `is revoked by its CA (serial ${listed.serial})`);
   assertEquals(reason(numbered), `is revoked by "tlsRevoked" (serial ${numbered.serial})`);
   assertEquals(reason(printed), `is revoked by "tlsRevoked" (serial ${printed.serial})`);
-  // The same number of another CA is another certificate.
+  // The same serial number from another CA is another certificate.
   const foreign = parseLists(await other.crl([pem("CERTIFICATE", listed.raw)]), "x");
   assertEquals(reason(listed, new Revocation(foreign, [])), undefined);
-  // So it is if the other CA has the same name.
+  // That holds even if the other CA has the same name.
   const namesake = parseLists(await (await TestCa.make()).crl([pem("CERTIFICATE", listed.raw)]), "x");
   assertEquals(reason(listed, new Revocation(namesake, [])), undefined);
 });
 
-Deno.test("Revocation lets nobody new in once the list is out of date", async () => {
+Deno.test("Revocation refuses new peers once the list has expired", async () => {
   const ca = await TestCa.make();
   const leaf = parseCertificate((await ca.issue("x")).cert);
   const path = [leaf, parseCertificate(ca.pem)];
@@ -114,7 +114,7 @@ Deno.test("Revocation lets nobody new in once the list is out of date", async ()
   assertEquals(revocation.staleness(path, later(1)), undefined);
   assertEquals(revocation.staleness(path, later(3))?.includes("has expired"), true);
   assertEquals(new Revocation([], []).staleness(path, later(3)), undefined);
-  // The list of another CA with the same name makes up for nothing.
+  // A current list from another CA with the same name does not replace the expired one.
   const namesake = parseLists(await (await TestCa.make()).crl([], { nextUpdate: later(9) }), "x");
   const both = new Revocation([...overdue, ...namesake], []);
   assertEquals(both.staleness(path, later(3))?.includes("has expired"), true);

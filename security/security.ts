@@ -238,7 +238,7 @@ function checkConnArgs(args: object): void {
       throw new SecurityError(
         `Unknown connection option "extraConnArgs.${name}": only ${
           known.join(" and ")
-        } can be set; none of TLS's own`,
+        } can be set, and no TLS options`,
       );
     }
     if (typeof value !== "boolean" && value !== undefined) {
@@ -259,7 +259,7 @@ function checkTogether(security: Security): void {
   if (security.tlsCiphers !== undefined) parseCiphers(security.tlsCiphers, tlsMinVersion, tlsMaxVersion);
   if (security.authorization !== undefined && !requiresEncryption(security)) {
     throw new ContradictionError(
-      '"authorization" goes by certificates, and plain text has none: give "tlsCaFile" and certificates, and leave ' +
+      '"authorization" needs certificates, which plain text does not have: give "tlsCaFile" and certificates, and leave ' +
         '"requireEncryption" on',
     );
   }
@@ -271,12 +271,12 @@ function checkTogether(security: Security): void {
 }
 
 function describe(security: Security): Readonly<Record<string, unknown>> {
-  const told: Record<string, unknown> = {};
+  const redacted: Record<string, unknown> = {};
   for (const [field, value] of Object.entries(security)) {
     if (value === undefined || !Object.hasOwn(FIELDS, field)) continue;
-    told[field] = typeof value === "string" && isPemText(value) ? "Temporary (In-memory)" : value;
+    redacted[field] = typeof value === "string" && isPemText(value) ? "Temporary (In-memory)" : value;
   }
-  return told;
+  return redacted;
 }
 
 function hasText(security: Security): boolean {

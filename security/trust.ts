@@ -8,7 +8,7 @@
 import type { Grant } from "../protocol/messages/types/grant.ts";
 import type { Rules } from "./authorization.ts";
 import type { RefusalKind } from "./verdict.ts";
-import { findPath, type PathDemands } from "./x509/path.ts";
+import { findPath, type PathRequirements } from "./x509/path.ts";
 import type { Revocation } from "./revocation.ts";
 
 import { type Certificate, certificateName } from "./x509/certificate.ts";
@@ -46,7 +46,7 @@ export class Trust {
   }
 
   /** Checks the certificate chain of a new peer. */
-  admit(chain: readonly Certificate[], demands: Required<PathDemands>): Admitted | Refused {
+  admit(chain: readonly Certificate[], demands: Required<PathRequirements>): Admitted | Refused {
     const verdict = this.#judge(chain, demands, "");
     if ("kind" in verdict) return verdict;
     const stale = this.revocation.staleness(verdict.path, demands.now);
@@ -63,7 +63,7 @@ export class Trust {
     return this.#judge(chain, {}, " any more");
   }
 
-  #judge(chain: readonly Certificate[], demands: PathDemands, since: string): Admitted | Refused {
+  #judge(chain: readonly Certificate[], demands: PathRequirements, since: string): Admitted | Refused {
     const [leaf] = chain;
     if (leaf === undefined) return { kind: "handshake", reason: "it showed no certificate" };
     const path = this.#path(chain, demands);
@@ -93,7 +93,7 @@ export class Trust {
    * Finds a path to a trusted CA, preferring one without revoked CAs, because a renewed CA may be listed next
    * to its revoked predecessor.
    */
-  #path(chain: readonly Certificate[], demands: PathDemands): readonly Certificate[] | undefined {
+  #path(chain: readonly Certificate[], demands: PathRequirements): readonly Certificate[] | undefined {
     const [leaf, ...rest] = chain;
     if (leaf === undefined) return undefined;
     const isFit = (certificate: Certificate): boolean => !this.revocation.names(certificate);

@@ -3,13 +3,13 @@ import type { Grant } from "../protocol/messages/types/grant.ts";
 import { captureLog } from "../tests/support/logs.ts";
 import { TestCa } from "../tests/support/pki/pki.ts";
 import { type Authorization, Rules } from "./authorization.ts";
-import { LivingLinks } from "./live/living_links.ts";
+import { OpenConnections } from "./live/living_links.ts";
 import { parseLists, Revocation } from "./revocation.ts";
 import { Trust } from "./trust.ts";
 import { parseCertificate } from "./x509/certificate.ts";
 
 const DAY_MS = 86_400_000;
-/** In a minute: a busy machine makes some certificates seconds after this line. */
+/** One minute ahead, because a busy machine creates some certificates seconds after this line. */
 const NOW = new Date(Date.now() + 60_000);
 const NOTHING = new Revocation([], []);
 
@@ -17,7 +17,7 @@ function rules(...given: Authorization["rules"]): Rules {
   return new Rules({ rules: given });
 }
 
-Deno.test("Trust.admit lets nobody new in whose revocation list is out of date, and Trust.keep goes on", async () => {
+Deno.test("Trust.admit refuses new peers when the revocation list has expired, but Trust.keep does not", async () => {
   const ca = await TestCa.make();
   const leaf = parseCertificate((await ca.issue("somebody")).cert);
   const nextUpdate = new Date(NOW.getTime() + DAY_MS);
@@ -31,19 +31,19 @@ Deno.test("Trust.admit lets nobody new in whose revocation list is out of date, 
     kind: "revoked",
     reason:
       'its certificate "CN=somebody,O=test" can\'t be checked: the revocation list of "CN=test-ca" has ' +
-      "expired; fetch the present one",
+      "expired; fetch the current one",
   });
   assertEquals(trust.keep([leaf]), admitted);
 });
 
-Deno.test("LivingLinks.judge ends whose CA is gone, whose rule is gone, and who may less than before", async () => {
+Deno.test("OpenConnections.recheck closes connections whose CA or rule was removed, or whose rights were reduced", async () => {
   const ca = await TestCa.make();
   const other = await TestCa.make("other-ca");
   const cas = [parseCertificate(ca.pem)];
   const submit: Grant = { role: "client", access: "submit" };
   const ann = parseCertificate((await ca.issue("ann")).cert);
   const ended = (trust: Trust, grant: Grant | undefined): string => {
-    const links = new LivingLinks();
+    const links = new OpenConnections();
     let reason = "";
     const forget = links.add({
       peer: { way: "accept", address: "10.0.0.7:4711", own: "" },
@@ -51,7 +51,7 @@ Deno.test("LivingLinks.judge ends whose CA is gone, whose rule is gone, and who 
       grant,
       end: (error) => reason = error.message.replace(/^.* refused: /, ""),
     });
-    const lines = captureLog(() => assertEquals(links.judge(trust), reason === "" ? 0 : 1));
+    const lines = captureLog(() => assertEquals(links.recheck(trust), reason === "" ? 0 : 1));
     assertEquals(lines.length, reason === "" ? 0 : 1);
     forget();
     assertEquals([...links.peers()], []);
@@ -71,12 +71,12 @@ Deno.test("LivingLinks.judge ends whose CA is gone, whose rule is gone, and who 
     by(rules({ cn: "bob", role: "client" }), submit),
     'no rule of "authorization" fits its certificate "CN=ann,O=test"',
   );
-  const less = 'its certificate may do less by "authorization" than when the link was made';
+  const less = '"authorization" now grants its certificate fewer rights than when it connected';
   assertEquals(by(rules({ cn: "ann", role: "client", access: "observe" }), submit), less);
   assertEquals(by(rules({ cn: "ann", role: "worker" }), submit), less);
   assertEquals(by(rules({ cn: "ann", role: "client" }), submit), "");
   assertEquals(by(rules({ cn: "ann", role: "client", access: "administer" }), submit), "");
-  // A link that was let in with everything does not keep it once there are rules.
-  const again = 'it came in before there was an "authorization": it has to come again';
+  // A connection that was admitted with full rights does not keep them once there are rules.
+  const again = 'it connected before "authorization" was configured, and must reconnect';
   assertEquals(by(rules({ cn: "ann", role: "client" }), undefined), again);
 });

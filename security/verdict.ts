@@ -109,8 +109,7 @@ const ALERTS: readonly Rule[] = [
   }],
   [/HANDSHAKE_?FAILURE|INSUFFICIENT_?SECURITY/i, {
     ...PEER,
-    reason: () =>
-      "it found no common ground: a certificate that it demands, a cipher suite or a signature algorithm",
+    reason: () => "it found no acceptable certificate, cipher suite or signature algorithm",
   }],
 ];
 
@@ -187,9 +186,9 @@ const HANG_UP: Verdict = {
   final: false,
   reason: ({ way, own }) =>
     way === "dial"
-      ? `it closed the link during the TLS handshake: it is going down, or refuses our certificate ${own}; its log ` +
+      ? `it closed the connection during the TLS handshake: it is going down, or refuses our certificate ${own}; its log ` +
         "has the reason"
-      : "it closed the link during the TLS handshake: it went away, or refuses our certificate; its log has the reason",
+      : "it closed the connection during the TLS handshake: it went away, or refuses our certificate; its log has the reason",
 };
 
 /**
@@ -250,7 +249,9 @@ function verdictOf(text: string, code: string, during: "handshake" | "link"): Ve
 
 function refused(verdict: Verdict, peer: TlsPeer, cause: unknown): TlsRefusedError {
   const whom = peer.way === "dial" ? `"${peer.address}"` : `the peer at "${peer.address}"`;
-  const who = verdict.side === "here" ? `TLS link with ${whom} refused` : `TLS link was refused by ${whom}`;
+  const who = verdict.side === "here"
+    ? `TLS connection with ${whom} refused`
+    : `TLS connection was refused by ${whom}`;
   return new TlsRefusedError(
     `${who}: ${verdict.reason(peer)}`,
     verdict,

@@ -115,7 +115,7 @@ const table:
         "no TLS version or cipher suite",
       ],
       ["ERR_TLS_HANDSHAKE_TIMEOUT", "TLS handshake timeout", "here", false, "in time"],
-      ["ECONNRESET", "socket hang up", "peer", false, "closed the link during the TLS handshake"],
+      ["ECONNRESET", "socket hang up", "peer", false, "closed the connection during the TLS handshake"],
     ];
 
 Deno.test("asRefusal says who refused, whether it is final, and why", () => {
@@ -131,7 +131,7 @@ Deno.test("asRefusal says who refused, whether it is final, and why", () => {
   }
 });
 
-Deno.test("asRefusal leaves alone what is no refusal", () => {
+Deno.test("asRefusal returns other errors unchanged", () => {
   for (const code of ["ECONNREFUSED", "ENOTFOUND", "EMFILE"]) {
     const cause = error(code);
     assertStrictEquals(asRefusal(cause, dialled, "handshake"), cause);
@@ -142,7 +142,7 @@ Deno.test("asRefusal leaves alone what is no refusal", () => {
   assertStrictEquals(asRefusal(made, dialled, "handshake"), made);
 });
 
-Deno.test("asRefusal knows a late alert on a link that is up", () => {
+Deno.test("asRefusal recognizes a late alert on an established connection", () => {
   const late = asRefusal(
     error("ERR_SSL_TLSV1_ALERT_UNKNOWN_CA", "received fatal alert: UnknownCA"),
     dialled,
@@ -150,6 +150,6 @@ Deno.test("asRefusal knows a late alert on a link that is up", () => {
   );
   assertEquals(
     late.message,
-    'TLS link was refused by "h:1": it does not trust the issuer of our certificate "CN=me"',
+    'TLS connection was refused by "h:1": it does not trust the issuer of our certificate "CN=me"',
   );
 });

@@ -134,7 +134,9 @@ Deno.test("ResultFetcher warns once if either side refuses the other's certifica
     assert(warnings[0]?.includes(`Cannot fetch from ${address}, asking the scheduler: `), warnings[0]);
     assertMatch(
       warnings[0] ?? "",
-      security === stranger ? /: TLS link .* refused: its cert/ : /ended the link .*refuses the certificate/,
+      security === stranger
+        ? /: TLS connection .* refused: its cert/
+        : /closed the connection .*refuses the certificate/,
     );
   }
 });

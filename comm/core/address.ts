@@ -22,10 +22,10 @@ const SCHEMES: readonly Scheme[] = ["tcp", "tls", "inproc"];
 
 /** Schemes of Dask that this package does not support, with their names for error messages. */
 const FOREIGN: Readonly<Record<string, string>> = {
-  ws: "WebSocket links",
-  wss: "WebSocket links",
-  ucx: "UCX links",
-  ucxx: "UCX links",
+  ws: "WebSocket connections",
+  wss: "WebSocket connections",
+  ucx: "UCX connections",
+  ucxx: "UCX connections",
 };
 
 /** A parsed address. */
@@ -107,7 +107,10 @@ export function formatHostPort(host: string, port?: number): string {
 export function addressHostPort(address: string): { readonly host: string; readonly port: number } {
   const { scheme, host, port } = parseAddress(address);
   if (scheme === "inproc") {
-    throw new AddressError(address, `Cannot tell host and port of "${address}": an inproc address has none`);
+    throw new AddressError(
+      address,
+      `Cannot get the host and port of "${address}": an inproc address has none`,
+    );
   }
   return { host, port: port ?? DEFAULT_PORT };
 }
@@ -137,7 +140,7 @@ export function advertisedAddress(wanted: string, listenAddress: Address): Addre
   }
   throw new AddressError(
     wanted,
-    `Nobody can use the contact address "${wanted}" for what listens on "${listenAddress}": it must name a host, ` +
+    `Invalid contact address "${wanted}" for the listener on "${listenAddress}": it must name a host, ` +
       "and have the same scheme or none",
   );
 }
@@ -170,17 +173,19 @@ export function listenAddress(options: ListenArguments): Address {
     if (location !== "" || port !== undefined) {
       throw new AddressError(
         host,
-        `Cannot listen on inproc with a host or a port: its addresses are made up`,
+        `Cannot listen on inproc with a host or a port: its addresses are generated`,
       );
     }
     return "inproc://" as Address;
   }
-  const said = hostAndPort(location);
-  if (said.port !== undefined && said.port !== 0 && port !== undefined && port !== 0 && port !== said.port) {
+  const given = hostAndPort(location);
+  if (
+    given.port !== undefined && given.port !== 0 && port !== undefined && port !== 0 && port !== given.port
+  ) {
     throw new AddressError(host, `Port number given twice in options: host "${host}" and port ${port}`);
   }
-  const chosen = said.port ?? port ?? defaultPort;
-  return formatAddress(wanted, said.host, checkPort(formatHostPort(said.host, chosen), chosen));
+  const chosen = given.port ?? port ?? defaultPort;
+  return formatAddress(wanted, given.host, checkPort(formatHostPort(given.host, chosen), chosen));
 }
 
 /**

@@ -30,7 +30,7 @@ const { vectors }: { readonly vectors: readonly Vector[] } = JSON.parse(
   await Deno.readTextFile(new URL("../../tests/vectors/addresses.json", import.meta.url)),
 );
 
-/** What of the vectors is Python's own, and why. */
+/** Test vectors that apply only to Python, each with the reason. */
 function pythonsOwn({ fn, args, kwargs }: Vector): string | undefined {
   const [first] = args;
   if (fn === "coerce_to_address") return "takes Python tuples";
@@ -88,7 +88,7 @@ async function run({ fn, args, kwargs, config }: Vector): Promise<unknown> {
   }
 }
 
-/** Where ours says more than Dask's, on purpose. */
+/** Cases in which our error message is deliberately more detailed than Dask's. */
 const DIFFERENT: Readonly<Record<string, unknown>> = {
   '{"protocol":"tcp"}': "tcp://:0",
   "{}": "tcp://:0",
@@ -145,7 +145,7 @@ Deno.test("parseAddress refuses schemes of Dask that are not here by name, and u
   assertThrows(() => parseAddress("constructor://h:1"), AddressError, "unknown address scheme");
 });
 
-Deno.test("parseAddress refuses ports that are none", () => {
+Deno.test("parseAddress rejects invalid ports", () => {
   assertThrows(() => parseAddress("tcp://h:65536"), AddressError, "not between 0 and 65535");
   assertThrows(() => parseAddress("tcp://h:-1"), AddressError, `port "-1" is not a number`);
   assertThrows(() => parseAddress("tcp://h:0x1"), AddressError, "is not a number");
@@ -159,7 +159,7 @@ Deno.test("formatAddress puts IPv6 hosts into brackets", () => {
 
 Deno.test("listenAddress refuses a host with inproc, a port out of range and foreign protocols", () => {
   assertEquals(listenAddress({ protocol: "inproc" }), "inproc://" as never);
-  assertThrows(() => listenAddress({ protocol: "inproc", port: 1 }), AddressError, "made up");
+  assertThrows(() => listenAddress({ protocol: "inproc", port: 1 }), AddressError, "are generated");
   assertThrows(() => listenAddress({ port: 70000 }), AddressError, "not between");
   assertThrows(() => listenAddress({ protocol: "ucx", port: 1 }), AddressError, "not supported");
 });
@@ -173,7 +173,7 @@ Deno.test("contactHost makes wildcards concrete and leaves others alone", () => 
   assertEquals(contactHost("10.1.1.1", "10.0.0.9"), "10.1.1.1");
 });
 
-Deno.test("sameHost sees one machine through loopback addresses", () => {
+Deno.test("sameHost treats all loopback addresses as one machine", () => {
   assert(sameHost("tcp://127.0.0.1:1", "tls://127.0.0.1:2"));
   assert(sameHost("tcp://127.0.0.1:1", "tcp://[::1]:2"));
   assert(sameHost("tcp://10.0.0.1:1", "tcp://10.0.0.1:2"));
@@ -187,7 +187,7 @@ Deno.test("resolveAddress names the host that it does not find", async () => {
   assert(failure.message.includes(`Cannot resolve host "no-such-host.invalid"`), failure.message);
 });
 
-Deno.test("advertisedAddress takes scheme and port of the listener, and refuses what nobody can use", () => {
+Deno.test("advertisedAddress defaults to the listener's scheme and port, and rejects unusable addresses", () => {
   const listener = "tls://0.0.0.0:9000" as Address;
   assertEquals(advertisedAddress("scheduler.example", listener), "tls://scheduler.example:9000");
   assertEquals(advertisedAddress("tls://[2001:db8::1]:443", listener), "tls://[2001:db8::1]:443");

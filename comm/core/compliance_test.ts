@@ -9,7 +9,7 @@ import { CommClosed } from "./errors.ts";
 import { listen } from "./listen.ts";
 import { linkOptions } from "./secure.ts";
 
-Deno.test("Comm cuts frames that are larger than the configuration says", async () => {
+Deno.test("Comm splits frames that exceed the configured shard size", async () => {
   const config = new Config().with({ "distributed.comm.shard": "1 kiB" });
   const options = await linkOptions({}, "client", config);
   const accepted = Promise.withResolvers<Comm>();
@@ -23,7 +23,7 @@ Deno.test("Comm cuts frames that are larger than the configuration says", async 
   await Promise.all([client.close(), server.close()]);
 });
 
-/** What holds for every kind of link. */
+/** Tests that every transport must pass. */
 function testComm(scheme: keyof typeof SCHEMES): void {
   const test = (name: string, body: (pair: LinkPair) => Promise<void>): void => {
     Deno.test(`Comm over ${scheme} ${name}`, async () => {

@@ -36,7 +36,7 @@ export interface DialOptions extends LinkOptions {
 
 /** Returns a function that makes one connection attempt per call. */
 export function dialling(peerAddress: Address, parsed: ParsedAddress, options: DialOptions): Attempt<Comm> {
-  return (signal, onLink) => dial(peerAddress, parsed, options, signal, onLink);
+  return (signal, onConnected) => dial(peerAddress, parsed, options, signal, onConnected);
 }
 
 /** Opens a byte stream, calls `onConnected`, and exchanges handshakes. Aborting `signal` drops the stream. */
@@ -45,10 +45,10 @@ async function dial(
   parsed: ParsedAddress,
   options: DialOptions,
   signal: AbortSignal,
-  onLink: () => void,
+  onConnected: () => void,
 ): Promise<Comm> {
   const stream = await dialStream(peerAddress, parsed, options, signal);
-  onLink();
+  onConnected();
   const { hostname, port } = stream.localAddr;
   // The OS omits the zone (interface) of a link-local address. Both ends share it, so use the peer's.
   const [, zone] = parsed.host.split("%");
@@ -81,7 +81,7 @@ export async function dialBytes(
   const parsed = parseAddress(address);
   checkLink("connect to", address, parsed, options);
   if (parsed.scheme !== "inproc") return await dialStream(normalizeAddress(address), parsed, options, signal);
-  throw new DistributedError("NO_SOCKET", `"${address}" can be reached by its own program alone: use tls://`);
+  throw new DistributedError("NO_SOCKET", `"${address}" is reachable only from its own process: use tls://`);
 }
 
 async function dialStream(

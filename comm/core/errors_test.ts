@@ -22,11 +22,11 @@ Deno.test("errors have a stable code, their own name, the address and the cause"
   }
 });
 
-Deno.test("CommTimeoutError is a TimeoutError, so one catch does for all waits", () => {
+Deno.test("CommTimeoutError is a TimeoutError, so one catch handles all timeouts", () => {
   assertInstanceOf(new CommTimeoutError(address, "m"), TimeoutError);
 });
 
-Deno.test("RpcError tells operation, peer and what failed there", () => {
+Deno.test("RpcError has the operation, the peer and the remote error", () => {
   const error = new RpcError(address, "gather", { name: "KeyError", message: "no x" });
   assertEquals(error.message, `"gather" failed at "tls://10.0.0.7:8786": KeyError: no x`);
 });

@@ -18,21 +18,21 @@ import { openStreamComm } from "./stream_comm.ts";
 const logger = getLogger("distributed.comm");
 
 /** Options of a listener. */
-export interface CommTaker extends LinkOptions {
+export interface AcceptOptions extends LinkOptions {
   /** Receives each new comm, and takes ownership of it. Must not throw. */
   readonly onComm: (comm: Comm) => void;
 }
 
 /** Logs a peer that disconnected before the handshake, such as a TCP probe (`knock.ts`). */
 export function onLeft(peerAddress: string): void {
-  logger.debug(`${peerAddress} came and went without a word`);
+  logger.debug(`${peerAddress} disconnected before the handshake`);
 }
 
 /** Exchanges handshakes and passes the comm to `options.onComm`. Returns false if the handshake failed. */
 export async function greet(
   stream: ByteStream,
   scheme: Scheme,
-  options: CommTaker & { readonly limits: FullLinkLimits },
+  options: AcceptOptions & { readonly limits: FullLinkLimits },
   ended: AbortSignal,
   refuse: (reason: unknown, peer: string) => void,
 ): Promise<boolean> {
@@ -62,7 +62,7 @@ export async function greet(
   } catch (error) {
     if (ended.aborted) return false;
     if (error instanceof ClosedBeforeHandshake && !error.afterTls && !error.hasBegun) onLeft(peerAddress);
-    else refuse(suspected(error, options), peerAddress);
+    else refuse(withRefusalHint(error, options), peerAddress);
     return false;
   } finally {
     clearTimeout(timer);
@@ -75,10 +75,10 @@ export async function greet(
  * Adds a hint to the error if the peer disconnected right after the TLS handshake, because it may have
  * refused our certificate.
  */
-function suspected(error: unknown, { context }: CommTaker): unknown {
+function withRefusalHint(error: unknown, { context }: AcceptOptions): unknown {
   if (!(error instanceof ClosedBeforeHandshake) || !error.afterTls || context === undefined) return error;
   return new Error(
-    `${error.message} after TLS, before it said anything: it went away, or refuses our certificate "${
+    `${error.message} after TLS, before its first message: it went away, or refuses our certificate "${
       certificateName(context.certificate)
     }"; its log has the reason`,
     { cause: error },
@@ -86,7 +86,7 @@ function suspected(error: unknown, { context }: CommTaker): unknown {
 }
 
 /** Passes a comm to `options.onComm`. Aborts the comm if that callback throws. */
-export function handOver(comm: Comm, options: CommTaker): void {
+export function handOver(comm: Comm, options: AcceptOptions): void {
   try {
     options.onComm(comm);
   } catch (error) {

@@ -35,7 +35,7 @@ const { vectors }: { readonly vectors: readonly Vector[] } = JSON.parse(
   await Deno.readTextFile(new URL("../../tests/vectors/handshake.json", import.meta.url)),
 );
 
-/** `"auto"` means lz4 here as there. */
+/** `"auto"` means lz4, as in Dask. */
 function setting(compression: string | false | null): string | null {
   return compression === "auto" ? "lz4" : compression === false ? null : compression;
 }
@@ -55,7 +55,7 @@ Deno.test("handshakeInfo offers compression as Dask does: never on one host", ()
   }
 });
 
-Deno.test("a Python peer's handshake is written with these very bytes", () => {
+Deno.test("a Python peer's handshake is encoded byte for byte as in Dask", () => {
   for (const { id, kind, message, wire } of vectors) {
     if (kind !== "info" || wire === undefined || message === undefined) continue;
     const python = { compression: message.compression, python: [3, 11, 2], "pickle-protocol": 5 };
@@ -81,7 +81,7 @@ Deno.test("negotiate takes the lower pickle protocol and compression only if equ
   }
 });
 
-Deno.test("parseHandshake knows peers of this package, and leaves out what it does not know", () => {
+Deno.test("parseHandshake recognizes peers of this package, and ignores unknown fields", () => {
   const message = { compression: null, python: [0, 0, 0], "pickle-protocol": 5 };
   assertEquals(parseHandshake({ ...message, extra: 1 }), message);
   assertEquals(parseHandshake({ ...message, javascript: { protocol: 1, more: 2 } }).javascript, {
@@ -97,7 +97,7 @@ Deno.test("parseHandshake knows peers of this package, and leaves out what it do
   assertEquals(parseHandshake({ ...message, python: "3.11" }).python, []);
 });
 
-Deno.test("parseHandshake says what is wrong", () => {
+Deno.test("parseHandshake explains why a handshake is invalid", () => {
   const cases: [unknown, string][] = [
     ["hello", 'not a handshake but "hello"'],
     [null, "not a handshake but nil"],

@@ -22,7 +22,7 @@ import { CommClosed } from "./errors.ts";
 import { handshakeInfo } from "./handshake.ts";
 
 /** Number of unread messages at which writers start to wait. */
-const ROOM = 64;
+const INBOX_MAX = 64;
 
 const listeners = new Map<string, (comm: Comm) => void>();
 let addresses = 0;
@@ -39,7 +39,7 @@ function newAddress(): Address {
 export function connectInproc(address: Address): Comm {
   const onComm = listeners.get(address);
   if (onComm === undefined) {
-    throw new CommClosed(address, `Cannot connect to "${address}": nobody listens there in this program`);
+    throw new CommClosed(address, `Cannot connect to "${address}": nothing listens there in this process`);
   }
   const here = newAddress();
   const ours = new InprocComm(here, address);
@@ -57,7 +57,7 @@ export function connectInproc(address: Address): Comm {
  */
 export function listenInproc(address: Address, onComm: (comm: Comm) => void): Listener {
   const own = address === "inproc://" ? newAddress() : address;
-  if (listeners.has(own)) throw new TypeError(`Cannot listen on "${own}": somebody else does`);
+  if (listeners.has(own)) throw new TypeError(`Cannot listen on "${own}": the address is in use`);
   listeners.set(own, onComm);
   const close = (): Promise<void> => {
     if (listeners.get(own) === onComm) listeners.delete(own);
@@ -100,7 +100,7 @@ class InprocComm implements Comm {
     }
     if (this.#inbox.length > 0) {
       const message = this.#inbox.shift();
-      if (this.#inbox.length < ROOM) this.#giveRoom();
+      if (this.#inbox.length < INBOX_MAX) this.#giveRoom();
       return Promise.resolve(message);
     }
     if (this.#peerEnded !== undefined) {
@@ -146,7 +146,7 @@ class InprocComm implements Comm {
       return undefined;
     }
     this.#inbox.push(message);
-    if (this.#inbox.length < ROOM) return undefined;
+    if (this.#inbox.length < INBOX_MAX) return undefined;
     this.#room ??= Promise.withResolvers();
     return this.#room.promise;
   }
@@ -180,7 +180,7 @@ class InprocComm implements Comm {
     if (this.#ended !== undefined) return;
     this.#ended = new CommClosed(
       this.peerAddress,
-      `Link to "${this.peerAddress}" was ${how} by this side`,
+      `Connection to "${this.peerAddress}" was ${how} by this side`,
     );
     this.#inbox = [];
     this.#reader?.reject(this.#ended);
@@ -210,7 +210,7 @@ class InprocComm implements Comm {
   }
 
   #closedBy(who: string): CommClosed {
-    return new CommClosed(this.peerAddress, `Link to "${this.peerAddress}" was closed by ${who}`);
+    return new CommClosed(this.peerAddress, `Connection to "${this.peerAddress}" was closed by ${who}`);
   }
 }
 

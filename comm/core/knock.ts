@@ -22,7 +22,7 @@ const PAUSE_MS = 250;
 const ATTEMPT_MS = 2000;
 
 /** Error codes that indicate a local problem: this machine cannot open any connection. */
-const OWN_FAULTS: ReadonlySet<unknown> = new Set([
+const LOCAL_ERROR_CODES: ReadonlySet<unknown> = new Set([
   ...["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM", "EADDRNOTAVAIL", "EACCES", "EPERM"],
 ]);
 
@@ -54,7 +54,7 @@ export async function findMachine(address: Address, signal: AbortSignal): Promis
   const { host, port } = parseAddress(address);
   const place = hostPort(host, port ?? DEFAULT_PORT);
   // A server needs no permission to dial its peers, so it may lack it, and Deno must not prompt for it.
-  if (!runtime.may({ name: "net", host: place })) throw new NotAskedError(`${place} may not be asked`);
+  if (!runtime.may({ name: "net", host: place })) throw new NotAskedError(`No permission to probe ${place}`);
   await tryUntil(address, signal, isRefusal);
 }
 
@@ -79,7 +79,9 @@ async function tryUntil(
     } catch (error) {
       signal.throwIfAborted();
       if (isEnough(error)) return;
-      if (OWN_FAULTS.has(codeOf(error))) throw new NotAskedError(`Cannot ask "${address}"`, { cause: error });
+      if (LOCAL_ERROR_CODES.has(codeOf(error))) {
+        throw new NotAskedError(`Cannot probe "${address}"`, { cause: error });
+      }
       await systemClock.sleep(PAUSE_MS, signal);
     }
   }

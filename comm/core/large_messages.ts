@@ -25,17 +25,17 @@ const large = new ConcurrencyLimiter(1);
 export function decodeFairly(
   frames: readonly Uint8Array[],
   limits: DecodeLimits,
-  isOver: () => boolean,
+  isCancelled: () => boolean,
 ): unknown { // hot: per message
   let bytes = 0;
   for (let i = 0; i < frames.length && bytes <= SMALL_BYTES; i++) bytes += frames[i]?.byteLength ?? 0;
-  return bytes <= SMALL_BYTES ? decodeMessage(frames, limits) : decodeInTurns(frames, limits, isOver);
+  return bytes <= SMALL_BYTES ? decodeMessage(frames, limits) : decodeInSlices(frames, limits, isCancelled);
 }
 
-async function decodeInTurns(
+async function decodeInSlices(
   frames: readonly Uint8Array[],
   limits: DecodeLimits,
-  isOver: () => boolean,
+  isCancelled: () => boolean,
 ): Promise<unknown> {
   const decoding = decodeMessageInSlices(frames, limits);
   // A message that consists mostly of opaque payloads is done after the first slice.
@@ -45,7 +45,7 @@ async function decodeInTurns(
   try {
     for (;;) {
       await pauseIfBusy("go on");
-      if (isOver()) return void decoding.return(undefined);
+      if (isCancelled()) return void decoding.return(undefined);
       const slice = decoding.next();
       if (slice.done === true) return slice.value;
     }

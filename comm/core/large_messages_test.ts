@@ -1,10 +1,10 @@
 import { assert, assertEquals } from "@std/assert";
 import { LinkPair } from "../../tests/support/links.ts";
 
-/** More than what was sent before the message, such as the handshake. */
+/** Upper bound on the bytes sent before the message, such as the handshake. */
 const FIRST_BYTES = 1000;
 
-Deno.test("Small messages are heard while a large one is decoded", async () => {
+Deno.test("Small messages are received while a large one is being decoded", async () => {
   await using large = await LinkPair.make("tcp");
   await using small = await LinkPair.make("tcp");
   for (const comm of [large.client, large.server]) comm.becomeStream(); // requests are never as large
@@ -16,13 +16,14 @@ Deno.test("Small messages are heard while a large one is decoded", async () => {
     await small.client.write("ping");
     await small.server.read();
     const [{ sentBytes = 0 }, { receivedBytes = 0 }] = [large.client, large.server];
-    if (receivedBytes > FIRST_BYTES && receivedBytes >= sentBytes - FIRST_BYTES) heard++; // all is there
+    // the large message has fully arrived
+    if (receivedBytes > FIRST_BYTES && receivedBytes >= sentBytes - FIRST_BYTES) heard++;
   }
   await Promise.all([writing, reading]);
   assert(heard > 3, `${heard} small messages were heard meanwhile`);
 });
 
-Deno.test("A small message waits for one of those who have much to do at each step of its way", async () => {
+Deno.test("A small message waits for at most one busy peer at each step", async () => {
   await using pair = await LinkPair.make("tcp");
   let parts = 0;
   let isOver = false;

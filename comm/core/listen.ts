@@ -17,13 +17,13 @@ import type { ByteStream, SocketAddress } from "../transport/byte_stream.ts";
 import type { Listener } from "./comm.ts";
 import { AddressError } from "./errors.ts";
 import { marked, messageOf } from "../../internal/errors.ts";
-import { type CommTaker, greet, handOver, onLeft } from "./greet.ts";
+import { type AcceptOptions, greet, handOver, onLeft } from "./greet.ts";
 import { isLoopback } from "./host.ts";
 import { contactHost } from "./network_interfaces.ts";
 import { listenInproc } from "./inproc.ts";
 import { checkLink } from "./link_options.ts";
 import { PeerLog } from "./peer_log.ts";
-import { openTextNotice } from "./plain_text.ts";
+import { unencryptedListenerWarning } from "./plain_text.ts";
 import { listenTcp } from "../transport/tcp.ts";
 import { isLinkLocal, NO_LINK_LOCAL } from "../transport/tls/link_local.ts";
 import type { TlsTransport } from "../transport/tls/tls_transport.ts";
@@ -33,7 +33,7 @@ const logger = getLogger("distributed.comm");
 const peers = PeerLog.warnings(logger);
 
 /** Options of a listener. */
-export interface ListenOptions extends CommTaker {
+export interface ListenOptions extends AcceptOptions {
   /** Called for each refused peer, in addition to logging it. */
   readonly onRefused?: ((reason: unknown, peer: string) => void) | undefined;
   /** Host of the contact address if this listens on all interfaces. Default: see {@linkcode contactHost}. */
@@ -60,7 +60,7 @@ export async function listen(address: string, options: ListenOptions): Promise<L
     ? listenInproc(address as Address, (comm) => handOver(comm, options))
     : await bind(parsed, options).catch((error) => refuseAddress(address, error));
   if (parsed.scheme === "tcp" && !isLoopback(addressHost(listener.listenAddress))) {
-    logger.warning(openTextNotice(listener.listenAddress));
+    logger.warning(unencryptedListenerWarning(listener.listenAddress));
   }
   if (signal === undefined) return listener;
   const onAbort = () => void listener.close();
@@ -141,11 +141,11 @@ async function listenBy(
   const admit = (peerHost: string): boolean => {
     const now = performance.now();
     if (admission.admit(peerHost, now)) return true;
-    if (admission.isNews(peerHost, now)) {
+    if (admission.shouldLog(peerHost, now)) {
       peers.write(
         peerHost,
-        `Keeping out ${peerHost} on ${where}: it opens links too fast, was refused too often, ` +
-          `or too many peers are in their handshake or were refused. If it is yours, raise ` +
+        `Rate-limiting ${peerHost} on ${where}: it connects too fast, was refused too often, ` +
+          `or too many handshakes are in progress or were refused. If the host is trusted, raise ` +
           `accepts-per-second, handshakes-per-host or handshakes in distributed.comm.limits`,
       );
     }
@@ -228,8 +228,8 @@ function whyNoAddress({ scheme, host }: ParsedAddress): string {
   if (isLinkLocal(host) && !host.includes("%")) {
     return `${host} is a link-local address, which needs its interface, as in fe80::1%eth0`;
   }
-  return `this machine has no address ${host}. Listen on one that it has, or on all (0.0.0.0); what others ` +
-    "connect to can be another one, the contact address";
+  return `this machine has no address ${host}. Listen on one that it has, or on all (0.0.0.0); to ` +
+    "advertise a different address to peers, set the contact address";
 }
 
 /** Returns the OS error code of `error` or of its cause. */

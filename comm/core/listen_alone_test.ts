@@ -1,11 +1,11 @@
-/** What peers that announce much cost in memory. */
+/** Tests the memory cost of peers that announce huge messages. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { RawPeer } from "../../tests/support/links.ts";
 import { watched } from "../../tests/support/watched_listener.ts";
 import { CommClosed } from "./errors.ts";
 
-Deno.test("a hostile message costs its sender the link and nobody else", async () => {
+Deno.test("a hostile message drops only its sender's connection", async () => {
   await using watch = await watched("tcp");
   const head = (count: bigint, ...lengths: bigint[]) =>
     new Uint8Array(new BigUint64Array([8n * BigInt(1 + lengths.length), count, ...lengths]).buffer);
@@ -26,7 +26,7 @@ Deno.test("a hostile message costs its sender the link and nobody else", async (
   await watch.stillServes();
 });
 
-Deno.test("a frame that is announced and does not come takes no memory", async () => {
+Deno.test("a frame that is announced but never sent allocates no memory", async () => {
   await using watch = await watched("tcp");
   const before = Deno.memoryUsage().rss;
   using peer = await RawPeer.greet(watch.address);

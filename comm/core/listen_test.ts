@@ -23,14 +23,14 @@ import { messageLimitsFor } from "./message_limits.ts";
 import { acceptAll } from "../transport/tcp.ts";
 import { parseAddress } from "./address.ts";
 
-/** Tries follow each other at once, and none is given up. */
+/** Retries without delay, and never times out an attempt. */
 const hurried = {
   clock: { ...systemClock, now: () => 0, sleep: () => Promise.resolve(), timer: () => () => {} },
 } satisfies ConnectOptions;
 
 const bytes = (...values: number[]) => new Uint8Array(values);
 
-Deno.test("listen survives peers that are no peers, and serves the next one", async () => {
+Deno.test("listen survives peers that send garbage, and serves the next one", async () => {
   await using watch = await watched("tcp");
   const clientHello = bytes(0x16, 3, 1, 0, 0xf4, 1, 0, 0, 0xf0, 3, 3);
   const http = new TextEncoder().encode("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
@@ -52,14 +52,14 @@ Deno.test("listen survives peers that are no peers, and serves the next one", as
   await watch.stillServes();
 });
 
-Deno.test("listen takes no offence at who looks whether a tls port is open, and says so at debug level", async () => {
+Deno.test("listen logs a port check on a tls port only at debug level", async () => {
   await using watch = await watched("tls");
   using log = new LogWatch();
   setLogLevel("distributed", "debug");
   try {
     (await RawPeer.dial(watch.address))[Symbol.dispose]();
-    const line = await log.line(/came and went/);
-    assert(/DEBUG - tls:\/\/127\.0\.0\.1:\d+ came and went without a word$/.test(line), line);
+    const line = await log.line(/disconnected before the handshake/);
+    assert(/DEBUG - tls:\/\/127\.0\.0\.1:\d+ disconnected before the handshake$/.test(line), line);
     await watch.stillServes();
     assertEquals(watch.refusals, []);
   } finally {
@@ -67,7 +67,7 @@ Deno.test("listen takes no offence at who looks whether a tls port is open, and 
   }
 });
 
-/** Returns what a dialler sends to a busy peer: at first, and when it gives up. */
+/** Returns the bytes that a dialler sends to a busy peer: its ClientHello, and the alert when it cancels. */
 async function abandonedDial(): Promise<readonly [hello: Uint8Array, end: Uint8Array]> {
   using busy = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const { client } = await tlsSides();
@@ -84,14 +84,14 @@ async function abandonedDial(): Promise<readonly [hello: Uint8Array, end: Uint8A
   return [hello, bytes(...end)];
 }
 
-Deno.test("listen over TLS takes no offence at a peer that gave up waiting for its answer", async () => {
+Deno.test("listen over TLS does not warn about a peer that cancelled its handshake", async () => {
   const [hello, end] = await abandonedDial();
   await using watch = await watched("tls");
   const { host, port = 0 } = parseAddress(watch.address);
   using log = new LogWatch();
   setLogLevel("distributed", "debug");
   try {
-    // The listener was busy until the peer had left, or its answer crossed the peer's end.
+    // The listener was busy until the peer had left, or its response crossed with the peer's close.
     for (const [i, isAnswered] of [false, true].entries()) {
       using peer = await Deno.connect({ hostname: host, port });
       await peer.write(isAnswered ? hello : bytes(...hello, ...end));
@@ -100,7 +100,7 @@ Deno.test("listen over TLS takes no offence at a peer that gave up waiting for i
         await peer.write(end);
       }
       await peer.closeWrite();
-      assertMatch(await log.line(/came and went|Refused/, i + 1), /DEBUG/);
+      assertMatch(await log.line(/disconnected before the handshake|Refused/, i + 1), /DEBUG/);
     }
     assertEquals(watch.refusals, []);
     await watch.stillServes();
@@ -109,7 +109,7 @@ Deno.test("listen over TLS takes no offence at a peer that gave up waiting for i
   }
 });
 
-Deno.test("listen over TLS has a handshake that was given up cost its host as much as a refused one", async () => {
+Deno.test("listen over TLS charges a cancelled handshake like a refused one", async () => {
   const [hello, end] = await abandonedDial();
   await using watch = await watched("tls", { limits: { acceptsPerSecond: 1 } });
   const { host, port = 0 } = parseAddress(watch.address);
@@ -118,7 +118,7 @@ Deno.test("listen over TLS has a handshake that was given up cost its host as mu
   await first.write(bytes(...hello, ...end));
   await first.readable.pipeTo(new WritableStream());
   using _second = await Deno.connect({ hostname: host, port });
-  assertMatch(await log.line(/Keeping out 127\.0\.0\.1/), /accepts-per-second.* distributed\.comm\.limits/);
+  assertMatch(await log.line(/Rate-limiting 127\.0\.0\.1/), /accepts-per-second.* distributed\.comm\.limits/);
 });
 
 const linkLocal = Deno.networkInterfaces().find(({ address }) => address.startsWith("fe80:"));
@@ -152,7 +152,7 @@ Deno.test({
   },
 });
 
-Deno.test("listen says that an address is not one of this machine", async () => {
+Deno.test("listen reports an address that this machine does not have", async () => {
   for (const scheme of ["tcp", "tls"] as const) {
     const { server } = await sidesOf(scheme);
     const error = await assertRejects(() =>
@@ -162,7 +162,7 @@ Deno.test("listen says that an address is not one of this machine", async () => 
   }
 });
 
-Deno.test("listen refuses a first message that is no handshake", async () => {
+Deno.test("listen refuses a first message that is not a handshake", async () => {
   await using watch = await watched("tcp");
   for (const [i, first] of ["hello", ["list"], {}, { compression: 1, "pickle-protocol": 5 }].entries()) {
     using peer = await RawPeer.dial(watch.address);
@@ -173,7 +173,7 @@ Deno.test("listen refuses a first message that is no handshake", async () => {
   await watch.stillServes();
 });
 
-Deno.test("listen speaks first, as Dask's does", async () => {
+Deno.test("listen sends its handshake without waiting for the peer's, as in Dask", async () => {
   await using watch = await watched("tcp");
   using peer = await RawPeer.dial(watch.address);
   const first = await peer.read() as Record<string, unknown>;
@@ -211,7 +211,7 @@ Deno.test("listen logs who was refused, why, and on which of several ports", asy
   }
 });
 
-Deno.test("listen over TLS says that a peer which ends the link after TLS may refuse its certificate", async () => {
+Deno.test("listen over TLS logs that a peer which disconnects right after TLS may have refused its certificate", async () => {
   using log = new LogWatch();
   await using watch = await watched("tls");
   const { host, port = 0 } = parseAddress(watch.address);
@@ -221,7 +221,7 @@ Deno.test("listen over TLS says that a peer which ends the link after TLS may re
   const stream = await tlsTransport.dial({ hostname: host, port, context });
   await stream.close();
   await log.line(
-    / Refused a connection from .*: the peer closed the connection after TLS, before it said anything: it went away, or refuses our certificate "CN=.*"; its log has the reason$/,
+    / Refused a connection from .*: the peer closed the connection after TLS, before its first message: it went away, or refuses our certificate "CN=.*"; its log has the reason$/,
   );
 });
 
@@ -262,7 +262,7 @@ Deno.test("connect and listen refuse each other's certificates if the CA differs
   assertEquals(watch.comms.length, 1);
 });
 
-Deno.test("connect tells the likely causes when the listener refuses its certificate", async () => {
+Deno.test("connect reports the likely causes when the listener refuses its certificate", async () => {
   const [ours, theirs] = [await Security.temporary(), await Security.temporary()];
   const context = await loadTlsContext(ours, "scheduler");
   await using watch = await watched("tls", { context });
@@ -307,7 +307,7 @@ Deno.test("connect refuses foreign schemes before it dials", async () => {
   await assertRejects(() => connect("ucx://127.0.0.1:1"), AddressError, "not supported");
 });
 
-Deno.test("connect tries a port where nobody listens until its time is over", async () => {
+Deno.test("connect retries a closed port until its timeout", async () => {
   const free = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const { port } = free.addr;
   free.close();
@@ -326,7 +326,7 @@ Deno.test("connect tries a port where nobody listens until its time is over", as
   assert(/refused/i.test(error.message), error.message);
 });
 
-Deno.test("connect gives up on a peer that never says a word", async () => {
+Deno.test("connect times out on a peer that never sends anything", async () => {
   const silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const accepted: Deno.Conn[] = [];
   const loop = acceptAll(() => silent.accept(), (conn) => accepted.push(conn), () => {});
@@ -334,7 +334,7 @@ Deno.test("connect gives up on a peer that never says a word", async () => {
     () => connect(`tcp://127.0.0.1:${silent.addr.port}`, { timeout: 100 }),
     CommTimeoutError,
   );
-  assert(error.message.includes("took the link, but said nothing within"), error.message);
+  assert(error.message.includes("accepted the connection, but sent nothing within"), error.message);
   loop.abort();
   silent.close();
   await loop.finished;
@@ -356,7 +356,7 @@ Deno.test("connect rejects with the reason of its signal, before and while it di
   silent.close();
 });
 
-Deno.test("connect's signal does not end a link that is up", async () => {
+Deno.test("connect's signal does not close an established connection", async () => {
   await using watch = await watched("tcp");
   const controller = new AbortController();
   const comm = await connect(watch.address, { signal: controller.signal });
@@ -367,10 +367,10 @@ Deno.test("connect's signal does not end a link that is up", async () => {
 });
 
 Deno.test("connect to an inproc address where nobody listens fails at once", async () => {
-  await assertRejects(() => connect("inproc://127.0.0.1/0/0"), CommClosed, "nobody listens there");
+  await assertRejects(() => connect("inproc://127.0.0.1/0/0"), CommClosed, "nothing listens there");
 });
 
-Deno.test("a message that ends halfway, and a peer that dies, are told from a close", async () => {
+Deno.test("a truncated message and a dying peer are distinguished from a graceful close", async () => {
   await using watch = await watched("tcp");
   const wire = bytes(20, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 0xa3, 0x61);
   const half = await RawPeer.greet(watch.address);
@@ -387,7 +387,7 @@ Deno.test("a message that ends halfway, and a peer that dies, are told from a cl
   assert(!error.message.includes("middle"), error.message);
 });
 
-Deno.test("a message that ends halfway is told from a close over TLS, too", async () => {
+Deno.test("a truncated message is distinguished from a graceful close over TLS, too", async () => {
   await using watch = await watched("tls");
   const { client } = await tlsSides();
   const { host, port = 0 } = parseAddress(watch.address);
@@ -418,14 +418,14 @@ Deno.test("deep nesting is refused message by message", async () => {
   assertEquals(await watch.comms[0]?.read(), "next");
 });
 
-Deno.test("a comm that is aborted in a pause hands over nothing", async () => {
+Deno.test("a comm that is aborted while it yields to the event loop returns no message", async () => {
   await using watch = await watched("tcp");
   using peer = await RawPeer.greet(watch.address);
-  await watch.stillServes(); // by then it was greeted
+  await watch.stillServes(); // by then the handshake is complete
   const both = ["first", "second"].flatMap((message) =>
     encodeFrames(encodeMessage(message, { compression: null }))
   );
-  // At once: the second one is there.
+  // Abort immediately, while the second message is already buffered.
   await peer.send(new Uint8Array(await new Blob(both as BlobPart[]).arrayBuffer()));
   const comm = watch.comms[0] as Comm;
   assertEquals(await comm.read(), "first");
@@ -435,7 +435,7 @@ Deno.test("a comm that is aborted in a pause hands over nothing", async () => {
   await assertRejects(() => reading, CommClosed, "aborted by this side");
 });
 
-Deno.test("listen holds peers to the limits that it was given", async () => {
+Deno.test("listen enforces the given limits on peers", async () => {
   await using watch = await watched("tcp", {
     limits: { messageDepth: 16, messageFrames: 20, messageBytes: 70_000, messageValues: 1000 },
   });
@@ -445,7 +445,7 @@ Deno.test("listen holds peers to the limits that it was given", async () => {
   await assertRejects(() => watch.comms[0]?.read() ?? Promise.resolve(), MsgpackError, "deeper than 16");
   await deep.write(nested(16));
   assertEquals(await watch.comms[0]?.read(), nested(16));
-  // A byte each, and some fifty in memory.
+  // Each value takes one byte on the wire, and about 50 bytes in memory.
   await deep.write([Array(400).fill({}), Array(599).fill(null)]);
   await assertRejects(
     () => watch.comms[0]?.read() ?? Promise.resolve(),
@@ -476,7 +476,7 @@ Deno.test("listen holds peers to the limits that it was given", async () => {
   await watch.stillServes();
 });
 
-Deno.test("listen over TLS keeps out a host that opens too many links, and counts how often", async () => {
+Deno.test("listen over TLS rejects a host that opens too many connections, and counts the rejections", async () => {
   const { server } = await tlsSides();
   const { context } = server;
   await using watch = await watched("tls", { limits: { handshakesPerHost: 2 } });
@@ -490,7 +490,7 @@ Deno.test("listen over TLS keeps out a host that opens too many links, and count
   assertEquals([context?.refusals.keptOut, watch.refusals], [before + 1, []]);
 });
 
-Deno.test("a herd of dials that a TLS listener keeps out at first all become comms", async () => {
+Deno.test("a burst of dials that a TLS listener rate-limits all succeed eventually", async () => {
   const { client } = await tlsSides();
   await using watch = await watched("tls", { limits: { handshakesPerHost: 1 } });
   const { host, port = 0 } = parseAddress(watch.address);
@@ -534,7 +534,7 @@ Deno.test("listen ends with its signal", async () => {
   await assertRejects(() => listen("tcp://127.0.0.1:0", { signal: controller.signal, onComm: () => {} }));
 });
 
-Deno.test("listen tells concrete contact addresses for wildcards", async () => {
+Deno.test("listen reports concrete contact addresses for wildcards", async () => {
   await using listener = await listen("tcp://0.0.0.0:0", { contactHost: "10.0.0.9", onComm: () => {} });
   const { port } = parseAddress(listener.listenAddress);
   assertEquals(listener.listenAddress, `tcp://0.0.0.0:${port}` as never);
@@ -542,7 +542,7 @@ Deno.test("listen tells concrete contact addresses for wildcards", async () => {
 });
 
 for (const scheme of ["tcp", "tls"] as const) {
-  Deno.test(`listen over ${scheme} tells a port that is taken from an address that is not there`, async () => {
+  Deno.test(`listen over ${scheme} distinguishes a port in use from an unavailable address`, async () => {
     const { server } = await sidesOf(scheme);
     const options = { ...server, onComm: () => {} };
     await using first = await listen(SCHEMES[scheme], options);
@@ -553,7 +553,7 @@ for (const scheme of ["tcp", "tls"] as const) {
   });
 }
 
-Deno.test("a handler of comms that throws costs the comm, not the listener", async () => {
+Deno.test("an onComm callback that throws aborts the comm, not the listener", async () => {
   let first = true;
   const taken = Promise.withResolvers<Comm>();
   await using listener = await listen("tcp://127.0.0.1:0", {

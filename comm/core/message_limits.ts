@@ -65,9 +65,9 @@ export function parseMessageLimits(value: unknown): LinkMessageLimits | undefine
 }
 
 function limitsOf(value: unknown): MessageLimits {
-  const told = isRecord(value) ? value : {};
+  const announced = isRecord(value) ? value : {};
   const limit = (name: keyof MessageLimits): number => {
-    const number = told[name];
+    const number = announced[name];
     return typeof number === "number" && number >= 1 ? Math.max(number, LEAST[name]) : Infinity;
   };
   return { bytes: limit("bytes"), frames: limit("frames"), values: limit("values") };

@@ -11,7 +11,7 @@ const submitter: Grant = { role: "client", access: "submit" };
 const worker: Grant = { role: "worker", access: "observe" };
 const scheduler: Grant = { role: "scheduler", access: "observe" };
 
-Deno.test("messageLimitsFor lets observers say little, and others more on streams than in requests", () => {
+Deno.test("messageLimitsFor gives observers small limits, and others larger ones on streams than in requests", () => {
   const values = (grant: Grant | undefined, isAccepted: boolean) => {
     const { request, stream } = messageLimitsFor(DEFAULT_LINK_LIMITS, grant, isAccepted);
     return [request.values, stream.values];
@@ -32,7 +32,7 @@ Deno.test("messageLimitsFor never allows more than the settings", () => {
   assertEquals(messageLimitsFor(limits, observer, true).request, { ...configured, values: 10_000 });
 });
 
-Deno.test("parseMessageLimits takes what is no number for no limit, and too little for the least", () => {
+Deno.test("parseMessageLimits treats non-numbers as unlimited, and raises low limits to the minimum", () => {
   const told = { request: { bytes: 2 ** 30, frames: -1, values: 5 }, stream: "none", more: 1 };
   assertEquals(parseMessageLimits(told), {
     request: { bytes: 2 ** 30, frames: Infinity, values: 10_000 },
@@ -41,7 +41,7 @@ Deno.test("parseMessageLimits takes what is no number for no limit, and too litt
   assertEquals(parseMessageLimits(undefined), undefined);
 });
 
-Deno.test("Comm.write refuses what the other end does not take, which costs neither end the link", async () => {
+Deno.test("Comm.write rejects a message above the peer's limits, and the connection stays open", async () => {
   const limits = { messageValues: 100_000, messageFrames: 20, messageBytes: 70_000 };
   await using pair = await LinkPair.make("tcp", { limits });
   const { client, server } = pair;
@@ -72,7 +72,7 @@ Deno.test("Comm.becomeStream raises the limits of both ends", async () => {
   await written;
 });
 
-Deno.test("Comm.read takes repeated texts only on a stream", async () => {
+Deno.test("Comm.read accepts references to repeated strings only on a stream", async () => {
   await using pair = await LinkPair.make("tcp");
   const { client, server } = pair;
   const batch = [{ op: "update-graph", keys: ["k".repeat(40), "k".repeat(40)] }];
@@ -84,7 +84,7 @@ Deno.test("Comm.read takes repeated texts only on a stream", async () => {
   assertEquals(await server.read(), batch);
 });
 
-Deno.test("Comm.peerLimits within a process are none", async () => {
+Deno.test("Comm.peerLimits of an in-process comm are unlimited", async () => {
   await using pair = await LinkPair.make("inproc");
   assertEquals(pair.client.peerLimits, UNLIMITED);
 });

@@ -70,7 +70,7 @@ function defaultInterface(): string | undefined {
 export function interfaceAddress(name: string): string {
   const all = runtime.addresses();
   if (all === undefined) {
-    throw new AddressError(name, `Cannot look for interface "${name}": add --allow-sys=networkInterfaces`);
+    throw new AddressError(name, `Cannot look up interface "${name}": add --allow-sys=networkInterfaces`);
   }
   const own = all.filter((one) => one.name === name && !one.address.startsWith("fe80:"));
   const best = own.find(({ family }) => family === "IPv4") ?? own[0];

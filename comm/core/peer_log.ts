@@ -28,7 +28,7 @@ class Allowance {
   readonly #rate: Rate;
   #tokens: number;
   #at: number;
-  #isTold = false;
+  #isLogged = false;
 
   constructor(rate: Rate, now: number) {
     this.#rate = rate;
@@ -40,7 +40,7 @@ class Allowance {
     const { burst, perSecond } = this.#rate;
     this.#tokens = Math.min(burst, this.#tokens + (now - this.#at) / 1000 * perSecond);
     this.#at = now;
-    if (this.#tokens > burst / 2) this.#isTold = false;
+    if (this.#tokens > burst / 2) this.#isLogged = false;
     if (this.#tokens >= 1) {
       this.#tokens--;
       return true;
@@ -53,10 +53,10 @@ class Allowance {
    * Whether to report that lines are suppressed: true once, then again only after the bucket has half
    * refilled.
    */
-  isNews(): boolean {
-    const isNews = !this.#isTold;
-    this.#isTold = true;
-    return isNews;
+  shouldLog(): boolean {
+    const shouldLog = !this.#isLogged;
+    this.#isLogged = true;
+    return shouldLog;
   }
 }
 
@@ -94,12 +94,12 @@ export class PeerLog {
     const isOver = !allowance.take(now) ? allowance : !this.#all.take(now) ? this.#all : undefined;
     if (isOver !== undefined) {
       const about = isOver === allowance ? host : "peers";
-      if (isOver.isNews()) this.#line(`Further lines about ${about} are left out: there are too many`);
+      if (isOver.shouldLog()) this.#line(`Further lines about ${about} are suppressed: there are too many`);
       return;
     }
     const omitted = allowance.omitted + this.#all.omitted;
     allowance.omitted = this.#all.omitted = 0;
-    this.#line(omitted === 0 ? text : `${text} (${omitted} lines about peers were left out before)`);
+    this.#line(omitted === 0 ? text : `${text} (${omitted} earlier lines about peers were suppressed)`);
   }
 
   #allowance(group: string, now: number): Allowance {

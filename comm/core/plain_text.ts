@@ -58,20 +58,20 @@ export interface Place {
  * @throws {DistributedError} With code `PLAIN_TEXT`, if the connection would go unencrypted to another
  * machine without the user having requested that.
  */
-export function dialPlace(address: string, scheme: DefaultScheme, config: Config): Place {
+export function dialEndpoint(address: string, scheme: DefaultScheme, config: Config): Place {
   const whole = normalizeAddress(address, scheme.name);
   const isPlainByDefault = whole !== address && scheme.name === "tcp" && !scheme.isNamed;
   if (!isPlainByDefault || isLoopback(parseAddress(whole).host)) return { address: whole, isPlainByDefault };
   throw new DistributedError(
     "PLAIN_TEXT",
-    `Cannot connect to "${address}": there are no certificates, and nobody asked for plain text. ` +
-      `Say tls://${address} and ${CERTIFICATES}, or say tcp://${address} if everybody on the way may ` +
+    `Cannot connect to "${address}": there are no certificates, and plain text was not requested. ` +
+      `Use tls://${address} and ${CERTIFICATES}, or use tcp://${address} if anybody on the network may ` +
       `read and change what is sent${unreadHint(config)}`,
   );
 }
 
 /** Options for the address to listen on. */
-export interface ListenWish {
+export interface ListenAddressOptions {
   /** Host, host with port, or a whole address: anything that Dask's `--host` accepts, or bare IPv6. */
   readonly host?: string | undefined;
   /** Port; 0 picks a free port. */
@@ -85,24 +85,24 @@ export interface ListenWish {
 /**
  * Returns the address that a role listens on.
  *
- * @param scheme Used if `wish` specifies no scheme.
+ * @param scheme Used if `options` specifies no scheme.
  * @throws {AddressError} If the host is invalid, or contradicts the port or the protocol.
  * @throws {DistributedError} With code `PLAIN_TEXT`, if other machines could connect unencrypted without the
  * user having requested that.
  */
-export function listenPlace(wish: ListenWish, scheme: DefaultScheme, config: Config): Place {
-  const { port, defaultPort } = wish;
-  const host = withBrackets(wish.host ?? "");
-  const { scheme: said } = splitAddress(host, { defaultScheme: "" });
-  if (said === "tls" && wish.protocol === "tcp") {
+export function listenPlace(options: ListenAddressOptions, scheme: DefaultScheme, config: Config): Place {
+  const { port, defaultPort } = options;
+  const host = withBrackets(options.host ?? "");
+  const { scheme: given } = splitAddress(host, { defaultScheme: "" });
+  if (given === "tls" && options.protocol === "tcp") {
     throw new AddressError(
       host,
-      `Cannot listen on "${wish.host}" with protocol "tcp": one says TLS, the other plain text`,
+      `Cannot listen on "${options.host}" with protocol "tcp": the address requires TLS, but the protocol is plain text`,
     );
   }
-  const protocol = wish.protocol ?? (said === "" ? scheme.name : said);
+  const protocol = options.protocol ?? (given === "" ? scheme.name : given);
   const address = listenAddress({ host, port, defaultPort, protocol });
-  const isNamed = wish.protocol !== undefined || said !== "" || scheme.isNamed;
+  const isNamed = options.protocol !== undefined || given !== "" || scheme.isNamed;
   if (isNamed || protocol !== "tcp") return { address, isPlainByDefault: false };
   const parsed = parseAddress(address);
   if (parsed.host === "") {
@@ -111,8 +111,8 @@ export function listenPlace(wish: ListenWish, scheme: DefaultScheme, config: Con
   if (isLoopback(parsed.host)) return { address, isPlainByDefault: true };
   throw new DistributedError(
     "PLAIN_TEXT",
-    `Cannot listen on "${wish.host}" for other machines: there are no certificates, and nobody asked for ` +
-      `plain text. Please ${BOTH_WAYS}${unreadHint(config)}`,
+    `Cannot listen on "${options.host}" for other machines: there are no certificates, and plain text was ` +
+      `not requested. Please ${BOTH_WAYS}${unreadHint(config)}`,
   );
 }
 
@@ -124,17 +124,20 @@ export function plainTextNotice(address: string, config: Config): string {
 }
 
 /** Returns the warning for a role that was explicitly asked to serve other machines without encryption. */
-export function openTextNotice(address: string): string {
+export function unencryptedListenerWarning(address: string): string {
   return `Listening in plain text at ${address}: everybody who reaches the port can read results and run ` +
     `code. To prevent that, use tls:// and ${CERTIFICATES}`;
 }
 
 const CERTIFICATES = "give certificates (--tls-ca-file, --tls-cert, --tls-key; in a program: security)";
-const BOTH_WAYS = `${CERTIFICATES}, or say --protocol tcp (in a program: protocol: "tcp") if everybody who ` +
+const BOTH_WAYS =
+  `${CERTIFICATES}, or pass --protocol tcp (in a program: protocol: "tcp") if everybody who ` +
   `reaches the port may run code here`;
 
 /** Returns a hint about configuration sources that were not read, because they may specify certificates. */
 function unreadHint(config: Config): string {
   const unread = unreadPlaces(config);
-  return unread === undefined ? "" : `. Not read, so that certificates named there don't count: ${unread}`;
+  return unread === undefined
+    ? ""
+    : `. These sources were not read, so any certificates in them are ignored: ${unread}`;
 }

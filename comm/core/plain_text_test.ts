@@ -3,7 +3,13 @@ import { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { DistributedError } from "../../internal/errors.ts";
 import { AddressError } from "./errors.ts";
-import { defaultScheme, dialPlace, listenPlace, type ListenWish, plainTextNotice } from "./plain_text.ts";
+import {
+  defaultScheme,
+  dialEndpoint,
+  type ListenAddressOptions,
+  listenPlace,
+  plainTextNotice,
+} from "./plain_text.ts";
 
 const config = new Config();
 const unnamed = defaultScheme(false, config);
@@ -15,7 +21,7 @@ function assertPlainTextRefused(act: () => unknown, ...parts: string[]): void {
   for (const part of parts) assertEquals(error.message.includes(part), true, `${part}: ${error.message}`);
 }
 
-Deno.test("defaultScheme: TLS with certificates; else the setting, which counts as asked for", () => {
+Deno.test("defaultScheme is TLS with certificates; otherwise the setting, which counts as explicit", () => {
   const said = (name: unknown) => config.with({ "distributed.comm.default-scheme": name }, "test.yaml");
   assertEquals(tls, { name: "tls", isNamed: true });
   assertEquals(unnamed, { name: "tcp", isNamed: false });
@@ -25,7 +31,7 @@ Deno.test("defaultScheme: TLS with certificates; else the setting, which counts 
   assertThrows(() => defaultScheme(false, said("ws")), ConfigError, "test.yaml");
 });
 
-/** What `dask scheduler --host` makes of each (`distributed` 2026.11), with certificates. */
+/** How `dask scheduler --host` interprets each value (`distributed` 2026.11), with certificates. */
 const HOSTS: readonly (readonly [host: string, address: string])[] = [
   ["", "tls://:8786"],
   ["0.0.0.0", "tls://0.0.0.0:8786"],
@@ -42,7 +48,7 @@ const HOSTS: readonly (readonly [host: string, address: string])[] = [
   ["tls://[::1]", "tls://[::1]:8786"],
   ["tls://[::1]:0", "tls://[::1]:0"],
   ["tls://0.0.0.0", "tls://0.0.0.0:8786"],
-  // Not in Dask, and clear:
+  // Forms that Dask does not accept, but that are unambiguous:
   ["::", "tls://[::]:8786"],
   ["::1", "tls://[::1]:8786"],
   ["tls://::1", "tls://[::1]:8786"],
@@ -56,8 +62,8 @@ for (const [host, address] of HOSTS) {
   });
 }
 
-Deno.test("listenPlace: plain text that was asked for by name is for all interfaces, as in Dask", () => {
-  const wishes: readonly ListenWish[] = [
+Deno.test("listenPlace: explicitly requested plain text listens on all interfaces, as in Dask", () => {
+  const wishes: readonly ListenAddressOptions[] = [
     { protocol: "tcp" },
     { protocol: "tcp", host: "0.0.0.0" },
     { host: "tcp://" },
@@ -75,7 +81,7 @@ Deno.test("listenPlace: plain text that was asked for by name is for all interfa
   assertEquals<unknown>(listenPlace({ port: 1 }, named, config).address, "tcp://:1");
 });
 
-Deno.test("listenPlace: plain text that nobody asked for is for this machine only", () => {
+Deno.test("listenPlace: plain text by default listens on loopback only", () => {
   for (const host of [undefined, "", ":1", "127.0.0.1", "127.0.0.1:1", "localhost", "::1", "[::1]"]) {
     const { address, isPlainByDefault } = listenPlace({ host, defaultPort: 1 }, unnamed, config);
     assertEquals(isPlainByDefault, true);
@@ -93,7 +99,7 @@ Deno.test("listenPlace: plain text that nobody asked for is for this machine onl
   }
 });
 
-Deno.test("listenPlace never takes plain text where a host says TLS, and refuses what contradicts", () => {
+Deno.test("listenPlace never downgrades a tls:// host to plain text, and rejects contradictions", () => {
   assertThrows(
     () => listenPlace({ host: "tls://h", protocol: "tcp" }, tls, config),
     AddressError,
@@ -108,18 +114,18 @@ Deno.test("listenPlace never takes plain text where a host says TLS, and refuses
   assertThrows(() => listenPlace({ host: "[::1" }, tls, config), AddressError, "brackets");
 });
 
-Deno.test("dialPlace takes plain text to other machines only by name", () => {
-  const dial = (address: string, scheme = unnamed) => dialPlace(address, scheme, config);
+Deno.test("dialEndpoint uses plain text to other machines only if explicitly requested", () => {
+  const dial = (address: string, scheme = unnamed) => dialEndpoint(address, scheme, config);
   assertEquals<unknown>(dial("tcp://h:1"), { address: "tcp://h:1", isPlainByDefault: false });
   assertEquals<unknown>(dial("h:1", tls), { address: "tls://h:1", isPlainByDefault: false });
   assertEquals<unknown>(dial("127.0.0.1:1"), { address: "tcp://127.0.0.1:1", isPlainByDefault: true });
   assertPlainTextRefused(() => dial("h:1"), '"h:1"', "tls://h:1", "tcp://h:1");
 });
 
-Deno.test("plainTextNotice says how to open it, TLS first, and which places were not read", () => {
+Deno.test("plainTextNotice explains how to allow other machines, TLS first, and lists unread configuration", () => {
   const text = plainTextNotice("tcp://127.0.0.1:1", config);
   assertEquals(text.indexOf("--tls-ca-file") < text.indexOf("--protocol tcp"), true, text);
-  assertEquals(text.includes("Not read"), false);
+  assertEquals(text.includes("were not read"), false);
   const unread = new Config([], [{ what: "DASK_… variables", flag: "--allow-env=DASK_*" }]);
   assertEquals(
     plainTextNotice("tcp://127.0.0.1:1", unread).includes("DASK_… variables (--allow-env=DASK_*)"),

@@ -23,9 +23,9 @@ const BACKOFF_MAX_MS = 2000;
 /**
  * Number of attempts if the peer disconnects right after TLS: it may be restarting, or may have refused us.
  */
-const UNPROVEN_TRIES = 3;
+const CLOSED_AFTER_TLS_TRIES = 3;
 /** Maximum milliseconds between those attempts, which take about two seconds in total. */
-const UNPROVEN_PAUSE_MS = 1000;
+const CLOSED_AFTER_TLS_PAUSE_MS = 1000;
 
 /** Limits of {@linkcode withRetries}. */
 export interface RetryOptions {
@@ -47,7 +47,7 @@ export interface RetryOptions {
  * One connection attempt. It drops the connection when `signal` is aborted, and calls `onConnected` once the
  * peer has accepted the connection and only its handshake is outstanding.
  */
-export type Attempt<T> = (signal: AbortSignal, onLink: () => void) => Promise<T>;
+export type Attempt<T> = (signal: AbortSignal, onConnected: () => void) => Promise<T>;
 
 /**
  * Retries `attempt` until it succeeds, the timeout expires, or a failure is permanent. The first attempt gets
@@ -67,36 +67,40 @@ export async function withRetries<T>(
   const { timeoutMs, signal, tries: most = Infinity, clock = systemClock, random = Math.random } = options;
   const end = clock.now() + timeoutMs;
   let cap = most > 1 ? timeoutMs / 5 : timeoutMs;
-  let unproven = 0;
+  let closesAfterTls = 0;
   let cause: unknown;
   for (let tries = 0;; tries++) {
     const left = end - clock.now();
     if (left <= 0) throw timedOut(address, timeoutMs, cause);
     let last: unknown;
     try {
-      return await capped(attempt, Math.min(cap, left), most === 1, signal, clock);
+      return await attemptWithTimeout(attempt, Math.min(cap, left), most === 1, signal, clock);
     } catch (error) {
       if (signal?.aborted === true) throw signal.reason;
       last = error;
-      cause = moreTelling(cause, error);
+      cause = moreInformative(cause, error);
       cap = timeoutMs;
       options.onFailure?.(error);
     }
     checkFinal(address, last);
-    if (isUnproven(last) && ++unproven >= UNPROVEN_TRIES) throw refusedPerhaps(address, last);
+    if (closedAfterTls(last) && ++closesAfterTls >= CLOSED_AFTER_TLS_TRIES) {
+      throw probableRefusal(address, last);
+    }
     if (tries + 1 >= most) {
-      const why = isUnproven(last) ? suspicion(unproven, last) : messageOf(cause);
+      const why = closedAfterTls(last) ? probableRefusalReason(closesAfterTls, last) : messageOf(cause);
       throw new CommTimeoutError(address, `Cannot connect to "${address}": ${why}`, { cause });
     }
-    const longest = isUnproven(last) ? UNPROVEN_PAUSE_MS : Math.min(BACKOFF_MS * 2 ** tries, BACKOFF_MAX_MS);
+    const longest = closedAfterTls(last)
+      ? CLOSED_AFTER_TLS_PAUSE_MS
+      : Math.min(BACKOFF_MS * 2 ** tries, BACKOFF_MAX_MS);
     // Full jitter; a peer that may be restarting gets at least half of the pause.
-    const share = isUnproven(last) ? 0.5 + random() / 2 : random();
+    const share = closedAfterTls(last) ? 0.5 + random() / 2 : random();
     await clock.sleep(Math.min(longest, Math.max(0, end - clock.now())) * share, signal);
   }
 }
 
 /** Milliseconds within which a running peer usually answers. */
-const FAIR_TRY_MS = 1000;
+const USUAL_RESPONSE_MS = 1000;
 /**
  * A timer that fires this many ms late shows that our event loop was blocked, and could not read a response.
  */
@@ -106,9 +110,13 @@ const LATE_MS = 250;
 class NoAnswer extends Error {
   override readonly name = "NoAnswer";
 
-  constructor(readonly waitedMs: number, readonly isLinked: boolean) {
-    const what = isLinked ? "the other end took the link, but said nothing" : "no answer";
-    super(`${what} within ${seconds(waitedMs)}${isLinked ? ": it is busy, or another program's port" : ""}`);
+  constructor(readonly waitedMs: number, readonly isConnected: boolean) {
+    const what = isConnected ? "the peer accepted the connection, but sent nothing" : "no answer";
+    super(
+      `${what} within ${seconds(waitedMs)}${
+        isConnected ? ": it is busy, or the port is another program's" : ""
+      }`,
+    );
   }
 }
 
@@ -116,17 +124,19 @@ class NoAnswer extends Error {
  * Returns the more informative of two failures: the later one, unless that attempt timed out too soon for the
  * peer to respond.
  */
-export function moreTelling(earlier: unknown, later: unknown): unknown {
-  if (earlier === undefined || !(later instanceof NoAnswer) || later.waitedMs >= FAIR_TRY_MS) return later;
+export function moreInformative(earlier: unknown, later: unknown): unknown {
+  if (earlier === undefined || !(later instanceof NoAnswer) || later.waitedMs >= USUAL_RESPONSE_MS) {
+    return later;
+  }
   return earlier instanceof NoAnswer && earlier.waitedMs < later.waitedMs ? later : earlier;
 }
 
 /** Whether a dial failed without any response from the peer. */
-export function wasSilence(error: unknown): boolean {
-  return error === undefined || (error instanceof NoAnswer && !error.isLinked);
+export function wasUnanswered(error: unknown): boolean {
+  return error === undefined || (error instanceof NoAnswer && !error.isConnected);
 }
 
-async function capped<T>(
+async function attemptWithTimeout<T>(
   attempt: Attempt<T>,
   milliseconds: number,
   isOnlyTry: boolean,
@@ -135,17 +145,17 @@ async function capped<T>(
 ): Promise<T> {
   const controller = new AbortController();
   const onAbort = () => controller.abort(signal?.reason);
-  let isLinked = false;
-  const giveUp = () => controller.abort(new NoAnswer(milliseconds, isLinked));
+  let isConnected = false;
+  const giveUp = () => controller.abort(new NoAnswer(milliseconds, isConnected));
   const due = clock.now() + milliseconds;
   let cancel = clock.timer(milliseconds, () => {
-    if (isOnlyTry && clock.now() - due >= LATE_MS) cancel = clock.timer(FAIR_TRY_MS, giveUp);
+    if (isOnlyTry && clock.now() - due >= LATE_MS) cancel = clock.timer(USUAL_RESPONSE_MS, giveUp);
     else giveUp();
   });
   signal?.addEventListener("abort", onAbort, { once: true });
   try {
     signal?.throwIfAborted();
-    return await attempt(controller.signal, () => isLinked = true);
+    return await attempt(controller.signal, () => isConnected = true);
   } catch (error) {
     // The reason of the signal explains the failure better than the attempt's own error.
     throw controller.signal.aborted ? controller.signal.reason : error;
@@ -156,13 +166,13 @@ async function capped<T>(
 }
 
 /** Whether the peer closed the connection between the TLS handshake and its first message. */
-function isUnproven(error: unknown): boolean {
+function closedAfterTls(error: unknown): boolean {
   return error instanceof TlsRefusedError || (error instanceof ClosedBeforeHandshake && error.afterTls);
 }
 
 /** Whether a dial failed because one end refuses the other, or seems to. */
 export function looksRefused(error: Error): boolean {
-  return error instanceof CommAuthError || isUnproven(error.cause);
+  return error instanceof CommAuthError || closedAfterTls(error.cause);
 }
 
 function checkFinal(address: Address, error: unknown): void {
@@ -176,16 +186,18 @@ function checkFinal(address: Address, error: unknown): void {
   if (error instanceof HandshakeError) throw new CommClosed(address, message, { cause: error });
 }
 
-function refusedPerhaps(address: Address, cause: unknown): CommAuthError {
-  const message = `Cannot connect to "${address}": ${suspicion(UNPROVEN_TRIES, cause)}`;
+function probableRefusal(address: Address, cause: unknown): CommAuthError {
+  const message = `Cannot connect to "${address}": ${probableRefusalReason(CLOSED_AFTER_TLS_TRIES, cause)}`;
   return new CommAuthError(address, message, { cause });
 }
 
-function suspicion(tries: number, cause: unknown): string {
-  return `the peer ended the link ${tries === 1 ? "" : `${tries} times `}between TLS and its first message (${
+function probableRefusalReason(tries: number, cause: unknown): string {
+  return `the peer closed the connection ${
+    tries === 1 ? "" : `${tries} times `
+  }between TLS and its first message (${
     messageOf(cause)
   }). Most likely it refuses the certificate of this side: another CA, expired, revoked, not covered by its ` +
-    `authorization rules, or X.509 v1; its log tells. Or it is no Dask peer, or does not come up`;
+    `authorization rules, or X.509 v1; its log has the reason. Otherwise it is not a Dask peer, or fails to start`;
 }
 
 function timedOut(address: Address, timeoutMs: number, cause: unknown): CommTimeoutError {

@@ -68,7 +68,7 @@ Deno.test("withRetries doubles the longest pause with each refused connection", 
   assertEquals(clock.sleeps, [5, 10, 20, 40]);
 });
 
-Deno.test("withRetries pauses for a random part of two seconds, however late it is", async () => {
+Deno.test("withRetries caps the random back-off at two seconds", async () => {
   for (const share of [0.25, 0.999]) {
     const clock = new JumpingClock();
     const attempt = () => clock.now() < 25_000 ? Promise.reject(refused()) : Promise.resolve("link");
@@ -77,7 +77,7 @@ Deno.test("withRetries pauses for a random part of two seconds, however late it 
   }
 });
 
-Deno.test("withRetries draws each pause between nothing and the longest", async () => {
+Deno.test("withRetries draws each pause between zero and the current maximum", async () => {
   const clock = new JumpingClock();
   const tries = attempts(clock, 0, [refused, refused, refused, () => "link"]);
   const draws = [0, 0.25, 0.999];
@@ -93,7 +93,7 @@ Deno.test("withRetries gives the first try a fifth of the budget and later ones 
   assert(clock.timers.every((timer) => timer.cancelled));
 });
 
-Deno.test("withRetries tries no more often than told, and a single try has the whole budget", async () => {
+Deno.test("withRetries respects the maximum attempts, and gives a single attempt the whole timeout", async () => {
   for (const most of [1, 3]) {
     const clock = new JumpingClock();
     const tries = attempts(clock, 0, [refused]);
@@ -107,7 +107,7 @@ Deno.test("withRetries tries no more often than told, and a single try has the w
   }
 });
 
-Deno.test("withRetries lets a single try go on once, if this program was too busy to hear an answer", async () => {
+Deno.test("withRetries extends a single attempt once if the event loop was blocked at its deadline", async () => {
   for (const [took, expected] of [[2010, [true]], [5000, [false, true]]] as const) {
     const clock = new JumpingClock();
     const signals: AbortSignal[] = [];
@@ -127,7 +127,7 @@ Deno.test("withRetries lets a single try go on once, if this program was too bus
   }
 });
 
-Deno.test("withRetries gives up when the budget is spent and tells the last reason", async () => {
+Deno.test("withRetries fails with the last reason when the timeout expires", async () => {
   const clock = new JumpingClock();
   const tries = attempts(clock, 400, [refused]);
   const error = await assertRejects(
@@ -181,7 +181,7 @@ Deno.test("withRetries stops at once with the reason of the caller's signal", as
   assertEquals(tries, 1);
 });
 
-Deno.test("withRetries takes a refused certificate as final", async () => {
+Deno.test("withRetries does not retry a refused certificate", async () => {
   const clock = new JumpingClock();
   const verdict = new TlsRefusedError("its CA is not ours", { final: true, side: "here" });
   const tries = attempts(clock, 0, [() => verdict]);
@@ -194,7 +194,7 @@ Deno.test("withRetries takes a refused certificate as final", async () => {
   assertEquals([tries.made, clock.sleeps.length], [1, 0]);
 });
 
-Deno.test("withRetries tries three times within two seconds if TLS is answered and the link then ends", async () => {
+Deno.test("withRetries makes three attempts within two seconds if the peer disconnects right after TLS", async () => {
   const early = () => new ClosedBeforeHandshake("the peer closed the connection", true);
   const reset = () => new TlsRefusedError("connection reset", { final: false, side: "peer" });
   for (const random of [0, 0.999]) {
@@ -203,7 +203,7 @@ Deno.test("withRetries tries three times within two seconds if TLS is answered a
     const error = await assertRejects(
       () => withRetries(address, tries.attempt, { timeoutMs: 30_000, clock, random: () => random }),
       CommAuthError,
-      "the peer ended the link 3 times",
+      "the peer closed the connection 3 times",
     );
     assertEquals(tries.made, 3);
     assert(clock.now() >= 2000 && clock.now() <= 3003, `it took ${clock.now() - 1000} ms`);
@@ -216,21 +216,21 @@ Deno.test("withRetries tries three times within two seconds if TLS is answered a
   }
 });
 
-Deno.test("withRetries takes a peer that restarts for what it is", async () => {
+Deno.test("withRetries does not mistake a restarting peer for a refusal", async () => {
   const clock = new JumpingClock();
   const early = () => new ClosedBeforeHandshake("the peer closed the connection", true);
   const tries = attempts(clock, 0, [early, refused, refused, early, () => "link"]);
   assertEquals(await withRetries(address, tries.attempt, { timeoutMs: 30_000, clock }), "link");
 });
 
-Deno.test("withRetries goes on if a plain link ends before the first message", async () => {
+Deno.test("withRetries keeps retrying if a plain connection closes before the first message", async () => {
   const clock = new JumpingClock();
   const early = () => new ClosedBeforeHandshake("the peer closed the connection", false);
   const tries = attempts(clock, 0, [early, early, early, early, () => "link"]);
   assertEquals(await withRetries(address, tries.attempt, { timeoutMs: 30_000, clock }), "link");
 });
 
-Deno.test("withRetries does not try again what can't get better", async () => {
+Deno.test("withRetries does not retry permanent failures", async () => {
   const cases: [() => Error, typeof CommClosed | typeof CommAuthError | typeof TypeError][] = [
     [() => new HandshakeError("not Dask"), CommClosed],
     [() => new SpeaksTlsError("speaks TLS"), CommAuthError],
@@ -248,7 +248,7 @@ Deno.test("withRetries does not try again what can't get better", async () => {
   }
 });
 
-Deno.test("withRetries keeps the cause that it met in place of a last try without time", async () => {
+Deno.test("withRetries reports an earlier cause if the last attempt had too little time", async () => {
   const clock = new JumpingClock();
   let tries = 0;
   const attempt = (signal: AbortSignal): Promise<string> => {
@@ -275,7 +275,7 @@ Deno.test("withRetries keeps the cause that it met in place of a last try withou
   ]);
 });
 
-Deno.test("withRetries tells of the longest silence if there was nothing else", async () => {
+Deno.test("withRetries reports the longest timeout if no attempt got a response", async () => {
   const clock = new JumpingClock();
   const attempt = (signal: AbortSignal): Promise<string> => {
     clock.advance(clock.timers.at(-1)?.milliseconds ?? 0);

@@ -12,20 +12,20 @@ function routeTo(peerAddress: Address, peerIp: string | undefined, closed = fals
   return route;
 }
 
-Deno.test("SchedulerRoute knows the IP address of its stream's peer alone, while that lasts", () => {
+Deno.test("SchedulerRoute returns an IP address only for its stream's peer, while the stream is open", () => {
   for (const ip of ["10.0.0.5", "fd00::5"]) assertEquals(routeTo(NAMED, ip).ipOf(NAMED), ip);
   for (const ip of [undefined, "", "fe80::5"]) assertEquals(routeTo(NAMED, ip).ipOf(NAMED), undefined);
   assertEquals(routeTo(NAMED, "10.0.0.5", true).ipOf(NAMED), undefined);
   assertEquals(routeTo(NAMED, "10.0.0.5").ipOf("tls://worker.invalid:8786" as Address), undefined);
 });
 
-Deno.test("SchedulerRoute leaves it to the name if only that is allowed", {
+Deno.test("SchedulerRoute returns no IP address if only the host name is permitted", {
   permissions: { net: ["scheduler.invalid"] },
 }, () => {
   assertEquals(routeTo(NAMED, "10.0.0.5").ipOf(NAMED), undefined);
 });
 
-Deno.test("dialKnownFirst turns to the name if the IP address takes no links", async () => {
+Deno.test("dialKnownFirst falls back to the host name if the IP address refuses connections", async () => {
   const dial = (host: string) =>
     host === "10.0.0.5" ? Promise.reject(new Error("refused")) : Promise.resolve({ host, abort() {} });
   const { signal } = new AbortController();
@@ -33,7 +33,7 @@ Deno.test("dialKnownFirst turns to the name if the IP address takes no links", a
   assertEquals((await dialKnownFirst("10.0.0.6", "name", dial, { signal })).host, "10.0.0.6");
 });
 
-Deno.test("dialKnownFirst turns to the name if the IP address is silent, and a probe does so sooner", async () => {
+Deno.test("dialKnownFirst falls back to the host name if the IP address is silent, sooner for a probe", async () => {
   const dial = (host: string) =>
     host === "name" ? Promise.resolve({ host, abort() {} }) : new Promise<never>(() => {});
   for (const [isProbe, milliseconds] of [[false, 1500], [true, 300]] as const) {

@@ -13,19 +13,19 @@ import { ContradictionError, SecurityError } from "../../security/material/error
 import type { Comm } from "./comm.ts";
 import { CommTimeoutError } from "./errors.ts";
 import type { LinkOptions } from "./link_options.ts";
-import { type DefaultScheme, dialPlace, type Place } from "./plain_text.ts";
+import { type DefaultScheme, dialEndpoint, type Place } from "./plain_text.ts";
 import type { Platform } from "./platform.ts";
-import { moreTelling, seconds, wasSilence } from "./retry.ts";
+import { moreInformative, seconds, wasUnanswered } from "./retry.ts";
 import { readSchedulerFile } from "./scheduler_file.ts";
 
 /** Milliseconds between two reads of a scheduler file. */
-const LOOK_MS = 200;
+const POLL_MS = 200;
 /** Timeout in ms of one `connect` call. Its back-off grows, and is reset by the next call. */
 const SERIES_MS = 30_000;
 /** Milliseconds until the first "Still trying" warning. Later ones follow at 10, 100, ... times this time. */
-const TELL_MS = 3000;
+const FIRST_WARNING_MS = 3000;
 /** Maximum milliseconds between two "Still trying" warnings. */
-const TELL_MAX_MS = 3_600_000;
+const WARNING_INTERVAL_MAX_MS = 3_600_000;
 
 /** Location of a scheduler: an address, or the file that the scheduler writes. */
 export type SchedulerPlace = Place | { readonly file: string };
@@ -44,7 +44,7 @@ export interface SchedulerWish {
  *
  * @param scheme Used if the address has no scheme.
  * @throws {TypeError} If both an address and a scheduler file are given.
- * @throws {DistributedError} With code `PLAIN_TEXT`; see {@linkcode dialPlace}.
+ * @throws {DistributedError} With code `PLAIN_TEXT`; see {@linkcode dialEndpoint}.
  */
 export function schedulerPlace(
   { address, schedulerFile }: SchedulerWish,
@@ -52,11 +52,11 @@ export function schedulerPlace(
   config: Config,
 ): SchedulerPlace | undefined {
   if (address !== undefined && schedulerFile !== undefined) {
-    throw wrongArgument(`Both "${address}" and "schedulerFile" say where the scheduler is: leave one out`);
+    throw wrongArgument(`Both "${address}" and "schedulerFile" specify the scheduler: give only one of them`);
   }
   if (schedulerFile !== undefined) return { file: schedulerFile };
   const known = address ?? config.text("scheduler-address");
-  return known === undefined ? undefined : dialPlace(known, scheme, config);
+  return known === undefined ? undefined : dialEndpoint(known, scheme, config);
 }
 
 /** Options of a {@linkcode SchedulerSearch}. */
@@ -99,7 +99,7 @@ export class SchedulerSearch implements Disposable {
     this.signal = this.#deadline.signal;
     this.#began = clock.now();
     this.#end = this.#began + timeoutMs(options.timeout);
-    this.#reportAfter(TELL_MS);
+    this.#reportAfter(FIRST_WARNING_MS);
   }
 
   /**
@@ -119,7 +119,7 @@ export class SchedulerSearch implements Disposable {
           : await this.#dial(this.#place.address, this.signal);
         this.#cancelReport();
         this.#options.links.route?.follow(comm);
-        this.#found(`The scheduler at "${comm.peerAddress}" took the link, but did not answer`);
+        this.#found(`The scheduler at "${comm.peerAddress}" accepted the connection, but did not answer`);
         return comm;
       } catch (error) {
         this.signal?.throwIfAborted();
@@ -146,7 +146,7 @@ export class SchedulerSearch implements Disposable {
       clock,
       random: () => ids.random(),
       onFailure: (error) => {
-        this.#cause = moreTelling(this.#cause, error);
+        this.#cause = moreInformative(this.#cause, error);
       },
     });
   }
@@ -162,7 +162,7 @@ export class SchedulerSearch implements Disposable {
       const found = await readSchedulerFile(this.#place.file, this.signal);
       if (typeof found === "string") return found;
       this.#found(found.what, found.cause);
-      await this.#options.platform.clock.sleep(LOOK_MS, this.signal);
+      await this.#options.platform.clock.sleep(POLL_MS, this.signal);
     }
   }
 
@@ -190,7 +190,7 @@ export class SchedulerSearch implements Disposable {
 
   async #untilMoved(file: string, address: Address, signal: AbortSignal): Promise<void> {
     for (;;) {
-      await this.#options.platform.clock.sleep(LOOK_MS, signal);
+      await this.#options.platform.clock.sleep(POLL_MS, signal);
       const found = await readSchedulerFile(file, signal);
       if (typeof found === "string" && found !== address) return;
     }
@@ -210,7 +210,7 @@ export class SchedulerSearch implements Disposable {
   }
 
   #text(milliseconds: number): string {
-    const why = wasSilence(this.#cause) ? "" : `: ${messageOf(this.#cause)}`;
+    const why = wasUnanswered(this.#cause) ? "" : `: ${messageOf(this.#cause)}`;
     return `${this.#what} within ${seconds(milliseconds)}${why}`;
   }
 
@@ -219,7 +219,7 @@ export class SchedulerSearch implements Disposable {
     if (this.#began + milliseconds >= this.#end) return; // the timeout error comes first
     this.#cancelReport = clock.timer(Math.max(0, this.#began + milliseconds - clock.now()), () => {
       logger.warning(`${this.#text(milliseconds)}. Still trying`);
-      this.#reportAfter(milliseconds + Math.min(9 * milliseconds, TELL_MAX_MS));
+      this.#reportAfter(milliseconds + Math.min(9 * milliseconds, WARNING_INTERVAL_MAX_MS));
     });
   }
 

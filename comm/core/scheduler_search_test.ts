@@ -30,7 +30,7 @@ function searchFor(
   return new SchedulerSearch(place, { timeout, links: {}, platform: systemPlatform, logger });
 }
 
-/** Somebody who takes links, as a scheduler does. */
+/** A listener that accepts connections, as a scheduler does. */
 async function answerer(): Promise<AsyncDisposable & { readonly address: string }> {
   const comms: Comm[] = [];
   const listener = await listen("tcp://127.0.0.1:0", { onComm: (comm) => comms.push(comm) });
@@ -63,7 +63,7 @@ Deno.test("SchedulerSearch leaves a stale scheduler file's address when the file
   assertEquals<string>(comm.peerAddress, scheduler.address);
 });
 
-Deno.test("SchedulerSearch leaves an address whose machine says nothing when the file has another", async () => {
+Deno.test("SchedulerSearch abandons an unresponsive address when the scheduler file changes", async () => {
   using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   await using scheduler = await answerer();
   await using file = await schedulerFile(JSON.stringify({ address: `tcp://127.0.0.1:${silent.addr.port}` }));
@@ -121,7 +121,7 @@ Deno.test("SchedulerSearch names a scheduler file that it can't read", async () 
   await assertRejects(() => search.reach(), AddressError, `Cannot read scheduler file "${folder}"`);
 });
 
-Deno.test("SchedulerSearch reads a scheduler file again after a fault of the system", async () => {
+Deno.test("SchedulerSearch reads a scheduler file again after a temporary I/O error", async () => {
   await using file = await schedulerFile(JSON.stringify({ address: DEAD }));
   using search = searchFor({ file: file.path }, undefined);
   const { readText } = runtime;
@@ -166,7 +166,7 @@ Deno.test("SchedulerSearch logs after 3 s, then rarely", () => {
   assertEquals(logger.lines[0], "There was no scheduler within 3 s. Still trying");
 });
 
-Deno.test("SchedulerSearch does not log that it goes on when its time is over", () => {
+Deno.test("SchedulerSearch does not log that it is still trying when its timeout expires", () => {
   const times: number[] = [];
   const clock = {
     ...systemPlatform.clock,
@@ -197,5 +197,5 @@ Deno.test("schedulerPlace: an address, a file, or the setting; not two of them",
   assertEquals(of({}), undefined);
   const configured = config.with({ "scheduler-address": "tcp://h:1" });
   assertEquals<unknown>(of({}, configured), { address: "tcp://h:1", isPlainByDefault: false });
-  assertThrows(() => of({ address: "h:1", schedulerFile: "s.json" }), TypeError, "leave one out");
+  assertThrows(() => of({ address: "h:1", schedulerFile: "s.json" }), TypeError, "give only one of them");
 });

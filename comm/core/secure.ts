@@ -99,8 +99,10 @@ const REQUIRE_ENCRYPTION = "distributed.comm.require-encryption";
 function warnOfPlainText(security: Security, config: Config): void {
   if (!asksForTls(security) || requiresEncryption(security)) return;
   const text =
-    `"${REQUIRE_ENCRYPTION}" is false (${config.origin(REQUIRE_ENCRYPTION)}) beside TLS settings: links ` +
-    "to and from tcp:// addresses are allowed, in plain text and without certificates. Take it out to allow TLS alone";
+    `"${REQUIRE_ENCRYPTION}" is false (${
+      config.origin(REQUIRE_ENCRYPTION)
+    }) despite TLS settings: connections ` +
+    "to and from tcp:// addresses are allowed, in plain text and without certificates. Remove it to allow only TLS";
   tellOnce(text, (line) => logger.warning(line));
 }
 

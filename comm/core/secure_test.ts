@@ -12,7 +12,7 @@ function configOf(distributed: ConfigLayer["settings"]): Config {
   return new Config([{ source: "test.yaml", settings: { distributed } }]);
 }
 
-Deno.test("linkOptions takes compression and the time for a dial from configuration", async () => {
+Deno.test("linkOptions takes compression and the connect timeout from the configuration", async () => {
   const built = await linkOptions(undefined, "client", new Config());
   assertEquals([built.compression, built.timeout, built.requireEncryption], [null, 30_000, false]);
   const config = configOf({
@@ -53,11 +53,11 @@ Deno.test("linkOptions warns once where a setting allows plain text beside certi
   assertEquals(warnings().length, 1);
   assertMatch(
     warnings()[0] ?? "",
-    /WARNING - "distributed\.comm\.require-encryption" is false \(test\.yaml\) beside TLS settings: .* in plain text/,
+    /WARNING - "distributed\.comm\.require-encryption" is false \(test\.yaml\) despite TLS settings: .* in plain text/,
   );
   await linkOptions(security, "client", variable);
-  assertMatch(warnings()[1] ?? "", /\(DASK_DISTRIBUTED__COMM__REQUIRE_ENCRYPTION\) beside TLS settings/);
-  // A program that says it means it, and without certificates there is nothing to take back.
+  assertMatch(warnings()[1] ?? "", /\(DASK_DISTRIBUTED__COMM__REQUIRE_ENCRYPTION\) despite TLS settings/);
+  // No warning if user code sets the option explicitly, or if there are no certificates.
   await linkOptions({ ...security, requireEncryption: false }, "client", configOf({}));
   await linkOptions(undefined, "client", config);
   assertEquals(warnings().length, 2);
@@ -73,7 +73,7 @@ Deno.test("Client.connect gives up after distributed.comm.timeouts.connect", asy
   );
 });
 
-Deno.test("addresses without a scheme have that of configuration, for scheduler, workers and clients", async () => {
+Deno.test("addresses without a scheme get the configured default, for scheduler, workers and clients", async () => {
   const security = await (await TestCa.make()).security();
   const config = configOf({ comm: { "default-scheme": "tls" }, worker: { validate: true } })
     .with({ "scheduler-address": null });
@@ -95,7 +95,7 @@ Deno.test("blocked-handlers are refused by scheduler and worker", async () => {
   await assertRejects(() => client.retireWorkers({ n: 1 }), Error, "has been explicitly disallowed");
 });
 
-Deno.test("blockedHandlers refuses what can't be used", () => {
+Deno.test("blockedHandlers rejects invalid settings", () => {
   const blocked = configOf({ worker: { "blocked-handlers": "get_data" } });
   assertThrows(
     () => blockedHandlers(blocked, "distributed.worker.blocked-handlers"),

@@ -48,7 +48,7 @@ export async function startSteadily<T>(
       return await start(Math.max(end - clock.now(), 1));
     } catch (error) {
       const isOver = signal?.aborted === true || clock.now() + pause >= end;
-      if (isOver || !hasReached() || !isDeath(error)) throw error;
+      if (isOver || !hasReached() || !isConnectionLost(error)) throw error;
       logger.warning(`Cannot register: ${messageOf(error)}. Looking for a scheduler again`);
     }
     await clock.sleep(pause, signal);
@@ -56,7 +56,7 @@ export async function startSteadily<T>(
 }
 
 /** Whether an established connection was lost, as opposed to a refusal or a protocol mismatch. */
-function isDeath(error: unknown): boolean {
+function isConnectionLost(error: unknown): boolean {
   return error instanceof CommClosed && !(error instanceof CommAuthError) &&
     !(error.cause instanceof HandshakeError);
 }

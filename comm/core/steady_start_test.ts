@@ -20,7 +20,7 @@ function clockOfPauses(): Clock & { readonly pauses: number[] } {
   return { pauses, now, sleep } as unknown as Clock & { readonly pauses: number[] };
 }
 
-Deno.test("startSteadily starts again while schedulers die, ever more rarely, until its time is over", async () => {
+Deno.test("startSteadily retries with back-off while schedulers die, until its timeout", async () => {
   const clock = clockOfPauses();
   const left: number[] = [];
   const start = (leftMs: number) => {
@@ -31,7 +31,7 @@ Deno.test("startSteadily starts again while schedulers die, ever more rarely, un
   assertEquals([left, clock.pauses], [[1500, 1300, 900, 100], [200, 400, 800]]);
 });
 
-Deno.test("startSteadily does not try again what would fail again", async () => {
+Deno.test("startSteadily does not retry permanent failures", async () => {
   const failures = [
     new CommAuthError(ADDRESS, "refused"),
     new CommClosed(ADDRESS, "no Dask peer", { cause: new HandshakeError("it speaks HTTP") }),

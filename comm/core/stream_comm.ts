@@ -166,12 +166,14 @@ async function readFirst(stream: ByteStream, reader: FrameReader): Promise<unkno
     }
     if (chunk === null) throw closedEarly(stream, "the peer closed the connection", undefined, seen > 0);
     if (seen === 0 && looksLikeTls(chunk)) {
-      throw new SpeaksTlsError(`the other end speaks TLS, and this link is plain: use "tls://" at both ends`);
+      throw new SpeaksTlsError(
+        `the other end speaks TLS, but this connection is plain TCP: use "tls://" at both ends`,
+      );
     }
     if (seen === 0 && looksLikeHttp(chunk)) {
       throw new HandshakeError(
-        "the other end speaks HTTP, such as a dashboard: use the address of the scheduler, which its log names " +
-          'at "Scheduler at"; mostly its port is 8786',
+        "the other end speaks HTTP, such as a dashboard: use the address of the scheduler, which its log shows " +
+          'after "Scheduler at"; its port is usually 8786',
       );
     }
     seen += chunk.length;
@@ -235,7 +237,7 @@ class StreamComm implements Comm {
   #decoding: DecodeLimits;
   #reading = false;
   /** Number of bytes that were written to the stream so far. */
-  #givenBytes: number;
+  #writtenBytes: number;
   #receivedBytes = 0;
   /** The multiplexer, which takes over reading and writing after `becomeCarrier`. */
   #channels: Carrier | undefined = undefined;
@@ -251,7 +253,7 @@ class StreamComm implements Comm {
     this.peerInfo = peerInfo;
     if (stream.tls !== undefined) this.tls = stream.tls;
     this.#stream = stream;
-    this.#givenBytes = stream.sentBytes;
+    this.#writtenBytes = stream.sentBytes;
     this.#reader = reader;
     this.#ours = ours;
     this.#theirs = peerInfo.javascript?.limits ?? NO_MESSAGE_LIMITS;
@@ -297,7 +299,9 @@ class StreamComm implements Comm {
 
   becomeCarrier(accept?: (channel: Comm) => void): Channels {
     if (this.#ended !== undefined) throw this.#ended;
-    if (this.#reader.isInside) throw this.#fail(`"${this.peerAddress}" spoke before its channels began`);
+    if (this.#reader.isInside) {
+      throw this.#fail(`"${this.peerAddress}" sent data before multiplexing started`);
+    }
     const { options: { memory, isAccepted }, ours } = this.#terms;
     const commOf = (channel: ByteStream) =>
       new StreamComm(channel, new FrameReader(ours.request, memory, !isAccepted), this.#terms, this);
@@ -330,7 +334,7 @@ class StreamComm implements Comm {
   }
 
   get queuedBytes(): number {
-    return this.#givenBytes + (this.#channels?.writtenBytes ?? 0) - this.#stream.sentBytes;
+    return this.#writtenBytes + (this.#channels?.writtenBytes ?? 0) - this.#stream.sentBytes;
   }
 
   async read(): Promise<unknown> {
@@ -386,7 +390,7 @@ class StreamComm implements Comm {
   }
 
   #broke(error: unknown): CommClosed {
-    return this.#fail(`Link to "${this.peerAddress}" broke: ${messageOf(error)}`, error);
+    return this.#fail(`Connection to "${this.peerAddress}" broke: ${messageOf(error)}`, error);
   }
 
   /**
@@ -397,7 +401,7 @@ class StreamComm implements Comm {
   #framesOf(chunk: Uint8Array | null | undefined): Uint8Array[] | undefined {
     if (chunk === null) {
       const where = this.#reader.isInside ? " in the middle of a message" : "";
-      throw this.#fail(`Link to "${this.peerAddress}" was closed by the peer${where}`);
+      throw this.#fail(`Connection to "${this.peerAddress}" was closed by the peer${where}`);
     }
     try {
       if (chunk !== undefined) {
@@ -406,7 +410,7 @@ class StreamComm implements Comm {
       }
       return this.#reader.next();
     } catch (error) {
-      throw this.#fail(`Link to "${this.peerAddress}" dropped: ${messageOf(error)}`, error);
+      throw this.#fail(`Connection to "${this.peerAddress}" dropped: ${messageOf(error)}`, error);
     }
   }
 
@@ -432,7 +436,7 @@ class StreamComm implements Comm {
 
   #send(chunks: readonly Uint8Array[]): Promise<void> { // hot: per batch
     if (this.#ended !== undefined) return Promise.reject(this.#ended);
-    for (let i = 0; i < chunks.length; i++) this.#givenBytes += chunks[i]?.byteLength ?? 0;
+    for (let i = 0; i < chunks.length; i++) this.#writtenBytes += chunks[i]?.byteLength ?? 0;
     return this.#stream.write(chunks).then(undefined, this.#writeFailed);
   }
 
@@ -464,7 +468,7 @@ class StreamComm implements Comm {
   }
 
   #byThisSide(what: string): CommClosed {
-    return new CommClosed(this.peerAddress, `Link to "${this.peerAddress}" was ${what} by this side`);
+    return new CommClosed(this.peerAddress, `Connection to "${this.peerAddress}" was ${what} by this side`);
   }
 
   /** Aborts the connection with an error, unless it is already closed. Returns the error that closed it. */

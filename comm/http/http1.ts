@@ -47,7 +47,7 @@ class BadRequest extends Error {
   }
 }
 
-const NO_HTTP = "This is no request of HTTP/1 for a path";
+const NO_HTTP = "Not a valid HTTP/1 request";
 
 /** Carriage return and line feed. */
 const [CR, LF] = [13, 10];
@@ -206,7 +206,7 @@ async function readRequest(reader: Reader, onBegin: () => void): Promise<HttpReq
   if (version === "0") headers.set("connection", "close");
   if (headers.has("transfer-encoding")) throw new BadRequest(411, "The body needs a Content-Length");
   const length = headers.get("content-length") ?? "0";
-  if (!/^\d{1,9}$/.test(length)) throw new BadRequest(400, "Content-Length is no number");
+  if (!/^\d{1,9}$/.test(length)) throw new BadRequest(400, "Content-Length is not a number");
   if (Number(length) > BODY_BYTES) throw new BadRequest(413, "The body is too large");
   const body = await reader.body(Number(length));
   return body && { method, target, headers, body };

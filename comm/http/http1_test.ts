@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { serveHttp } from "./http1.ts";
 
-Deno.test("serveHttp gives up a peer that takes nothing of an answer", async () => {
+Deno.test("serveHttp drops a peer that does not read its response", async () => {
   const place = { hostname: "127.0.0.1", port: 1 };
   const broken = Promise.withResolvers<never>();
   const request = new TextEncoder().encode("GET / HTTP/1.1\r\n\r\n");
@@ -23,7 +23,7 @@ Deno.test("serveHttp gives up a peer that takes nothing of an answer", async () 
   assertEquals(signals.map(({ aborted }) => aborted), [true]);
 });
 
-Deno.test("serveHttp answers requests that come together, and in pieces, in their order", async () => {
+Deno.test("serveHttp answers pipelined and fragmented requests in order", async () => {
   const place = { hostname: "127.0.0.1", port: 1 };
   const text = Array.from({ length: 300 }, (_, i) => `POST /${i} HTTP/1.1\r\ncontent-length: 2\r\n\r\nhi`)
     .join("");
@@ -47,7 +47,7 @@ Deno.test("serveHttp answers requests that come together, and in pieces, in thei
   assertEquals(seen, Array.from({ length: 300 }, (_, i) => `/${i} hi`));
 });
 
-/** A visitor who asks once, may send more after it, and leaves when told to. */
+/** A client that sends one request, optionally more bytes, and disconnects on demand. */
 function visitor(
   request: string,
   ...more: string[]
@@ -70,7 +70,7 @@ function visitor(
 
 const PATIENT = { stallMs: 60_000, idleMs: 60_000 };
 
-Deno.test("serveHttp stops the work for a visitor who leaves before the answer, and frees the link", async () => {
+Deno.test("serveHttp cancels the handler and closes the connection if the client disconnects early", async () => {
   for (const more of [[], ["x"], ["GET / HTTP/1.1\r\n", "\r\n"]]) {
     const { stream, leave, ended } = visitor("GET / HTTP/1.1\r\n\r\n", ...more);
     await serveHttp(stream, (_, signal) => {
@@ -83,7 +83,7 @@ Deno.test("serveHttp stops the work for a visitor who leaves before the answer, 
   }
 });
 
-Deno.test("serveHttp keeps little of what is sent before the answer, and ends the link then", async () => {
+Deno.test("serveHttp closes a connection that sends too much data before the response", async () => {
   const { stream, ended } = visitor("GET / HTTP/1.1\r\n\r\n");
   const first = stream.read;
   let reads = 0;
@@ -96,7 +96,7 @@ Deno.test("serveHttp keeps little of what is sent before the answer, and ends th
   assertEquals([reads, ended], [18, ["aborted"]]);
 });
 
-Deno.test("serveHttp stops a stream of events whose reader leaves, although there is nothing to write", async () => {
+Deno.test("serveHttp stops an idle event stream when its client disconnects", async () => {
   const { stream, leave } = visitor("GET / HTTP/1.1\r\n\r\n");
   const stopped = Promise.withResolvers<void>();
   const events = new ReadableStream<Uint8Array>({ pull: leave, cancel: () => stopped.resolve() }, {
@@ -107,7 +107,7 @@ Deno.test("serveHttp stops a stream of events whose reader leaves, although ther
   await stopped.promise;
 });
 
-Deno.test("serveHttp answers HTTP/1.0, which load balancers speak, and ends the link as the end of the answer", async () => {
+Deno.test("serveHttp answers HTTP/1.0, which load balancers use, and ends the body by closing the connection", async () => {
   const written: string[] = [];
   const answered = async (response: Response) => {
     const { stream, ended } = visitor("GET /health HTTP/1.0\r\n\r\n");
@@ -134,7 +134,7 @@ Deno.test("serveHttp answers HTTP/1.0, which load balancers speak, and ends the 
   assertEquals(events.slice(1), ["content-type: text/event-stream", "connection: close", "", "data: 1\n\n"]);
 });
 
-Deno.test("serveHttp tells a peer at once that speaks another protocol", async () => {
+Deno.test("serveHttp rejects another protocol immediately", async () => {
   const { stream } = visitor("\x10\0\0\0\0\0\0\0");
   const written: string[] = [];
   stream.write = (chunks) => {
@@ -145,14 +145,14 @@ Deno.test("serveHttp tells a peer at once that speaks another protocol", async (
   assertEquals(written[0]?.split("\r\n")[0], "HTTP/1.1 400 Bad Request");
 });
 
-Deno.test("serveHttp frees the link of a visitor who leaves between requests", async () => {
+Deno.test("serveHttp releases the connection of a client that disconnects between requests", async () => {
   const { stream, leave, ended } = visitor("GET / HTTP/1.1\r\n\r\n");
   stream.write = () => Promise.resolve(leave());
   await serveHttp(stream, () => Promise.resolve(new Response("text")), PATIENT);
   assertEquals(ended, ["aborted"]);
 });
 
-Deno.test("serveHttp reads headers in one pass, also those that are full of blanks: strangers send them", async () => {
+Deno.test("serveHttp parses headers in linear time, even if they are full of whitespace", async () => {
   const blanks = " ".repeat(16_000);
   const answered = async (line: string) => {
     const { stream } = visitor(`GET / HTTP/1.0\r\n${line}\r\n\r\n`);
@@ -166,7 +166,7 @@ Deno.test("serveHttp reads headers in one pass, also those that are full of blan
   };
   assertEquals(await answered("a: \t one two\t "), ["one two", "200"]);
   assertEquals(await answered(`a:x${blanks}x`), [`x${blanks}x`, "200"]);
-  // To try each way to share the blanks among the value and its margins would take hours.
+  // A backtracking regular expression would take hours on this whitespace.
   for (const end of ["\n", "\rx", "\0"]) assertEquals(await answered(`a:${blanks}${end}`), ["400"]);
   assertEquals(await answered(Array.from({ length: 101 }, (_, i) => `${i}:`).join("\r\n")), ["431"]);
 });

@@ -30,7 +30,7 @@ const [CONNECTIONS, CONNECTIONS_PER_HOST] = [512, 128];
 /**
  * Idle timeout of a connection in milliseconds: on ordinary ports, and on ports for unauthenticated clients.
  */
-const [IDLE_MS, STRANGERS_IDLE_MS] = [60_000, 5000];
+const [IDLE_MS, UNAUTHENTICATED_IDLE_MS] = [60_000, 5000];
 
 /** A request that matched a route. */
 export interface RoutedRequest extends HttpRequest {
@@ -67,7 +67,7 @@ export interface Route {
 export type Routes = Readonly<Record<string, Route>>;
 
 /** Options of an HTTP listener: where it listens, and who may connect. */
-export interface HttpPlace {
+export interface HttpListenerOptions {
   /** Host and port, such as `":8787"` or `"0.0.0.0:8787"`. The prefix `http://` requests unencrypted HTTP. */
   readonly address: string;
   /** Port if `address` has none. */
@@ -81,15 +81,15 @@ export interface HttpPlace {
   /** Host names that are allowed in the `Host` header of unencrypted requests; `"*"` allows any. */
   readonly names?: readonly string[];
   /** Whether peers need no certificate. */
-  readonly isForStrangers?: boolean;
+  readonly isUnauthenticated?: boolean;
 }
 
 /** An HTTP or HTTPS listener on one port. */
-export class HttpSide implements AsyncDisposable {
+export class HttpListener implements AsyncDisposable {
   readonly #routes: Routes;
   readonly #prefix: string;
   readonly #names: readonly string[];
-  readonly #isForStrangers: boolean;
+  readonly #isUnauthenticated: boolean;
   readonly #pace = new RequestPacer(systemClock);
   readonly #open = new Map<ByteStream, Promise<void>>();
   readonly #ended = new AbortController();
@@ -97,10 +97,10 @@ export class HttpSide implements AsyncDisposable {
 
   private constructor(
     routes: Routes,
-    { prefix = "", names = [], address, isForStrangers = false }: HttpPlace,
+    { prefix = "", names = [], address, isUnauthenticated = false }: HttpListenerOptions,
   ) {
     this.#routes = routes;
-    this.#isForStrangers = isForStrangers;
+    this.#isUnauthenticated = isUnauthenticated;
     this.#prefix = prefix === "" ? "" : `/${prefix.replace(/^\/+|\/+$/g, "")}`;
     this.#names = [...names, readHttpAddress(address).host].map((name) => name.toLowerCase());
   }
@@ -111,18 +111,18 @@ export class HttpSide implements AsyncDisposable {
    * @throws {DistributedError} With code `PLAIN_TEXT`, if other machines could connect unencrypted without
    * the user having requested that.
    */
-  static async start(routes: Routes, place: HttpPlace): Promise<HttpSide> {
-    const { address, links, isForStrangers = false } = place;
-    const side = new HttpSide(routes, place);
+  static async start(routes: Routes, place: HttpListenerOptions): Promise<HttpListener> {
+    const { address, links, isUnauthenticated = false } = place;
+    const listener = new HttpListener(routes, place);
     const parsed = parseAddress(commAddress(place));
     checkLink("listen on", address, parsed, links);
-    const listen = isForStrangers ? listenToStrangers : listenForStreams;
+    const listen = isUnauthenticated ? listenToStrangers : listenForStreams;
     const { handshakesPerHost = HANDSHAKES_PER_HOST, ...others } = links.limits ?? {};
     const limits = { ...others, handshakesPerHost: Math.min(handshakesPerHost, HANDSHAKES_PER_HOST) };
-    side.#listener = await listen(parsed, { ...links, limits }, (stream, { limits }) => {
-      return Promise.resolve(side.#take(stream, limits.stallTimeout));
+    listener.#listener = await listen(parsed, { ...links, limits }, (stream, { limits }) => {
+      return Promise.resolve(listener.#take(stream, limits.stallTimeout));
     }).catch((error) => refuseAddress(commAddress(place), error));
-    return side;
+    return listener;
   }
 
   /** The bound port. */
@@ -146,7 +146,7 @@ export class HttpSide implements AsyncDisposable {
     const { hostname } = stream.remoteAddr;
     const ofHost = [...this.#open.keys()].filter(({ remoteAddr }) => remoteAddr.hostname === hostname);
     if (this.#open.size >= CONNECTIONS || ofHost.length >= CONNECTIONS_PER_HOST) {
-      if (!this.#isForStrangers) {
+      if (!this.#isUnauthenticated) {
         stream.abort();
         return false;
       }
@@ -156,7 +156,7 @@ export class HttpSide implements AsyncDisposable {
     }
     const answer = (request: HttpRequest, signal: AbortSignal) =>
       this.#answer(request, stream.tls, AbortSignal.any([signal, this.#ended.signal]));
-    const idleMs = this.#isForStrangers ? STRANGERS_IDLE_MS : IDLE_MS;
+    const idleMs = this.#isUnauthenticated ? UNAUTHENTICATED_IDLE_MS : IDLE_MS;
     const served = serveHttp(stream, answer, { stallMs, idleMs }).finally(() => this.#open.delete(stream));
     this.#open.set(stream, served);
     return stream.tls !== undefined; // only a host with a verified certificate counts as known
@@ -186,7 +186,7 @@ export class HttpSide implements AsyncDisposable {
     // Guard against DNS rebinding, where another site's name resolves to this machine. With TLS, the
     // browser's certificate check does that. Browsers always send `Host`; load balancers may not.
     if (this.#isPlain && headers.has("host") && !this.#isOwnName(host)) return text(421, wrongName(host));
-    if (isForeign(headers.get("origin"), host)) return text(403, "Pages of other sites may ask nothing");
+    if (isForeign(headers.get("origin"), host)) return text(403, "Cross-origin requests are not allowed");
     const [path = "", query = ""] = target.split("?", 2);
     const [route, part] = path.startsWith(`${this.#prefix}/`)
       ? this.#routeOf(path.slice(this.#prefix.length))
@@ -242,7 +242,7 @@ export class HttpSide implements AsyncDisposable {
     await Promise.all(this.#open.values());
   }
 
-  /** Same as {@linkcode HttpSide.close}. */
+  /** Same as {@linkcode HttpListener.close}. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
@@ -262,7 +262,7 @@ export function json(value: unknown): Response {
 }
 
 /** Converts an HTTP address to the `tcp://` or `tls://` address to listen on. */
-function commAddress({ address, port: defaultPort, what, links: { context } }: HttpPlace): string {
+function commAddress({ address, port: defaultPort, what, links: { context } }: HttpListenerOptions): string {
   const { scheme, host, port } = readHttpAddress(address);
   const isPlain = scheme === "http" || (scheme === undefined && context === undefined);
   if (!isPlain) return formatAddress("tls", host, port ?? defaultPort);
@@ -270,11 +270,11 @@ function commAddress({ address, port: defaultPort, what, links: { context } }: H
   if (scheme === "http" || isLoopback(host)) return formatAddress("tcp", host, port ?? defaultPort);
   throw new DistributedError(
     "PLAIN_TEXT",
-    `Cannot show ${what} at "${address}" to other machines: there are no certificates, and http:// was ` +
-      `not asked for. Give certificates, or say http://${
+    `Cannot serve ${what} at "${address}" to other machines: there are no certificates, and http:// was ` +
+      `not requested. Give certificates, or use http://${
         formatHostPort(host, port)
-      } if everybody who reaches it ` +
-      "may look",
+      } if everybody who can reach it ` +
+      "may have access",
   );
 }
 

@@ -9,7 +9,7 @@ import type { LinkOptions } from "../core/link_options.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import type { Logger } from "../../runtime/config/logging.ts";
-import { HttpSide, type Route, type Routes, text } from "./http_side.ts";
+import { HttpListener, type Route, type Routes, text } from "./http_side.ts";
 import type { HttpOptions } from "./options.ts";
 import { TokenFile } from "./token_file.ts";
 
@@ -20,7 +20,7 @@ const HOSTS = "distributed.scheduler.dashboard.bokeh-application.allow_websocket
 const PROBE_PORT = 8080;
 
 /** What the HTTP services need from their role. */
-export interface ShownRole {
+export interface HttpRole {
   /** Certificates and limits of the role. */
   readonly links: LinkOptions;
   /** Configuration. */
@@ -35,15 +35,15 @@ export interface ShownRole {
 
 /** The dashboard listener and the probe listener of a role. */
 export class HttpSides implements AsyncDisposable {
-  readonly #dashboard: HttpSide | undefined;
-  readonly #probes: HttpSide | undefined;
+  readonly #dashboard: HttpListener | undefined;
+  readonly #probes: HttpListener | undefined;
 
-  readonly #linkOf: ShownRole["linkOf"];
+  readonly #linkOf: HttpRole["linkOf"];
 
   private constructor(
-    dashboard: HttpSide | undefined,
-    probes: HttpSide | undefined,
-    linkOf: ShownRole["linkOf"],
+    dashboard: HttpListener | undefined,
+    probes: HttpListener | undefined,
+    linkOf: HttpRole["linkOf"],
   ) {
     this.#linkOf = linkOf;
     this.#dashboard = dashboard;
@@ -59,14 +59,14 @@ export class HttpSides implements AsyncDisposable {
   static async start(
     { dashboardAddress, dashboard = dashboardAddress !== undefined, dashboardPrefix: prefix, ...options }:
       HttpOptions,
-    { links, config, routes, place: [host, port], linkOf }: ShownRole,
+    { links, config, routes, place: [host, port], linkOf }: HttpRole,
   ): Promise<HttpSides> {
     const { probeAddress, probeTokenFile } = options;
     const names = hostsFrom(config);
     const token = probeTokenFile === undefined ? undefined : await TokenFile.open(probeTokenFile);
     await using stack = new AsyncDisposableStack();
     const page = !dashboard ? undefined : stack.use(
-      await HttpSide.start(routes, {
+      await HttpListener.start(routes, {
         address: dashboardAddress ?? `${host.includes(":") ? `[${host}]` : host}:${port}`,
         port,
         what: "the dashboard",
@@ -76,13 +76,13 @@ export class HttpSides implements AsyncDisposable {
       }),
     );
     const probes = probeAddress === undefined ? undefined : stack.use(
-      await HttpSide.start(probeRoutes(routes, token), {
+      await HttpListener.start(probeRoutes(routes, token), {
         address: probeAddress,
         port: PROBE_PORT,
         what: "health",
         links,
         names,
-        isForStrangers: true,
+        isUnauthenticated: true,
       }),
     );
     stack.move();

@@ -69,14 +69,14 @@ export function readHttpAddress(address: string): HttpAddress {
   const [, scheme, rest = ""] = /^(?:(https?):\/\/)?(.*?)\/*$/.exec(address) ?? [];
   if (rest.includes("/")) {
     throw wrongArgument(
-      `Cannot show anything at "${address}": it must be HOST:PORT, with http:// or https:// before it or not`,
+      `Invalid HTTP address "${address}": it must be HOST:PORT, optionally after http:// or https://`,
     );
   }
   try {
     const { host, port } = parseAddress(/^\d+$/.test(rest) ? `:${rest}` : rest);
     return { scheme: scheme as HttpAddress["scheme"], host, port };
   } catch (cause) {
-    throw wrongArgument(`Cannot show anything at "${address}": ${messageOf(cause)}`, { cause });
+    throw wrongArgument(`Invalid HTTP address "${address}": ${messageOf(cause)}`, { cause });
   }
 }
 

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { systemClock } from "../../internal/async/clock.ts";
 import { RequestPacer } from "./pace.ts";
 
-Deno.test("RequestPacer has requests wait that come without a pause, and not those of a browser", async () => {
+Deno.test("RequestPacer delays a flood of requests, but not a browser's burst", async () => {
   let now = 0;
   const waits: number[] = [];
   const sleep = (ms: number) => {

@@ -41,11 +41,11 @@ export class Ticks implements Disposable {
     return [
       gauge(
         "tick_duration_maximum_seconds",
-        "Longest time between two looks of the main thread at its work, which are 0.1 s apart, since the metrics " +
+        "Longest interval between two ticks of a 0.1 s timer on the main thread since the metrics " +
           "were last read",
         longest,
       ),
-      counter("tick_count", "Number of these looks", this.#count),
+      counter("tick_count", "Number of ticks of the 0.1 s timer on the main thread", this.#count),
     ];
   }
 
@@ -93,7 +93,7 @@ export function securityMetrics(
   return [
     gauge(
       "certificate_expiry_timestamp_seconds",
-      "When certificates end: the role's own, and those of the CAs that it trusts",
+      "When certificates expire: the role's own, and those of the CAs that it trusts",
       [end("own", certificate), ...ca.map((one) => end("ca", one))],
     ),
     counter("certificate_reloads", "Number of times that certificates were read again", reloads),

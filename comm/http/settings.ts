@@ -18,6 +18,8 @@ export function metricsNamespace(config: Config): string {
   const namespace = config.get(NAMESPACE) ?? "";
   if (typeof namespace === "string" && /^(?:[a-zA-Z_:][a-zA-Z0-9_:]*)?$/.test(namespace)) return namespace;
   throw new ConfigError(
-    `"${NAMESPACE}" must be letters, digits and "_", and begin with no digit (${config.origin(NAMESPACE)})`,
+    `"${NAMESPACE}" must be letters, digits and "_", and not start with a digit (${
+      config.origin(NAMESPACE)
+    })`,
   );
 }

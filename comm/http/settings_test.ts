@@ -4,7 +4,7 @@ import { ConfigError } from "../../runtime/config/errors.ts";
 import { exposition, metricsWith } from "./exposition.ts";
 import { metricsNamespace } from "./settings.ts";
 
-Deno.test("exposition begins names as the configuration says, except those that all processes have", () => {
+Deno.test("exposition applies the configured prefix to all metrics except the standard process metrics", () => {
   const key = "distributed.dashboard.prometheus.namespace";
   const metrics = [
     metricsWith("dask_worker").gauge("threads", "x", 1),

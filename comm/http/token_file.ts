@@ -73,7 +73,7 @@ async function tokenIn(path: string): Promise<Uint8Array> {
   } catch (error) {
     refuse(messageOf(error), error);
   }
-  if (!/^[!-~]*$/.test(text)) refuse("it must be one line of letters, digits and signs");
+  if (!/^[!-~]*$/.test(text)) refuse("it must be one line of printable ASCII without spaces");
   if (text.length < LENGTH_MIN) {
     refuse(
       `it has ${text.length} characters, and needs ${LENGTH_MIN}: openssl rand -hex 32 makes a good one`,

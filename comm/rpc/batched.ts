@@ -34,9 +34,9 @@ const BATCH_MESSAGES = 256;
 /** Maximum milliseconds that non-urgent messages linger before they are sent. Most of them release keys. */
 export const PATIENCE_MS = 25;
 /** Maximum linger in ms for messages sent with `mayWait`. In Dask all messages wait 2 to 10 ms. */
-const SOON_MS = 5;
+const SHORT_LINGER_MS = 5;
 /** Maximum number of messages in one batch, so that the receiver can do other work between batches. */
-const MOST_TOGETHER = 2000;
+const BATCH_MESSAGES_MAX = 2000;
 
 /** Decides which messages may linger in order to share a batch with later ones. */
 export interface Patience<Message> {
@@ -130,7 +130,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
 
   /** Whether the backlog is so large that optional data should be left out. */
   get isBehind(): boolean { // hot: per batch
-    return this.#backlogs?.isMuch(this.#behind) ?? false;
+    return this.#backlogs?.isLarge(this.#behind) ?? false;
   }
 
   /** Bytes that the transport has not accepted yet. */
@@ -149,7 +149,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
   send(message: Message, mayWait = false): void { // hot: per message
     if (this.closed) throw this.#closedError();
     if (this.#queue.length >= this.#maxQueued) {
-      throw this.drop(`the peer does not read, and ${this.#queue.length} messages wait`);
+      throw this.drop(`the peer does not read, and ${this.#queue.length} messages are queued`);
     }
     this.#queue.push(message);
     if (this.#scheduled) return;
@@ -169,7 +169,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
   #waitOf(message: Message, mayWait: boolean): number { // hot: per message
     if (this.#patience === undefined) return 0;
     if (this.#patience.isPatient(message)) return PATIENCE_MS;
-    return mayWait ? SOON_MS : 0;
+    return mayWait ? SHORT_LINGER_MS : 0;
   }
 
   #flushLater(): void {
@@ -206,7 +206,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
     if (this.#backlogs !== undefined) {
       this.#backlogs.update(this.#host, this, this.queuedBytes, this.#behind);
     } else if (this.#behind > this.#maxQueuedBytes) {
-      this.drop(`the peer does not read, and ${this.#behind} bytes wait`);
+      this.drop(`the peer does not read, and ${this.#behind} bytes are queued`);
     }
   }
 
@@ -228,7 +228,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
 
   /** Writes messages as one batch, or as several if they exceed the peer's limits. */
   #write(messages: readonly Message[]): Promise<unknown> { // hot: per batch
-    if (messages.length > MOST_TOGETHER) return this.#writeParts(messages, MOST_TOGETHER);
+    if (messages.length > BATCH_MESSAGES_MAX) return this.#writeParts(messages, BATCH_MESSAGES_MAX);
     try {
       return this.comm.prepare(messages)();
     } catch (error) {

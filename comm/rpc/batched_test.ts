@@ -16,7 +16,7 @@ function countBatches(comm: Comm): () => number {
   return () => count;
 }
 
-Deno.test("BatchedSend sends all of a turn as one message, in order", async () => {
+Deno.test("BatchedSend sends the messages of one event-loop turn as one batch, in order", async () => {
   await using pair = await LinkPair.make("tcp");
   const batches = countBatches(pair.client);
   const stream = new BatchedSend(pair.client);
@@ -30,7 +30,7 @@ Deno.test("BatchedSend sends all of a turn as one message, in order", async () =
 });
 
 for (const scheme of ["tcp", "tls", "inproc"] as const) {
-  Deno.test(`BatchedSend over ${scheme} sends many messages of one turn in parts that a peer may take, in order`, async () => {
+  Deno.test(`BatchedSend over ${scheme} splits a large batch to fit the peer's limits, in order`, async () => {
     await using pair = await LinkPair.make(scheme);
     const stream = new BatchedSend(pair.client);
     for (let i = 0; i < 4001; i++) stream.send({ op: "n", i });
@@ -48,7 +48,7 @@ for (const scheme of ["tcp", "tls", "inproc"] as const) {
   });
 }
 
-Deno.test("BatchedSend writes the parts of a message one by one, in order, and as no backlog", async () => {
+Deno.test("BatchedSend writes the parts of a message separately and in order, without counting them as backlog", async () => {
   await using pair = await LinkPair.make("tcp");
   const partsOf = (word: string) => word.length > 1 ? [...word] : undefined;
   const stream = new BatchedSend(pair.client, { partsOf, maxQueuedBytes: 1 });
@@ -71,7 +71,7 @@ Deno.test("BatchedSend sends a lone message at once", async () => {
   await stream.close();
 });
 
-/** Messages that are called "patient" can wait, until the returned function is called. */
+/** Messages with the op "patient" linger until the returned function is called. */
 function patience() {
   let end: (() => void) | undefined;
   const begun = Promise.withResolvers<void>();
@@ -99,7 +99,7 @@ function patience() {
   };
 }
 
-Deno.test("BatchedSend has patient messages wait for others, in order", async () => {
+Deno.test("BatchedSend lets non-urgent messages linger for others, in order", async () => {
   await using pair = await LinkPair.make("inproc");
   const { option, isTimed, end } = patience();
   const batches = countBatches(pair.client);
@@ -124,7 +124,7 @@ Deno.test("BatchedSend has patient messages wait for others, in order", async ()
   assertEquals(isTimed(), false);
 });
 
-Deno.test("BatchedSend sends patient messages with one that waits a shorter time", async () => {
+Deno.test("BatchedSend sends lingering messages together with one that has a shorter delay", async () => {
   await using pair = await LinkPair.make("inproc");
   const { option, time, end } = patience();
   const batches = countBatches(pair.client);
@@ -140,7 +140,7 @@ Deno.test("BatchedSend sends patient messages with one that waits a shorter time
   assertEquals(await pair.server.read(), [{ op: "patient" }, { op: "soon" }, { op: "patient" }]);
 });
 
-Deno.test("BatchedSend has patient messages wait also behind a batch that is written", async () => {
+Deno.test("BatchedSend lets non-urgent messages linger also behind a batch that is being written", async () => {
   await using pair = await LinkPair.make("tcp");
   const { option, isTimed, begun, end } = patience();
   const batches = countBatches(pair.client);
@@ -157,7 +157,7 @@ Deno.test("BatchedSend has patient messages wait also behind a batch that is wri
   assertEquals(isTimed(), false);
 });
 
-Deno.test("BatchedSend collects what comes while a batch is written", async () => {
+Deno.test("BatchedSend collects the messages that are sent while a batch is being written", async () => {
   await using pair = await LinkPair.make("tcp");
   const batches = countBatches(pair.client);
   const stream = new BatchedSend(pair.client);
@@ -177,7 +177,7 @@ Deno.test("BatchedSend collects what comes while a batch is written", async () =
 });
 
 for (const scheme of ["tcp", "tls"] as const) {
-  Deno.test(`BatchedSend over ${scheme} tells how many bytes wait`, async () => {
+  Deno.test(`BatchedSend over ${scheme} reports its queued bytes`, async () => {
     await using pair = await LinkPair.make(scheme);
     const stream = new BatchedSend(pair.client);
     assertEquals(stream.queuedBytes, 0);
@@ -191,7 +191,7 @@ for (const scheme of ["tcp", "tls"] as const) {
   });
 }
 
-Deno.test("BatchedSend close writes what waits, then closes the comm", async () => {
+Deno.test("BatchedSend close flushes queued messages, then closes the comm", async () => {
   await using pair = await LinkPair.make("tls");
   const stream = new BatchedSend(pair.client);
   stream.send({ op: "last" });
@@ -205,7 +205,7 @@ Deno.test("BatchedSend close writes what waits, then closes the comm", async () 
   assert(pair.client.closed);
 });
 
-Deno.test("BatchedSend abort loses what waits", async () => {
+Deno.test("BatchedSend abort discards queued messages", async () => {
   await using pair = await LinkPair.make("inproc");
   const errors: unknown[] = [];
   const stream = new BatchedSend(pair.client, { onError: (error) => errors.push(error) });
@@ -217,7 +217,7 @@ Deno.test("BatchedSend abort loses what waits", async () => {
   assertEquals(errors, []);
 });
 
-Deno.test("BatchedSend ends with its comm, and says so once", async () => {
+Deno.test("BatchedSend fails when its comm closes, and reports that once", async () => {
   await using pair = await LinkPair.make("tcp");
   const failed = Promise.withResolvers<unknown>();
   let errors = 0;
@@ -257,7 +257,7 @@ Deno.test("BatchedSend drops a peer that does not read", async () => {
   const errors: unknown[] = [];
   const stream = new BatchedSend(pair.client, { maxQueued: 3, onError: (error) => errors.push(error) });
   for (let i = 0; i < 3; i++) stream.send({ op: "n" });
-  assertThrows(() => stream.send({ op: "n" }), CommClosed, "does not read, and 3 messages wait");
+  assertThrows(() => stream.send({ op: "n" }), CommClosed, "does not read, and 3 messages are queued");
   assert(pair.client.closed && stream.closed);
   assertEquals(errors.length, 1);
 });
@@ -296,7 +296,7 @@ for (const [scheme, counts, bound] of bounds) {
       onError: (error) => void errors.push(error),
     });
     stream.send({ op: "big", data: new Uint8Array(32 * 2 ** 20) }); // more than the sockets hold
-    await Promise.resolve(); // it is being written, and does not count
+    await Promise.resolve(); // the batch is being written, so it is not backlog
     let sent = 0;
     while (!stream.closed && sent < 2000) {
       stream.send({ op: "n", data: new Uint8Array(4000) });
@@ -310,7 +310,7 @@ for (const [scheme, counts, bound] of bounds) {
   });
 }
 
-Deno.test("BatchedSend says that its peer does not keep up before it drops it, until it has", async () => {
+Deno.test("BatchedSend reports a lagging peer before it drops it, until the peer has caught up", async () => {
   await using pair = await LinkPair.make("tcp");
   const stream = new BatchedSend(pair.client, {
     backlogs: new Backlogs({ queuedBytes: 4_000_000, queuedBytesPerHost: 2 ** 30 }),

@@ -13,7 +13,7 @@ const [A, B] = ["tcp://10.0.0.1:1", "tcp://10.0.0.2:1"] as Address[] as [Address
 const [X, Y] = ["x", "y"] as Key[] as [Key, Key];
 const VALUE = serializeValue(1);
 
-/** Holders as said, and workers that answer as said, one answer after the other. */
+/** A fake source with the given holders, whose workers give scripted replies in order. */
 function source(
   holders: Readonly<Record<Key, readonly Address[]>>,
   answers: Readonly<Record<Address, (Readonly<Record<Key, Serialized>> | undefined)[]>>,
@@ -39,27 +39,27 @@ Deno.test("gatherFromWorkers asks each worker once for all of its keys", async (
   assertEquals([asked, missing], [[[A, [X, Y]]], []]);
 });
 
-Deno.test("gatherFromWorkers asks the next holder for what a worker lacks, and tells of it", async () => {
+Deno.test("gatherFromWorkers asks the next holder for keys that a worker lacks, and reports them", async () => {
   const { source: given, asked, lacking } = source({ [X]: [A, B] }, { [A]: [{}], [B]: [{ [X]: VALUE }] });
   const { data, missing } = await gatherFromWorkers([X], given, undefined);
   assertEquals([data.get(X), missing], [VALUE, []]);
   assertEquals([asked, lacking], [[[A, [X]], [B, [X]]], [[A, [X]]]]);
 });
 
-Deno.test("gatherFromWorkers takes nothing for lacking that a worker out of reach may have", async () => {
+Deno.test("gatherFromWorkers does not report the keys of an unreachable worker as lacking", async () => {
   const { source: given, lacking } = source({ [X]: [A] }, { [A]: [undefined] });
   const { data, missing } = await gatherFromWorkers([X, Y], given, undefined);
   assertEquals([data.size, missing, lacking], [0, [Y, X], []]);
 });
 
-Deno.test("getDataInParts takes what is no serialized value for lacking, and nothing that was not asked for", async () => {
+Deno.test("getDataInParts ignores values that are not serialized, and keys that were not requested", async () => {
   const data = { [X]: 7 as never, other: VALUE };
   const inline = [null, VALUE.frames[0] ?? null, Uint8Array.of(2)];
   const results = await getDataInParts([X, Y], () => Promise.resolve({ status: "OK", data, inline }));
   assertEquals([...results], [[Y, VALUE]]);
 });
 
-Deno.test("gatherFromWorkers gives the other requests up when one throws, and waits for their ends", async () => {
+Deno.test("gatherFromWorkers cancels the other requests when one throws, and waits for them", async () => {
   let ended = false;
   const given: GatherSource = {
     holders: () => new Map([[X, [A]], [Y, [B]]]),
@@ -76,7 +76,7 @@ Deno.test("gatherFromWorkers gives the other requests up when one throws, and wa
   assertEquals(ended, true);
 });
 
-Deno.test("untilFree asks a busy worker again, later each time, and by chance not at the same moment as others", async () => {
+Deno.test("untilFree retries a busy worker with back-off and jitter", async () => {
   const slept: number[] = [];
   const clock = {
     ...systemClock,
@@ -109,13 +109,13 @@ Deno.test("untilFree gives up when its signal is aborted", async () => {
   );
 });
 
-Deno.test("untilFree waits no longer for a busy worker when another request to it was not answered", async () => {
+Deno.test("untilFree stops waiting for a busy worker when another request to it times out", async () => {
   const platform = { clock: { ...systemClock, sleep: () => Promise.resolve() }, ids: systemIds };
   const { signal } = new AbortController();
   const errors = [1, 2].map((n) => new CommTimeoutError(A, `no answer ${n}`));
   let [asked, last] = [0, errors[0]];
   const busy = () => {
-    if (++asked === 3) last = errors[1]; // the first one was there before: the worker may be well by now
+    if (++asked === 3) last = errors[1]; // the first error predates this call, so it is ignored
     return Promise.resolve({ status: "busy" } as const);
   };
   await assertRejects(

@@ -13,7 +13,7 @@ import { messageOf, TimeoutError } from "../../internal/errors.ts";
 const logger = getLogger("distributed.core");
 
 /** Timeout for the closing message, in milliseconds. */
-const GOODBYE_MS = 2000;
+const CLOSE_TIMEOUT_MS = 2000;
 
 /**
  * Runs `send` with a signal that is aborted after 2 seconds. Never rejects: a failure is only logged, because
@@ -24,15 +24,15 @@ const GOODBYE_MS = 2000;
 export async function sayGoodbye(
   peer: string,
   clock: Clock,
-  say: (signal: AbortSignal) => Promise<unknown>,
+  send: (signal: AbortSignal) => Promise<unknown>,
 ): Promise<void> {
-  const noAnswer = () => new TimeoutError("No answer to a goodbye");
-  using deadline = new Deadline({ timeout: GOODBYE_MS }, noAnswer, clock);
+  const noAnswer = () => new TimeoutError("No answer to the closing message");
+  using deadline = new Deadline({ timeout: CLOSE_TIMEOUT_MS }, noAnswer, clock);
   const { signal } = deadline;
   if (signal === undefined) return; // unreachable: a deadline with a timeout always has a signal
   try {
-    await say(signal);
+    await send(signal);
   } catch (error) {
-    logger.debug(`Goodbye to ${peer} failed: ${messageOf(error)}`);
+    logger.debug(`Closing message to ${peer} failed: ${messageOf(error)}`);
   }
 }

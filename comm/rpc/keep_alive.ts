@@ -30,8 +30,8 @@ export class KeepAlive {
   add(comm: Comm): void { // hot: per request
     if (this.#intervalMs === Infinity || comm.queuedBytes === undefined) return;
     if (isPython(comm.peerInfo)) return;
-    this.#comms.set(comm, givenBytes(comm));
-    this.#stop ??= this.#clock.every(this.#intervalMs, () => this.#look());
+    this.#comms.set(comm, writtenBytes(comm));
+    this.#stop ??= this.#clock.every(this.#intervalMs, () => this.#check());
   }
 
   /** Stops keep-alives, because the request was answered. */
@@ -39,15 +39,15 @@ export class KeepAlive {
     this.#comms.delete(comm);
   }
 
-  #look(): void {
+  #check(): void {
     for (const [comm, given] of this.#comms) {
-      if (comm.closed || givenBytes(comm) !== given) {
+      if (comm.closed || writtenBytes(comm) !== given) {
         this.#comms.delete(comm); // the reply was written, and no keep-alive may follow it
         continue;
       }
       if (!this.#seen.has(comm)) continue;
       comm.write(KEEP_ALIVE).catch(() => {}); // a closed connection is reported by the next read
-      this.#comms.set(comm, givenBytes(comm));
+      this.#comms.set(comm, writtenBytes(comm));
     }
     this.#seen = new Set(this.#comms.keys());
     if (this.#comms.size === 0) this.close();
@@ -60,6 +60,6 @@ export class KeepAlive {
   }
 }
 
-function givenBytes({ sentBytes = 0, queuedBytes = 0 }: Comm): number {
+function writtenBytes({ sentBytes = 0, queuedBytes = 0 }: Comm): number {
   return sentBytes + queuedBytes;
 }

@@ -7,7 +7,7 @@ import { served } from "../../tests/support/served.ts";
 import { call } from "./call.ts";
 import { Server } from "./server.ts";
 
-/** A server that answers `hold` when a test says so, and tells callers of it every 10 ms. */
+/** A server that answers `hold` on demand, and sends keep-alives every 10 ms meanwhile. */
 function holding(): { readonly server: Server; readonly answer: PromiseWithResolvers<string> } {
   const answer = Promise.withResolvers<string>();
   const server = new Server({
@@ -18,7 +18,7 @@ function holding(): { readonly server: Server; readonly answer: PromiseWithResol
   return { server, answer };
 }
 
-Deno.test("A server tells a caller that its request is being handled, until it answers", async () => {
+Deno.test("A server sends keep-alives until it replies", async () => {
   const { server, answer } = holding();
   await using _server = server;
   const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
@@ -31,7 +31,7 @@ Deno.test("A server tells a caller that its request is being handled, until it a
   assertEquals(await call(comm, untyped("echo"), { x: 1 }), 1);
 });
 
-Deno.test("A server tells callers of Python nothing but the answer", async () => {
+Deno.test("A server sends no keep-alives to Python peers", async () => {
   const { server, answer } = holding();
   await using _server = server;
   const { contactAddress } = await server.listen("tcp://127.0.0.1:0");

@@ -9,13 +9,15 @@ import type { Comm } from "../core/comm.ts";
 
 /** Describes accepted and dialled comms. Channels are omitted, because their connection is listed. */
 export function linksOf(accepted: Iterable<Comm>, dialled: Iterable<Comm>): LinkFacts[] {
-  const facts = (comm: Comm, isDialled: boolean): LinkFacts => ({
+  const describe = (comm: Comm, isDialled: boolean): LinkFacts => ({
     peer: comm.peerAddress,
     dialled: isDialled,
     ...comm.tls !== undefined && { tls: comm.tls },
   });
   return [
-    ...Array.from(accepted).filter(({ carrier }) => carrier === undefined).map((comm) => facts(comm, false)),
-    ...Array.from(dialled, (comm) => facts(comm, true)),
+    ...Array.from(accepted).filter(({ carrier }) => carrier === undefined).map((comm) =>
+      describe(comm, false)
+    ),
+    ...Array.from(dialled, (comm) => describe(comm, true)),
   ];
 }

@@ -24,16 +24,16 @@ import type { Address } from "../../protocol/messages/types/common.ts";
  */
 const STEPS = 10;
 /** Number of silent steps after which a peer is probed. */
-const ASK_AFTER = 4;
+const PROBE_AFTER = 4;
 /**
  * Number of silent steps after which the probe is evaluated: one less than `STEPS`, to stay within the
  * timeout.
  */
-const JUDGE_AFTER = 9;
+const EVALUATE_AFTER = 9;
 /** Number of heartbeats that a stream sends per silence timeout, so that some may be late. */
-const BEATS = 6;
+const HEARTBEATS = 6;
 /** Number of steps within which a peer that is reachable again must send a heartbeat on its stream. */
-const BEAT_STEPS = Math.ceil(STEPS / BEATS);
+const HEARTBEAT_STEPS = Math.ceil(STEPS / HEARTBEATS);
 /**
  * Number of steps between TCP keep-alive probes on an idle connection. The system's own probes are 75 s
  * apart, and some firewalls and load balancers silently drop a connection sooner.
@@ -93,7 +93,7 @@ export interface LivenessOptions {
 
 /** Returns the heartbeat interval in milliseconds that suits a peer with the given `silenceTimeout`. */
 export function beatMs(silenceTimeout: number | undefined): number {
-  return (silenceTimeout ?? Infinity) / BEATS;
+  return (silenceTimeout ?? Infinity) / HEARTBEATS;
 }
 
 /** Monitors the connections of one role. Its timer runs only while there are any. */
@@ -102,7 +102,7 @@ export class LivenessMonitor {
   readonly #clock: Clock;
   readonly #stepMs: number;
   readonly #watched = new Set<Watched>();
-  readonly #inquiries = new AsyncTaskGroup();
+  readonly #probes = new AsyncTaskGroup();
   #stopTimer: (() => void) | undefined;
 
   constructor(options: LivenessOptions) {
@@ -149,29 +149,29 @@ export class LivenessMonitor {
         this.#forget(watched);
         continue;
       }
-      const hasSigns = watched.hasSigns();
-      if (hasSigns || watched.link.isAwaited?.() === false) {
-        watched.heard();
-        watched.idleSteps = hasSigns ? 0 : watched.idleSteps + 1;
-        if (!hasSigns && watched.idleSteps % IDLE_STEPS === 0) watched.link.comm.askMachine?.();
+      const hasActivity = watched.hasActivity();
+      if (hasActivity || watched.link.isAwaited?.() === false) {
+        watched.markAlive();
+        watched.idleSteps = hasActivity ? 0 : watched.idleSteps + 1;
+        if (!hasActivity && watched.idleSteps % IDLE_STEPS === 0) watched.link.comm.askMachine?.();
         continue;
       }
       watched.steps++;
       const { address, comm } = watched.link;
       if (address === undefined) comm.askMachine?.();
-      if (watched.steps === ASK_AFTER) {
-        if (address !== undefined) this.#ask(watched, address);
+      if (watched.steps === PROBE_AFTER) {
+        if (address !== undefined) this.#probe(watched, address);
         else if (watched.hasAnsweringMachine) {
           this.#findMachine(watched, () => watched.reached = Reached.machine);
         }
       }
-      if (watched.steps >= JUDGE_AFTER) this.#judge(watched);
+      if (watched.steps >= EVALUATE_AFTER) this.#evaluate(watched);
     }
   }
 
-  #ask(watched: Watched, address: Address): void {
-    const { signal } = watched.ask();
-    this.#inquiries.add(async (ended) => {
+  #probe(watched: Watched, address: Address): void {
+    const { signal } = watched.startProbe();
+    this.#probes.add(async (ended) => {
       const given = AbortSignal.any([signal, ended]);
       try {
         await this.#options.platform.network.knock(address, given, this.#options.route);
@@ -195,8 +195,8 @@ export class LivenessMonitor {
   #findMachine(watched: Watched, onAnswer: () => void): void {
     const { comm: { peerAddress, peerInfo } } = watched.link;
     if (sharesEventLoop(peerInfo)) return;
-    const { signal } = watched.ask();
-    this.#inquiries.add(async (ended) => {
+    const { signal } = watched.startProbe();
+    this.#probes.add(async (ended) => {
       try {
         await this.#options.platform.network.findMachine(peerAddress, AbortSignal.any([signal, ended]));
         onAnswer();
@@ -207,18 +207,18 @@ export class LivenessMonitor {
     });
   }
 
-  #judge(watched: Watched): void {
+  #evaluate(watched: Watched): void {
     const { address } = watched.link;
     const { reached } = watched;
     if (reached === Reached.process && this.#isRegular(watched.link)) {
       // After an outage, TCP's retransmission back-off can keep a connection silent for as long again.
-      const wasOutage = watched.answeredAt > ASK_AFTER;
-      if (wasOutage && watched.steps < 2 * watched.answeredAt + BEAT_STEPS) return;
-      return this.#giveUp(watched, ", though it answers on new links", false);
+      const wasOutage = watched.answeredAt > PROBE_AFTER;
+      if (wasOutage && watched.steps < 2 * watched.answeredAt + HEARTBEAT_STEPS) return;
+      return this.#giveUp(watched, ", though it answers on new connections", false);
     }
     watched.endRound();
     if (reached === Reached.process) {
-      watched.heard(); // the process is alive, and is just slow to reply
+      watched.markAlive(); // the process is alive, and is just slow to reply
     } else if (reached === Reached.nobody && (address !== undefined || watched.hasAnsweringMachine)) {
       const how = address === undefined ? "its machine does not answer" : "new connections to it fail";
       this.#giveUpPeer(watched, `, and ${how}`, () => true);
@@ -235,7 +235,7 @@ export class LivenessMonitor {
     this.#giveUp(watched, how, true);
     if (address === undefined) return;
     for (const other of this.#watched) {
-      const isSilent = other.link.address === address && other.steps >= ASK_AFTER;
+      const isSilent = other.link.address === address && other.steps >= PROBE_AFTER;
       if (isSilent && isGone(other)) this.#giveUp(other, how, true);
     }
   }
@@ -250,7 +250,7 @@ export class LivenessMonitor {
     const seconds = Number((watched.silentSteps * this.#stepMs / 1000).toPrecision(2));
     const reason = new CommClosed(
       comm.peerAddress,
-      `No sign of life from "${comm.peerAddress}" for ${seconds} s${how} (distributed.comm.timeouts.tcp)`,
+      `No heartbeat from "${comm.peerAddress}" for ${seconds} s${how} (distributed.comm.timeouts.tcp)`,
     );
     this.#forget(watched);
     if (onGone === undefined) comm.abort(reason);
@@ -260,7 +260,7 @@ export class LivenessMonitor {
   /** Stops all monitoring. Idempotent. */
   async close(): Promise<void> {
     for (const watched of this.#watched) this.#forget(watched);
-    await this.#inquiries.close();
+    await this.#probes.close();
   }
 }
 
@@ -284,11 +284,11 @@ class Watched {
   /** Step at which the peer's process answered the probe. */
   answeredAt = 0;
   /** Number of steps in which the peer was not silent. */
-  #heardSteps = 0;
+  #activeSteps = 0;
   #signs: number;
   #isSending = false;
   #sentBytes = 0;
-  #inquiry: AbortController | undefined;
+  #pendingProbe: AbortController | undefined;
 
   constructor(link: WatchedLink) {
     this.link = link;
@@ -296,7 +296,7 @@ class Watched {
   }
 
   get silentSteps(): number {
-    return this.rounds * JUDGE_AFTER + this.steps;
+    return this.rounds * EVALUATE_AFTER + this.steps;
   }
 
   #count(): number {
@@ -304,7 +304,7 @@ class Watched {
   }
 
   /** Whether the peer has sent or acknowledged data since the last call. */
-  hasSigns(): boolean {
+  hasActivity(): boolean {
     const signs = this.#count();
     const { sentBytes = 0, queuedBytes = 0 } = this.link.comm;
     // While data is queued, the socket accepts more only after the peer's machine has acknowledged some. This
@@ -319,14 +319,14 @@ class Watched {
     return true;
   }
 
-  heard(): void {
+  markAlive(): void {
     // The initial probe of the peer's machine may never be answered, so cancel it after one round.
-    if (this.steps > 0 || ++this.#heardSteps === JUDGE_AFTER) this.endRound();
+    if (this.steps > 0 || ++this.#activeSteps === EVALUATE_AFTER) this.endRound();
     this.rounds = 0;
   }
 
-  ask(): AbortController {
-    return this.#inquiry = new AbortController();
+  startProbe(): AbortController {
+    return this.#pendingProbe = new AbortController();
   }
 
   /** Starts a new round, and cancels a pending probe. */
@@ -334,7 +334,7 @@ class Watched {
     this.rounds++;
     this.steps = 0;
     this.reached = Reached.nobody;
-    this.#inquiry?.abort();
-    this.#inquiry = undefined;
+    this.#pendingProbe?.abort();
+    this.#pendingProbe = undefined;
   }
 }

@@ -12,7 +12,7 @@ import { LivenessMonitor, type WatchedLink } from "./liveness.ts";
 const PEER = "tcp://10.0.0.1:8786" as Address;
 const never = new Promise<never>(() => {});
 
-/** What a link shows of itself. */
+/** A fake comm with the fields that the monitor reads. */
 class FakeComm {
   readonly peerAddress: Address = PEER;
   receivedBytes = 0;
@@ -34,19 +34,19 @@ class FakeComm {
   }
 }
 
-/** A monitor whose time passes when a test says so. */
+/** A monitor with a fake clock and a fake network. */
 class Fixture {
   readonly gone: string[] = [];
-  /** How far a new connection to the peer comes. */
+  /** How far a probe of the peer gets. */
   reach: "nobody" | "machine" | "process" = "nobody";
   asked = 0;
-  /** How often a machine was asked on which nobody listens. */
+  /** Number of probes sent to the machine of a peer without a listening port. */
   machineAsked = 0;
-  /** Number of these questions that wait for an answer. */
+  /** Number of machine probes that are pending. */
   machineWaits = 0;
   /** Whether this machine can't open connections. */
   isOutOfSockets = false;
-  /** When a process answers that can be reached. */
+  /** Resolves when a reachable process answers the probe. */
   answer: Promise<unknown> = Promise.resolve();
   readonly monitor: LivenessMonitor;
   #step: (() => void) | undefined;
@@ -78,7 +78,7 @@ class Fixture {
     });
   }
 
-  /** Whether it has a timer. */
+  /** Whether the monitor's timer is running. */
   get isWatching(): boolean {
     return this.#step !== undefined;
   }
@@ -99,29 +99,29 @@ class Fixture {
   async pass(seconds: number): Promise<void> {
     for (let i = 0; i < seconds; i++) {
       this.#step?.();
-      await new Promise((resolve) => setTimeout(resolve, 0)); // what was asked is answered
+      await new Promise((resolve) => setTimeout(resolve, 0)); // let the probes settle
     }
   }
 }
 
 const OTHER_LOOP = { protocol: 1, wire: WIRE_VERSION, loop: "other", silence: 10_000 } as const;
 
-Deno.test("LivenessMonitor gives a peer up within the limit if no new connection to it can be opened", async () => {
+Deno.test("LivenessMonitor drops a silent peer within the timeout if new connections to it fail", async () => {
   const fixture = new Fixture();
   const comm = new FakeComm(OTHER_LOOP);
   fixture.watch(comm);
   await fixture.pass(8);
-  comm.receivedBytes++; // a sign of life
+  comm.receivedBytes++; // a heartbeat
   await fixture.pass(9);
   assertEquals(fixture.gone, []);
   await fixture.pass(1);
   assertEquals(fixture.gone, [
-    `No sign of life from "${PEER}" for 9 s, and new connections to it fail (distributed.comm.timeouts.tcp)`,
+    `No heartbeat from "${PEER}" for 9 s, and new connections to it fail (distributed.comm.timeouts.tcp)`,
   ]);
   assertEquals(fixture.isWatching, false);
 });
 
-Deno.test("LivenessMonitor gives all links to an address up at once", async () => {
+Deno.test("LivenessMonitor drops all connections to a dead peer at once", async () => {
   const fixture = new Fixture();
   fixture.watch(new FakeComm(OTHER_LOOP));
   await fixture.pass(4);
@@ -131,7 +131,7 @@ Deno.test("LivenessMonitor gives all links to an address up at once", async () =
   assertEquals(fixture.gone.length, 2);
 });
 
-Deno.test("LivenessMonitor lets a busy peer be, as long as it has patience with it", async () => {
+Deno.test("LivenessMonitor tolerates a busy peer for a multiple of the timeout", async () => {
   const fixture = new Fixture();
   fixture.reach = "machine";
   fixture.watch(new FakeComm(OTHER_LOOP));
@@ -148,7 +148,7 @@ Deno.test("LivenessMonitor lets a busy peer be, as long as it has patience with 
   assertEquals(fixture.gone.length, 2);
 });
 
-Deno.test("LivenessMonitor has no patience with a peer in its own event loop, which can't be busy alone", async () => {
+Deno.test("LivenessMonitor gives no extra time to a peer that shares its event loop", async () => {
   const fixture = new Fixture();
   fixture.reach = "machine";
   const link = { address: undefined, patience: () => Infinity };
@@ -160,7 +160,7 @@ Deno.test("LivenessMonitor has no patience with a peer in its own event loop, wh
   assertEquals(fixture.asked, 0);
 });
 
-Deno.test("LivenessMonitor misses a peer that listens nowhere when its machine refuses no connection any more", async () => {
+Deno.test("LivenessMonitor drops a peer without a listening port when its machine stops answering probes", async () => {
   const fixture = new Fixture();
   fixture.reach = "machine";
   const comm = new FakeComm(undefined);
@@ -174,12 +174,12 @@ Deno.test("LivenessMonitor misses a peer that listens nowhere when its machine r
   assertEquals(fixture.gone, []);
   await fixture.pass(1);
   assertEquals(fixture.gone, [
-    `No sign of life from "${PEER}" for 9 s, and its machine does not answer (distributed.comm.timeouts.tcp)`,
+    `No heartbeat from "${PEER}" for 9 s, and its machine does not answer (distributed.comm.timeouts.tcp)`,
   ]);
   await fixture.monitor.close();
 });
 
-Deno.test("LivenessMonitor misses a peer within the limit that vanishes as soon as its machine has answered", async () => {
+Deno.test("LivenessMonitor drops a peer within the timeout that vanishes right after its machine answered", async () => {
   const fixture = new Fixture();
   fixture.reach = "machine";
   fixture.watch(new FakeComm(undefined), { address: undefined, patience: () => Infinity });
@@ -191,7 +191,7 @@ Deno.test("LivenessMonitor misses a peer within the limit that vanishes as soon 
   await fixture.monitor.close();
 });
 
-Deno.test("LivenessMonitor takes a peer for alive while it can't ask", async () => {
+Deno.test("LivenessMonitor assumes that a peer is alive while it cannot be probed", async () => {
   const fixture = new Fixture();
   fixture.reach = "machine";
   fixture.watch(new FakeComm(undefined), { address: undefined, patience: () => Infinity });
@@ -201,7 +201,7 @@ Deno.test("LivenessMonitor takes a peer for alive while it can't ask", async () 
   assertEquals(fixture.gone, []);
 });
 
-Deno.test("LivenessMonitor does not miss a machine that never answered: a firewall may forbid it", async () => {
+Deno.test("LivenessMonitor tolerates a machine that never answered probes, because a firewall may block them", async () => {
   const fixture = new Fixture();
   fixture.watch(new FakeComm(undefined), { address: undefined, patience: () => Infinity });
   await fixture.pass(50);
@@ -209,7 +209,7 @@ Deno.test("LivenessMonitor does not miss a machine that never answered: a firewa
   await fixture.monitor.close();
 });
 
-Deno.test("LivenessMonitor asks a machine no longer than for a while, and not for a link that has ended", async () => {
+Deno.test("LivenessMonitor stops probing a machine after a while, and when the connection closes", async () => {
   const fixture = new Fixture();
   const comm = new FakeComm(undefined);
   const link = { address: undefined, patience: () => Infinity };
@@ -228,21 +228,21 @@ Deno.test("LivenessMonitor asks a machine no longer than for a while, and not fo
   await fixture.monitor.close();
 });
 
-Deno.test("LivenessMonitor takes a link for dead if its peer answers on a new one, and should on this one", async () => {
+Deno.test("LivenessMonitor drops a connection without heartbeats if its peer answers on a new one", async () => {
   const fixture = new Fixture();
   fixture.reach = "process";
   fixture.watch(new FakeComm(OTHER_LOOP));
   fixture.watch(new FakeComm(OTHER_LOOP), { isRegular: () => false });
-  // Its signs of life are rarer.
+  // This peer's heartbeats are less frequent.
   fixture.watch(new FakeComm({ protocol: 1, wire: WIRE_VERSION, silence: 60_000 }));
-  fixture.watch(new FakeComm(undefined)); // Python gives none
+  fixture.watch(new FakeComm(undefined)); // Python peers send no heartbeats
   await fixture.pass(50);
   assertEquals(fixture.gone, [
-    `No sign of life from "${PEER}" for 9 s, though it answers on new links (distributed.comm.timeouts.tcp)`,
+    `No heartbeat from "${PEER}" for 9 s, though it answers on new connections (distributed.comm.timeouts.tcp)`,
   ]);
 });
 
-Deno.test("LivenessMonitor gives a peer that has just become free the time for a sign of life", async () => {
+Deno.test("LivenessMonitor gives a peer that has just stopped being busy time to send a heartbeat", async () => {
   const fixture = new Fixture();
   fixture.reach = "process";
   const free = Promise.withResolvers<void>();
@@ -256,21 +256,21 @@ Deno.test("LivenessMonitor gives a peer that has just become free the time for a
   assertEquals(fixture.gone.length, 1);
 });
 
-Deno.test("LivenessMonitor gives a link as long again as an outage lasted", async () => {
+Deno.test("LivenessMonitor waits for as long again as an outage lasted", async () => {
   const fixture = new Fixture();
   fixture.reach = "process";
   const back = Promise.withResolvers<void>();
   fixture.answer = back.promise;
   fixture.watch(new FakeComm(OTHER_LOOP));
   await fixture.pass(5);
-  back.resolve(); // heard of after the next step
+  back.resolve(); // noticed after the next step
   await fixture.pass(8);
   assertEquals(fixture.gone, []);
   await fixture.pass(1);
   assertEquals(fixture.gone.length, 1);
 });
 
-Deno.test("LivenessMonitor takes progress of what waits to be sent for a sign of life, and nothing else that is sent", async () => {
+Deno.test("LivenessMonitor counts progress of queued data as liveness, but not other writes", async () => {
   const fixture = new Fixture();
   const [uploading, chatting] = [new FakeComm(OTHER_LOOP), new FakeComm(OTHER_LOOP)];
   uploading.queuedBytes = 1e9;
@@ -284,7 +284,7 @@ Deno.test("LivenessMonitor takes progress of what waits to be sent for a sign of
   assertEquals([uploading.closed, chatting.closed], [false, true]);
 });
 
-Deno.test("LivenessMonitor does not take a message that is just being written for progress", async () => {
+Deno.test("LivenessMonitor does not count a message that was just written as progress", async () => {
   const fixture = new Fixture();
   const comm = new FakeComm(OTHER_LOOP);
   fixture.watch(comm);
@@ -297,7 +297,7 @@ Deno.test("LivenessMonitor does not take a message that is just being written fo
   assertEquals(fixture.gone.length, 1);
 });
 
-Deno.test("LivenessMonitor expects signs of life only while the peer owes one", async () => {
+Deno.test("LivenessMonitor counts silence only while data from the peer is expected", async () => {
   const fixture = new Fixture();
   let isAwaited = false;
   fixture.watch(new FakeComm(OTHER_LOOP), { isAwaited: () => isAwaited });
@@ -331,21 +331,21 @@ Deno.test("LivenessMonitor has a timer only while it watches", async () => {
   assertEquals(fixture.isWatching, false);
 });
 
-Deno.test("LivenessMonitor.beatMs suits the end that gives up first", () => {
+Deno.test("LivenessMonitor.beatMs suits the end with the shorter timeout", () => {
   const { monitor } = new Fixture();
   const beat = (silence: number | undefined) =>
     monitor.beatMs(new FakeComm({ protocol: 1, wire: WIRE_VERSION, ...silence && { silence } }).as());
   assertEquals([beat(undefined), beat(60_000), beat(600)].map(Math.round), [1667, 1667, 100]);
 });
 
-Deno.test("LivenessMonitor keeps an idle link known to firewalls, twice within the limit", async () => {
+Deno.test("LivenessMonitor probes an idle connection twice per timeout, so that firewalls keep it", async () => {
   const fixture = new Fixture();
   let probes = 0;
   const comm = Object.assign(new FakeComm(OTHER_LOOP), { askMachine: () => void probes++ });
   fixture.watch(comm, { isAwaited: () => false });
   await fixture.pass(30);
   assertEquals([probes, fixture.asked, fixture.gone], [6, 0, []]);
-  for (let i = 0; i < 10; i++) { // a link in use needs none
+  for (let i = 0; i < 10; i++) { // a connection in use needs no probes
     comm.receivedBytes++;
     await fixture.pass(1);
   }

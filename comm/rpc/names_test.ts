@@ -1,5 +1,5 @@
-// What an operation is called, and what holds for it, is in the tables of messages/: links and servers are
-// the same for all of them.
+// The names and rules of operations belong in the tables of protocol/messages/; comms and servers are
+// generic.
 import { assertEquals } from "@std/assert";
 import ts from "typescript";
 import { CLIENT_STREAM } from "../../protocol/messages/streams/client_scheduler.ts";
@@ -22,7 +22,7 @@ const NAMES: ReadonlySet<string> = new Set(
   ].flatMap((table) => Object.keys(table)),
 );
 
-/** Texts in the code of a file, those of types left out. */
+/** Returns the string literals in a file's code, except those in types. */
 function textsIn(path: string, source: string): string[] {
   const found: string[] = [];
   const walk = (node: ts.Node): void => {
@@ -47,9 +47,9 @@ async function filesIn(folder: string): Promise<string[]> {
   return found;
 }
 
-Deno.test("Neither comm/ nor rpc/ names an operation", async () => {
+Deno.test("Comms and the RPC layer name no operation", async () => {
   const root = new URL("../..", import.meta.url).pathname;
-  const files = [...await filesIn(`${root}comm`), ...await filesIn(`${root}rpc`)];
+  const files = [...await filesIn(`${root}comm/core`), ...await filesIn(`${root}comm/rpc`)];
   const found = await Promise.all(files.map(async (path) => namesIn(path, await Deno.readTextFile(path))));
   assertEquals(found.flat(), []);
 });

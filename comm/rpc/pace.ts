@@ -13,7 +13,7 @@ import type { Clock } from "../../internal/async/clock.ts";
 /** Minimum transfer rate in bytes per millisecond (50 kB/s), for both directions together. */
 export const SLOWEST_RATE = 50;
 /** Number of progress checks per timeout. */
-const LOOKS = 10;
+const CHECKS = 10;
 /** Number of checks that a peer may fall behind. It is low enough to fire before `liveness.ts` would. */
 const ALLOWED = 7;
 
@@ -25,17 +25,17 @@ export class UnansweredError extends CommTimeoutError {
    * Whether nothing at all was received since the request. A live peer sends keep-alives while it works, so
    * the connection may be dead although the peer is healthy.
    */
-  readonly isLinkSilent: boolean;
+  readonly isConnectionSilent: boolean;
 
   /** Created by {@linkcode Pace}. */
-  constructor(comm: Comm, milliseconds: number, isLinkSilent: boolean) {
+  constructor(comm: Comm, milliseconds: number, isConnectionSilent: boolean) {
     const seconds = Math.round(milliseconds) / 1000;
     super(
       comm.peerAddress,
-      `"${comm.peerAddress}" took a request, and did not answer it within ${seconds} s ` +
+      `"${comm.peerAddress}" accepted a request, but did not answer it within ${seconds} s ` +
         "(distributed.comm.timeouts.tcp)",
     );
-    this.isLinkSilent = isLinkSilent;
+    this.isConnectionSilent = isConnectionSilent;
   }
 }
 
@@ -54,15 +54,15 @@ export class Pace implements Disposable {
    */
   constructor(comm: Comm, limit: number, clock: Clock, open: Set<Pace>) {
     this.#open = open.add(this);
-    const step = limit / LOOKS;
+    const step = limit / CHECKS;
     const received = comm.receivedBytes ?? 0;
     let before = transferred(comm);
-    let looks = 0;
+    let checks = 0;
     /** Number of check intervals by which the peer lags behind the minimum rate. */
     let behind = 0;
     // Count checks rather than clock time, because nothing can arrive while this process is suspended.
     this.#stop = clock.every(step, () => {
-      looks++;
+      checks++;
       const earned = (transferred(comm) - before) / SLOWEST_RATE / step;
       before = transferred(comm);
       behind += 1 - earned;
@@ -70,7 +70,7 @@ export class Pace implements Disposable {
       // peer catch up, but never earns it credit in advance.
       if (behind > 0) behind = Math.max(behind - earned * (open.size - 1), 0);
       if (behind < ALLOWED) return;
-      this.#tooSlow.abort(new UnansweredError(comm, looks * step, (comm.receivedBytes ?? 0) === received));
+      this.#tooSlow.abort(new UnansweredError(comm, checks * step, (comm.receivedBytes ?? 0) === received));
     });
   }
 

@@ -27,14 +27,14 @@ import type { Distance } from "./distance.ts";
 import { withRequestRetries } from "./retries.ts";
 
 /** Default maximum number of connections; Dask's limit for clients and workers. */
-const LINKS_MAX = 512;
+const CONNECTIONS_MAX = 512;
 /**
  * Multiple of the silence timeout for which a request waits for a busy peer. After that, the caller can retry
  * or use another peer.
  */
-const PATIENCE = 3;
+const BUSY_TIMEOUT_FACTOR = 3;
 /** Internal abort reason for a request whose timeout expires while it waits for a connection. */
-const DUE = new TimeoutError("Gave up waiting for a link");
+const DUE = new TimeoutError("Timed out waiting for a connection");
 
 /** Options of a {@linkcode ConnectionPool}. */
 export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
@@ -73,8 +73,8 @@ export class ConnectionPool implements AsyncDisposable {
   readonly #options: ConnectionPoolOptions;
   readonly #platform: Platform;
   readonly #limit: number;
-  readonly #links = new Set<Link>();
-  readonly #idle = new Map<Address, Link[]>();
+  readonly #connections = new Set<PooledConnection>();
+  readonly #idle = new Map<Address, PooledConnection[]>();
   readonly #throttles: Throttles;
   /** Number of blocking requests (`mayWait`) in progress. */
   #waits = 0;
@@ -95,7 +95,7 @@ export class ConnectionPool implements AsyncDisposable {
   constructor(options: ConnectionPoolOptions = {}) {
     this.#options = options;
     this.#platform = options.platform ?? systemPlatform;
-    this.#limit = options.limit ?? LINKS_MAX;
+    this.#limit = options.limit ?? CONNECTIONS_MAX;
     this.#dials = new Dials(this.#platform.clock);
     this.#throttles = new Throttles({
       clock: this.#platform.clock,
@@ -114,19 +114,19 @@ export class ConnectionPool implements AsyncDisposable {
 
   /** Number of connections that are open or being dialled. */
   get open(): number {
-    return this.#links.size + this.#dials.size;
+    return this.#connections.size + this.#dials.size;
   }
 
   /** Number of connections that carry a request, or are being dialled for one. */
   get active(): number {
     let idle = 0;
-    for (const links of this.#idle.values()) idle += links.length;
+    for (const connections of this.#idle.values()) idle += connections.length;
     return this.open - idle;
   }
 
   /** All open comms, including idle ones. */
   get openComms(): Comm[] {
-    return Array.from(this.#links, (link) => link.comm);
+    return Array.from(this.#connections, (connection) => connection.comm);
   }
 
   /** Whether a new request would queue behind other requests with the same operation and peer. */
@@ -224,16 +224,16 @@ export class ConnectionPool implements AsyncDisposable {
     if (wait !== undefined) await wait;
     const waits = operation.mayWait === true ? 1 : 0;
     this.#waits += waits;
-    let link: Link | undefined;
+    let connection: PooledConnection | undefined;
     try {
       const isOver = this.#ended.signal.aborted || signal?.aborted === true;
-      link = (isOver ? undefined : this.#takeIdle(address)) ??
+      connection = (isOver ? undefined : this.#takeIdle(address)) ??
         await this.#acquire(address, signal, dial);
-      return await this.#ask(link, operation, request, signal, onPart);
+      return await this.#ask(connection, operation, request, signal, onPart);
     } catch (error) {
       // The peer is unreachable, so fail the queued requests too. Otherwise they would dial a few at a time,
       // and the last one would wait for the sum of all timeouts.
-      if (link === undefined && signal?.aborted !== true && !this.#hasLinkTo(address)) {
+      if (connection === undefined && signal?.aborted !== true && !this.#hasConnectionTo(address)) {
         throttle.turnAway(error);
       }
       throw error;
@@ -243,15 +243,19 @@ export class ConnectionPool implements AsyncDisposable {
     }
   }
 
-  #hasLinkTo(address: Address): boolean {
-    return this.#links.values().some(({ comm }) => comm.peerAddress === address);
+  #hasConnectionTo(address: Address): boolean {
+    return this.#connections.values().some(({ comm }) => comm.peerAddress === address);
   }
 
   /**
    * Replaces a silent connection, which may be dead although its peer is healthy. Throws `unanswered` on
    * failure.
    */
-  async #renew(address: Address, signal: AbortSignal | undefined, unanswered: Error): Promise<Link> {
+  async #renew(
+    address: Address,
+    signal: AbortSignal | undefined,
+    unanswered: Error,
+  ): Promise<PooledConnection> {
     this.dropIdle(address);
     const limits = { timeout: this.#options.silenceTimeout, tries: 1 };
     // The deadline also covers the wait for room in the pool.
@@ -264,30 +268,32 @@ export class ConnectionPool implements AsyncDisposable {
   }
 
   async #ask<Request, Reply>(
-    link: Link,
+    connection: PooledConnection,
     operation: Operation<Request, Reply>,
     request: FieldsOf<Request>,
     signal: AbortSignal | undefined,
     onPart: OnPart<Reply> | undefined,
     mayRenew = true,
   ): Promise<Reply> { // hot: per request
-    const pace = this.#paceOf(link.comm, operation);
+    const pace = this.#paceOf(connection.comm, operation);
     const { distance, scheduler } = this.#options;
     const { clock } = this.#platform;
-    const began = distance?.isFar === true && link.comm.peerAddress === scheduler ? clock.now() : undefined;
+    const began = distance?.isFar === true && connection.comm.peerAddress === scheduler
+      ? clock.now()
+      : undefined;
     try {
       const given = pace === undefined ? signal : joined(signal, pace.signal);
-      const reply = await callWith(link.comm, operation, request, given, link.answer, onPart);
+      const reply = await callWith(connection.comm, operation, request, given, connection.answer, onPart);
       if (began !== undefined) distance?.note(clock.now() - began);
-      this.#release(link);
+      this.#release(connection);
       return reply;
     } catch (error) {
       // After an error reply the connection is reusable; after any other error its state is unknown.
-      if (isErrorReply(error)) this.#release(link);
-      else this.#drop(link);
-      if (!mayRenew || !(error instanceof UnansweredError && error.isLinkSilent)) throw error;
+      if (isErrorReply(error)) this.#release(connection);
+      else this.#drop(connection);
+      if (!mayRenew || !(error instanceof UnansweredError && error.isConnectionSilent)) throw error;
       pace?.[Symbol.dispose]();
-      const other = await this.#renew(link.comm.peerAddress, signal, error);
+      const other = await this.#renew(connection.comm.peerAddress, signal, error);
       return await this.#ask(other, operation, request, signal, onPart, false);
     } finally {
       pace?.[Symbol.dispose](); // faster than `using`, which has a cost even for undefined
@@ -304,11 +310,16 @@ export class ConnectionPool implements AsyncDisposable {
   /** Drops all connections to `address`, and cancels its dials; their requests reject with `reason`. */
   remove(
     address: Address,
-    reason: CommClosed = new CommClosed(address, `Links to "${address}" were dropped: it is gone`),
+    reason: CommClosed = new CommClosed(
+      address,
+      `Connections to "${address}" were dropped: the peer is gone`,
+    ),
   ): void {
     for (const throttle of this.#throttles.to(address)) throttle.turnAway(reason);
     this.#dials.abort(address, reason);
-    for (const link of this.#links) if (link.comm.peerAddress === address) this.#drop(link, reason);
+    for (const connection of this.#connections) {
+      if (connection.comm.peerAddress === address) this.#drop(connection, reason);
+    }
   }
 
   /**
@@ -316,7 +327,7 @@ export class ConnectionPool implements AsyncDisposable {
    * too.
    */
   dropIdle(address: Address): void {
-    for (const link of [...this.#idle.get(address) ?? []]) this.#drop(link);
+    for (const connection of [...this.#idle.get(address) ?? []]) this.#drop(connection);
   }
 
   /** Closes idle connections, now and in future, so that only active requests keep the process alive. */
@@ -329,7 +340,7 @@ export class ConnectionPool implements AsyncDisposable {
     address: Address,
     signal: AbortSignal | undefined,
     limits: DialLimits | undefined,
-  ): Promise<Link> {
+  ): Promise<PooledConnection> {
     const waiter: Waiter = { wake: undefined };
     let stop: (() => void) | undefined;
     try {
@@ -357,7 +368,7 @@ export class ConnectionPool implements AsyncDisposable {
     address: Address,
     signal: AbortSignal | undefined,
     limits: DialLimits | undefined,
-  ): Promise<Link> {
+  ): Promise<PooledConnection> {
     const { signal: ended } = this.#ended;
     const dial = this.#dials.begin(address);
     try {
@@ -368,16 +379,16 @@ export class ConnectionPool implements AsyncDisposable {
         comm.abort();
         throw closedError(address);
       }
-      const link = new Link(comm, (gone) => this.#drop(gone));
-      this.#links.add(link);
-      link.unwatch = this.liveness.watch({
+      const connection = new PooledConnection(comm, (gone) => this.#drop(gone));
+      this.#connections.add(connection);
+      connection.unwatch = this.liveness.watch({
         comm,
         address: comm.peerAddress,
-        isAwaited: () => !link.isIdle,
-        patience: () => PATIENCE,
+        isAwaited: () => !connection.isIdle,
+        patience: () => BUSY_TIMEOUT_FACTOR,
         onGone: (reason, isPeerGone) => isPeerGone ? this.remove(address, reason) : comm.abort(reason),
       });
-      return link;
+      return connection;
     } catch (error) {
       throw ended.aborted ? closedError(address) : error;
     } finally {
@@ -393,17 +404,17 @@ export class ConnectionPool implements AsyncDisposable {
     return network.connect(address, options);
   }
 
-  #takeIdle(address: Address): Link | undefined {
-    const links = this.#idle.get(address);
-    const link = links?.pop();
-    if (links?.length === 0) this.#idle.delete(address);
-    if (link !== undefined) link.isIdle = false;
-    return link;
+  #takeIdle(address: Address): PooledConnection | undefined {
+    const connections = this.#idle.get(address);
+    const connection = connections?.pop();
+    if (connections?.length === 0) this.#idle.delete(address);
+    if (connection !== undefined) connection.isIdle = false;
+    return connection;
   }
 
   #closeOneIdle(): boolean {
-    for (const links of this.#idle.values()) {
-      const [oldest] = links;
+    for (const connections of this.#idle.values()) {
+      const [oldest] = connections;
       if (oldest === undefined) continue;
       this.#drop(oldest);
       return true;
@@ -411,27 +422,29 @@ export class ConnectionPool implements AsyncDisposable {
     return false;
   }
 
-  #release(link: Link): void {
-    const address = link.comm.peerAddress;
-    if (link.comm.closed || this.#isRetired || this.#ended.signal.aborted) return this.#drop(link);
-    link.readOn();
-    link.isIdle = true;
-    const links = this.#idle.get(address);
-    if (links === undefined) this.#idle.set(address, [link]);
-    else links.push(link);
+  #release(connection: PooledConnection): void {
+    const address = connection.comm.peerAddress;
+    if (connection.comm.closed || this.#isRetired || this.#ended.signal.aborted) {
+      return this.#drop(connection);
+    }
+    connection.readNext();
+    connection.isIdle = true;
+    const connections = this.#idle.get(address);
+    if (connections === undefined) this.#idle.set(address, [connection]);
+    else connections.push(connection);
     this.#changed();
   }
 
-  #drop(link: Link, reason?: CommClosed): void {
-    if (!this.#links.delete(link)) return;
-    link.unwatch();
-    if (link.isIdle) {
-      const address = link.comm.peerAddress;
-      const rest = (this.#idle.get(address) ?? []).filter((other) => other !== link);
+  #drop(connection: PooledConnection, reason?: CommClosed): void {
+    if (!this.#connections.delete(connection)) return;
+    connection.unwatch();
+    if (connection.isIdle) {
+      const address = connection.comm.peerAddress;
+      const rest = (this.#idle.get(address) ?? []).filter((other) => other !== connection);
       if (rest.length === 0) this.#idle.delete(address);
       else this.#idle.set(address, rest);
     }
-    link.comm.abort(reason);
+    connection.comm.abort(reason);
     this.#changed();
   }
 
@@ -448,7 +461,7 @@ export class ConnectionPool implements AsyncDisposable {
 
   async #close(): Promise<void> {
     this.#ended.abort();
-    for (const link of this.#links) this.#drop(link);
+    for (const connection of this.#connections) this.#drop(connection);
     for (const { wake } of this.#waiting) wake?.();
     await this.liveness.close();
     await this.#dials.ended();
@@ -460,7 +473,7 @@ export class ConnectionPool implements AsyncDisposable {
   }
 }
 
-class Link {
+class PooledConnection {
   readonly comm: Comm;
   /** The pending read: the reply to the next request. */
   next: Promise<unknown>;
@@ -469,16 +482,16 @@ class Link {
   unwatch: () => void = () => {};
   /** Returns the reply to a request. */
   readonly answer = (): Promise<unknown> => this.next;
-  readonly #onGone: (link: Link) => void;
+  readonly #onGone: (connection: PooledConnection) => void;
 
-  constructor(comm: Comm, onGone: (link: Link) => void) {
+  constructor(comm: Comm, onGone: (connection: PooledConnection) => void) {
     this.comm = comm;
     this.#onGone = onGone;
     this.next = this.#read();
   }
 
   /** Starts the next pending read, after a reply. */
-  readOn(): void {
+  readNext(): void {
     this.next = this.#read();
   }
 
@@ -502,5 +515,5 @@ function isErrorReply(error: unknown): boolean {
 }
 
 function closedError(address: Address): CommClosed {
-  return new CommClosed(address, `Cannot ask "${address}": the pool of connections is closed`);
+  return new CommClosed(address, `Cannot send a request to "${address}": the pool of connections is closed`);
 }

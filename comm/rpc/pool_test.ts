@@ -11,7 +11,7 @@ import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { HANGS_MS } from "./dials.ts";
 import { RpcError } from "./errors.ts";
-import { DIAL_LOOKS, DIALS_MAX, LOOK_MS } from "./throttle.ts";
+import { CHECK_MS, DIAL_CHECKS, DIALS_MAX } from "./throttle.ts";
 import { ConnectionPool } from "./pool.ts";
 import { Server } from "./server.ts";
 
@@ -71,7 +71,7 @@ const echo = (x: unknown): Ask => [untyped("echo"), { x }];
 const hold: Ask = [untyped("hold"), {}];
 
 for (const scheme of ["tcp", "tls", "inproc"] as const) {
-  Deno.test(`ConnectionPool over ${scheme} asks one after the other over one link`, async () => {
+  Deno.test(`ConnectionPool over ${scheme} sends sequential requests over one connection`, async () => {
     await using peer = await Peer.start(scheme);
     await using pool = new ConnectionPool((await sidesOf(scheme)).client);
     for (let i = 0; i < 5; i++) assertEquals(await pool.call(peer.address, ...echo(i)), i);
@@ -79,7 +79,7 @@ for (const scheme of ["tcp", "tls", "inproc"] as const) {
   });
 }
 
-Deno.test("ConnectionPool uses several links for concurrent requests, and keeps them", async () => {
+Deno.test("ConnectionPool uses several connections for concurrent requests, and keeps them", async () => {
   await using peer = await Peer.start();
   await using pool = new ConnectionPool();
   const replies = [1, 2, 3].map(() => pool.call(peer.address, ...hold));
@@ -100,7 +100,7 @@ Deno.test("ConnectionPool serves a hundred requests at once over TLS", async () 
   assertEquals([pool.open, pool.active], [peer.comms.size, 0]);
 });
 
-Deno.test("ConnectionPool closes idle links to make room for others", async () => {
+Deno.test("ConnectionPool closes idle connections to make room for others", async () => {
   await using one = await Peer.start();
   await using two = await Peer.start();
   await using pool = new ConnectionPool({ limit: 1 });
@@ -133,7 +133,7 @@ Deno.test("ConnectionPool lets requests wait at its limit", async () => {
   assertEquals(peer.comms.size, 2);
 });
 
-Deno.test("ConnectionPool keeps a link whose request failed at the other end", async () => {
+Deno.test("ConnectionPool keeps a connection after an error reply", async () => {
   await using peer = await Peer.start();
   await using pool = new ConnectionPool();
   await assertRejects(() => pool.call(peer.address, untyped("fails"), {}), RpcError, "RangeError: no");
@@ -142,7 +142,7 @@ Deno.test("ConnectionPool keeps a link whose request failed at the other end", a
   assertEquals(pool.open, 1);
 });
 
-Deno.test("ConnectionPool drops the link of a request that is given up", async () => {
+Deno.test("ConnectionPool drops the connection of a cancelled request", async () => {
   await using peer = await Peer.start();
   await using pool = new ConnectionPool();
   const controller = new AbortController();
@@ -154,7 +154,7 @@ Deno.test("ConnectionPool drops the link of a request that is given up", async (
   assertEquals(await pool.call(peer.address, ...echo("not the old reply")), "not the old reply");
 });
 
-Deno.test("ConnectionPool notices that an idle link was closed, and dials anew", async () => {
+Deno.test("ConnectionPool notices that an idle connection was closed, and dials again", async () => {
   await using pool = new ConnectionPool();
   await using peer = await Peer.start("inproc");
   await pool.call(peer.address, ...echo(1));
@@ -165,7 +165,7 @@ Deno.test("ConnectionPool notices that an idle link was closed, and dials anew",
   assertEquals(await pool.call(peer.address, ...echo(2)), 2);
 });
 
-Deno.test("ConnectionPool drops a peer that talks without being asked", async () => {
+Deno.test("ConnectionPool drops a connection that receives an unsolicited message", async () => {
   await using pool = new ConnectionPool();
   await using peer = await Peer.start("inproc");
   await pool.call(peer.address, ...echo(1));
@@ -175,7 +175,7 @@ Deno.test("ConnectionPool drops a peer that talks without being asked", async ()
   assertEquals(await pool.call(peer.address, ...echo(2)), 2);
 });
 
-Deno.test("ConnectionPool remove drops all links to a peer", async () => {
+Deno.test("ConnectionPool remove drops all connections to a peer", async () => {
   await using one = await Peer.start();
   await using two = await Peer.start();
   await using pool = new ConnectionPool();
@@ -188,12 +188,12 @@ Deno.test("ConnectionPool remove drops all links to a peer", async () => {
   assertEquals(pool.openComms.map((comm) => comm.peerAddress), [two.address]);
 });
 
-Deno.test("ConnectionPool remove ends what is being dialled, and the next request dials again", async () => {
+Deno.test("ConnectionPool remove cancels dials, and the next request dials again", async () => {
   using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const address = `tcp://127.0.0.1:${silent.addr.port}` as Address;
   await using pool = new ConnectionPool({ timeout: 60_000 });
   for (let i = 0; i < 2; i++) {
-    const waiting = assertRejects(() => pool.call(address, ...echo(1)), CommClosed, "it is gone");
+    const waiting = assertRejects(() => pool.call(address, ...echo(1)), CommClosed, "the peer is gone");
     using _accepted = await silent.accept();
     pool.remove(address);
     await waiting;
@@ -201,7 +201,7 @@ Deno.test("ConnectionPool remove ends what is being dialled, and the next reques
   }
 });
 
-Deno.test("ConnectionPool frees its place if there is no link", async () => {
+Deno.test("ConnectionPool releases a request's slot if dialling fails", async () => {
   await using pool = new ConnectionPool({ limit: 1 });
   const free = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const nobody = `tcp://127.0.0.1:${free.addr.port}` as Address;
@@ -212,7 +212,7 @@ Deno.test("ConnectionPool frees its place if there is no link", async () => {
   assertEquals(await pool.call(peer.address, ...echo(1)), 1);
 });
 
-Deno.test("ConnectionPool close ends requests, dials and waits, and takes no more", async () => {
+Deno.test("ConnectionPool close rejects running, dialling and queued requests, and all later ones", async () => {
   await using peer = await Peer.start();
   const silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const accepted = silent.accept();
@@ -235,43 +235,43 @@ Deno.test("ConnectionPool close ends requests, dials and waits, and takes no mor
   silent.close();
 });
 
-Deno.test("ConnectionPool asks for results again if nothing came over a link: it may be dead", async () => {
+Deno.test("ConnectionPool retries a request for results on a new connection if the old one was silent", async () => {
   await using peer = await Peer.start();
   const looks = new Set<() => void>();
-  const every = (_milliseconds: number, look: () => void) => {
-    looks.add(look);
-    return () => void looks.delete(look);
+  const every = (_milliseconds: number, check: () => void) => {
+    looks.add(check);
+    return () => void looks.delete(check);
   };
   const platform = { ...systemPlatform, clock: { ...systemClock, every } };
   await using pool = new ConnectionPool({ platform, silenceTimeout: 10_000 });
   const asked = pool.call(peer.address, { ...untyped("hold"), isPaced: true }, {});
   await peer.holding(1);
-  for (let i = 0; i < 8; i++) for (const look of looks) look();
+  for (let i = 0; i < 8; i++) for (const check of looks) check();
   await peer.holding(2);
   peer.held[1]?.resolve("well");
   assertEquals([await asked, peer.comms.size], ["well", 2]);
 });
 
-/** A pool whose requests wait in their throttles until `look` is called. */
+/** A pool whose requests wait in their throttles until `check` is called. */
 function poolWithLooks(network = systemPlatform.network) {
   let now = 0;
   const looks = new Set<() => void>();
   const every: Clock["every"] = (milliseconds, callback) => {
-    if (milliseconds !== LOOK_MS) return systemClock.every(milliseconds, callback);
+    if (milliseconds !== CHECK_MS) return systemClock.every(milliseconds, callback);
     looks.add(callback);
     return () => void looks.delete(callback);
   };
   const platform = { ...systemPlatform, network, clock: { ...systemClock, every, now: () => now } };
-  const look = (after = LOOK_MS) => {
+  const check = (after = CHECK_MS) => {
     now += after;
     for (const one of [...looks]) one();
   };
-  return { pool: new ConnectionPool({ platform }), look };
+  return { pool: new ConnectionPool({ platform }), check };
 }
 
 const numbersTo = (length: number) => Array.from({ length }, (_, x) => x);
 
-Deno.test("ConnectionPool sends many short requests over a few links", async () => {
+Deno.test("ConnectionPool sends many short requests over a few connections", async () => {
   await using peer = await Peer.start();
   await using pool = poolWithLooks().pool;
   const numbers = numbersTo(1000);
@@ -279,16 +279,16 @@ Deno.test("ConnectionPool sends many short requests over a few links", async () 
   assertEquals(peer.comms.size, 8);
 });
 
-Deno.test("ConnectionPool opens more links for requests that take long, and uses them again", async () => {
+Deno.test("ConnectionPool opens more connections for slow requests, and reuses them", async () => {
   await using peer = await Peer.start();
-  const { pool, look } = poolWithLooks();
+  const { pool, check } = poolWithLooks();
   await using _ = pool;
   const replies = numbersTo(30).map(() => pool.call(peer.address, ...hold));
-  look(); // it is still dialling
+  check(); // it is still dialling
   for (const count of [8, 24, 30]) {
     await peer.holding(count);
     assertEquals(pool.open, count);
-    look();
+    check();
   }
   for (const held of peer.held) held.resolve(null);
   await Promise.all(replies);
@@ -299,25 +299,25 @@ Deno.test("ConnectionPool opens more links for requests that take long, and uses
   assertEquals(peer.comms.size, 30);
 });
 
-Deno.test("ConnectionPool gives requests time after slow dials, before it opens more links", async () => {
+Deno.test("ConnectionPool waits after slow dials before it opens more connections", async () => {
   await using peer = await Peer.start();
-  const { pool, look } = poolWithLooks();
+  const { pool, check } = poolWithLooks();
   await using _ = pool;
   const replies = Promise.allSettled(numbersTo(30).map(() => pool.call(peer.address, ...hold)));
   const openAfter = async (ms: number) => {
-    look(ms);
-    await nextTurn(); // a request that is let in begins its dial by promises alone
+    check(ms);
+    await nextTurn(); // an admitted request starts its dial in microtasks
     return pool.open;
   };
-  look(500); // this process was busy with the handshakes
+  check(500); // this process was busy with the handshakes
   await peer.holding(8);
-  assertEquals([await openAfter(LOOK_MS), await openAfter(1500), await openAfter(LOOK_MS)], [8, 8, 24]);
+  assertEquals([await openAfter(CHECK_MS), await openAfter(1500), await openAfter(CHECK_MS)], [8, 8, 24]);
   await peer.holding(24);
   await pool.close();
   await replies;
 });
 
-Deno.test("ConnectionPool opens few links at a time, however many peers it has", async () => {
+Deno.test("ConnectionPool opens few connections at a time, however many peers it has", async () => {
   await using stack = new AsyncDisposableStack();
   const peers: Peer[] = [];
   while (peers.length < 20) peers.push(stack.use(await Peer.start("inproc")));
@@ -328,22 +328,22 @@ Deno.test("ConnectionPool opens few links at a time, however many peers it has",
   assertEquals([await Promise.all(replies), open], [numbers, DIALS_MAX]);
 });
 
-Deno.test("ConnectionPool adds one link at a time while requests move on", async () => {
+Deno.test("ConnectionPool adds one connection at a time while requests are finishing", async () => {
   await using peer = await Peer.start();
-  const { pool, look } = poolWithLooks();
+  const { pool, check } = poolWithLooks();
   await using _ = pool;
   const replies = Promise.allSettled(numbersTo(30).map(() => pool.call(peer.address, ...hold)));
   await peer.holding(8);
   for (const held of peer.held) held.resolve(null);
   await peer.holding(16);
-  look();
+  check();
   await peer.holding(17);
   assertEquals(pool.open, 9);
   await pool.close();
   await replies;
 });
 
-Deno.test("ConnectionPool lets no request stand behind those that wait for it", async () => {
+Deno.test("ConnectionPool never queues a request behind blocking requests that depend on it", async () => {
   await using peer = await Peer.start();
   await using pool = new ConnectionPool({ limit: 20, scheduler: peer.address });
   const waits = numbersTo(50).map(() => pool.call(peer.address, { ...hold[0], mayWait: true }, {}));
@@ -357,7 +357,7 @@ Deno.test("ConnectionPool lets no request stand behind those that wait for it", 
   await Promise.all(waits);
 });
 
-Deno.test("ConnectionPool ends requests that have no link yet: by their signal, and by remove", async () => {
+Deno.test("ConnectionPool rejects queued requests on their signal, and on remove", async () => {
   await using peer = await Peer.start();
   await using pool = poolWithLooks().pool;
   const controller = new AbortController();
@@ -371,27 +371,27 @@ Deno.test("ConnectionPool ends requests that have no link yet: by their signal, 
   await peer.holding(9);
   pool.remove(peer.address);
   const ends = await Promise.all(calls);
-  assertEquals(ends.filter((end) => String(end).includes("it is gone")).length, 10);
+  assertEquals(ends.filter((end) => String(end).includes("the peer is gone")).length, 10);
   assertEquals([pool.open, peer.held.length], [0, 9]);
 });
 
-Deno.test("ConnectionPool waits only a while for dials, and fails all requests with the first of them", async () => {
+Deno.test("ConnectionPool waits for dials only briefly, and fails all queued requests when the first dial fails", async () => {
   const dials: PromiseWithResolvers<Comm>[] = [];
   const connect = () => {
     const dial = Promise.withResolvers<Comm>();
     dials.push(dial);
     return dial.promise;
   };
-  const { pool, look } = poolWithLooks({ ...systemPlatform.network, connect });
+  const { pool, check } = poolWithLooks({ ...systemPlatform.network, connect });
   await using _ = pool;
   const address = "tcp://127.0.0.1:1" as Address;
   const calls = numbersTo(100).map((x) => pool.call(address, ...echo(x)).catch(String));
   const afterLooks = async (count: number) => {
-    for (let i = 0; i < count; i++) look();
-    await nextTurn(); // a request that is let in begins its dial by promises alone
+    for (let i = 0; i < count; i++) check();
+    await nextTurn(); // an admitted request starts its dial in microtasks
     return dials.length;
   };
-  assertEquals([await afterLooks(DIAL_LOOKS), await afterLooks(1)], [8, 24]);
+  assertEquals([await afterLooks(DIAL_CHECKS), await afterLooks(1)], [8, 24]);
   for (const dial of dials) dial.reject(new CommTimeoutError(address, "no answer"));
   assertEquals([new Set(await Promise.all(calls)), dials.length], [
     new Set(["CommTimeoutError: no answer"]),
@@ -406,23 +406,23 @@ Deno.test("ConnectionPool does not hold up requests to one peer for dials that h
     address === peer.address
       ? network.connect(address, options)
       : orAborted(new Promise<Comm>(() => {}), options?.signal);
-  const { pool, look } = poolWithLooks({ ...network, connect });
+  const { pool, check } = poolWithLooks({ ...network, connect });
   await using _ = pool;
   const toDead = numbersTo(DIALS_MAX).map((x) => pool.call(`tcp://10.0.0.${x % 3}:1` as Address, ...echo(x)));
-  look(HANGS_MS);
+  check(HANGS_MS);
   const replies = Promise.allSettled([
     ...toDead,
     ...numbersTo(30).map(() => pool.call(peer.address, ...hold)),
   ]);
   assertEquals(pool.open, DIALS_MAX + 8);
   await peer.holding(8);
-  look();
+  check();
   await peer.holding(24);
   await pool.close();
   await replies;
 });
 
-Deno.test("ConnectionPool wakes one request for each link that is free, and the next if that gives up", async () => {
+Deno.test("ConnectionPool wakes one request per free connection, and the next if that one is cancelled", async () => {
   await using peer = await Peer.start("inproc");
   await using stack = new AsyncDisposableStack();
   const others: Address[] = []; // one for each request, so that no throttle holds it back
@@ -434,8 +434,8 @@ Deno.test("ConnectionPool wakes one request for each link that is free, and the 
   const order: unknown[] = [];
   const controllers = others.map(() => new AbortController());
   const ends = controllers.map(({ signal }, i) => {
-    const look = signal.throwIfAborted.bind(signal);
-    signal.throwIfAborted = () => (looks++, look());
+    const check = signal.throwIfAborted.bind(signal);
+    signal.throwIfAborted = () => (looks++, check());
     return pool.call(others[i] as Address, ...echo(i), signal).then((x) => order.push(x), () => {});
   });
   peer.held[0]?.resolve(null);

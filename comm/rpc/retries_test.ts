@@ -11,7 +11,7 @@ import { withRequestRetries } from "./retries.ts";
 
 const address = "tcp://10.0.0.1:1" as Address;
 
-/** Fails so often, and returns the pauses between the tries. */
+/** Fails the given number of times, and returns the delays between the attempts. */
 async function pauses(failures: number, count: number, error: Error): Promise<number[]> {
   const slept: number[] = [];
   const clock = { ...systemClock, sleep: (ms: number) => Promise.resolve(void slept.push(ms)) };

@@ -53,16 +53,16 @@ export function timeToTake(
   const timer = (milliseconds: number, end: () => void) => {
     let before: number | undefined;
     let left = MORE_MS_PER_MB * nbytes / 1e6;
-    const look = () => {
+    const check = () => {
       const sent = sentBytes();
       if (sent === before || left <= 0) return end();
       before = sent;
       left -= MORE_MS;
-      cancel = clock.timer(MORE_MS, look);
+      cancel = clock.timer(MORE_MS, check);
     };
     let cancel = clock.timer(milliseconds - LAST_MS, () => {
       before = sentBytes();
-      cancel = clock.timer(LAST_MS, look);
+      cancel = clock.timer(LAST_MS, check);
     });
     return () => cancel();
   };

@@ -13,7 +13,7 @@ function listed(whoHas: ReadonlyMap<string, readonly string[]>): Record<string, 
   return Object.fromEntries(whoHas);
 }
 
-/** Takes note of what workers are given; those that `refuse` take nothing. */
+/** Records the values sent to each worker; the workers in `refuse` store nothing. */
 function recorder(...refuse: string[]) {
   const given: [string, string[]][] = [];
   const give = (worker: Address, values: Values) => {
@@ -23,35 +23,35 @@ function recorder(...refuse: string[]) {
   return { given, give };
 }
 
-Deno.test("scatterToWorkers gives keys to workers in turn", async () => {
+Deno.test("scatterToWorkers assigns keys to workers round-robin", async () => {
   const { given, give } = recorder();
   const whoHas = await scatterToWorkers(VALUES, WORKERS, 1, 2, give);
   assertEquals(listed(whoHas), { x: ["c"], y: ["a"] });
   assertEquals(given, [["c", ["x"]], ["a", ["y"]]]);
 });
 
-Deno.test("scatterToWorkers asks a worker once for all that it is to hold", async () => {
+Deno.test("scatterToWorkers sends each worker one request with all of its values", async () => {
   const { given, give } = recorder();
   const whoHas = await scatterToWorkers(VALUES, WORKERS, 3, 0, give);
   assertEquals(Array.from(whoHas.values(), (holders) => holders.toSorted()), [WORKERS, WORKERS]);
   assertEquals(given, [["a", ["x", "y"]], ["b", ["x", "y"]], ["c", ["x", "y"]]]);
 });
 
-Deno.test("scatterToWorkers tries the next workers in the place of those that take nothing", async () => {
+Deno.test("scatterToWorkers tries the next workers in place of those that fail", async () => {
   const { given, give } = recorder("a");
   const whoHas = await scatterToWorkers({ x: VALUES.x }, WORKERS, 2, 0, give);
   assertEquals(listed(whoHas), { x: ["b", "c"] });
   assertEquals(given.map(([worker]) => worker), ["a", "b", "c"]);
 });
 
-Deno.test("scatterToWorkers says that no worker holds what none took", async () => {
+Deno.test("scatterToWorkers returns no holders for a value that no worker stored", async () => {
   const { given, give } = recorder("a", "b", "c");
   const whoHas = await scatterToWorkers({ x: VALUES.x }, WORKERS, 1, 1, give);
   assertEquals(listed(whoHas), { x: [] });
   assertEquals(given.map(([worker]) => worker), ["b", "c", "a"]);
 });
 
-Deno.test("scatterToWorkers ends with what a worker throws", async () => {
+Deno.test("scatterToWorkers rejects with the error that a request throws", async () => {
   const give = () => Promise.reject(new TypeError("broken"));
   await assertRejects(() => scatterToWorkers(VALUES, WORKERS, 1, 0, give), TypeError, "broken");
 });
@@ -61,7 +61,7 @@ Deno.test("copiesOf is one without broadcast, all with it, and never more than t
   for (const [broadcast, expected] of cases) assertEquals(copiesOf(broadcast, 3), expected);
 });
 
-Deno.test("timeToTake goes on while bytes leave for its worker, not for others", () => {
+Deno.test("timeToTake extends the deadline while bytes are sent to its worker, but not to others", () => {
   const secondsIfSendingTo = (address: string, until: number) => {
     const clock = new ManualClock();
     const comm = { peerAddress: address as Address, sentBytes: 0 };

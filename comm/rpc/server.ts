@@ -29,8 +29,8 @@ import type { Comm, Listener } from "../core/comm.ts";
 import { CommClosed } from "../core/errors.ts";
 import { isPython } from "../core/handshake.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { Lanes } from "./fairness/lanes.ts";
-import { charged, payerOf, turnOf } from "./fairness/payer.ts";
+import { PeerSlots } from "./fairness/lanes.ts";
+import { accountOf, charged, turnOf } from "./fairness/payer.ts";
 import { Quotas } from "./fairness/quotas.ts";
 import { KeepAlive } from "./keep_alive.ts";
 import { beatMs } from "./liveness.ts";
@@ -48,7 +48,7 @@ const LARGE_BYTES = 2 ** 20;
  * A parsed request. It omits the fields that its operation does not read, to save memory: a request may wait
  * for long, and a stream keeps its request until the connection closes.
  */
-interface Asked {
+interface ParsedRequest {
   readonly op: unknown;
   /** The operation's table entry with its handler; undefined for an unknown operation. */
   readonly row: ServedOperation | UnservedOperation | undefined;
@@ -103,7 +103,7 @@ export class Server implements AsyncDisposable {
   readonly #access: AccessGuard | undefined;
   readonly #quotas: Quotas;
   readonly #stalls: StallWatch;
-  readonly #lanes: Lanes;
+  readonly #slots: PeerSlots;
   readonly #keepAlive: KeepAlive;
   readonly #platform: Platform;
   readonly #logger: Logger;
@@ -119,18 +119,18 @@ export class Server implements AsyncDisposable {
   constructor(options: ServerOptions) {
     this.#name = options.name;
     this.#platform = options.platform ?? systemPlatform;
-    const own = serve(CHANNEL_OPERATIONS, { open_channels: (_, comm) => this.#carry(comm) });
+    const own = serve(CHANNEL_OPERATIONS, { open_channels: (_, comm) => this.#serveChannels(comm) });
     const rows = [...options.operations, ...options.takesChannels === true ? own : []];
     this.#operations = new Map(rows.map((served) => [served.operation.op, served]));
     this.#blocked = new Set(options.blockedHandlers);
     this.#access = options.access;
     const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
-    this.#lanes = new Lanes(limits.answersPerPeer);
+    this.#slots = new PeerSlots(limits.answersPerPeer);
     this.#quotas = new Quotas(limits);
     this.#stalls = new StallWatch(limits.stallTimeout, (comm, bytes) => {
       this.#peers.about(
         comm.peerAddress,
-        `${this.#name} dropped the connection from ${comm.peerAddress}: ${bytes} bytes wait, of which it took none for ` +
+        `${this.#name} dropped the connection from ${comm.peerAddress}: ${bytes} bytes are queued, and it read nothing for ` +
           `${limits.stallTimeout / 1000} s`,
       );
       comm.abort();
@@ -191,16 +191,16 @@ export class Server implements AsyncDisposable {
   }
 
   /** Serves the multiplexed channels of a connection until it closes. */
-  async #carry(comm: Comm): Promise<void> {
+  async #serveChannels(comm: Comm): Promise<void> {
     if (comm.becomeCarrier === undefined || comm.carrier !== undefined) {
       throw new MessageError(
-        "This comm can't carry channels: it is one itself, or no link between processes",
+        "Cannot open channels on this comm: it is itself a channel, or an in-process comm",
       );
     }
     await comm.write({} satisfies ChannelsStart);
     const reason = await comm.becomeCarrier((channel) => this.serve(channel)).ended;
     const fault = faultOf(reason);
-    if (fault !== undefined) this.#tellDropped(comm, fault.message);
+    if (fault !== undefined) this.#logDropped(comm, fault.message);
   }
 
   /** Reads and answers one request. Returns false if the comm has to be closed. */
@@ -210,7 +210,7 @@ export class Server implements AsyncDisposable {
     const { operation } = asked;
     const size = operation?.answer;
     this.#keepAlive.add(comm);
-    const turn = size === "large" ? await this.#lanes.enter(payerOf(comm), this.#tasks.signal) : undefined;
+    const turn = size === "large" ? await this.#slots.enter(accountOf(comm), this.#tasks.signal) : undefined;
     try {
       const handled = this.#dispatchInTurn(asked, comm);
       const result = handled instanceof Promise ? await handled : handled;
@@ -229,30 +229,30 @@ export class Server implements AsyncDisposable {
   }
 
   /** Reads the next request. If the message is not a request, returns whether the connection stays open. */
-  async #next(comm: Comm): Promise<Asked | boolean> {
+  async #next(comm: Comm): Promise<ParsedRequest | boolean> {
     try {
       const request = await this.#read(comm);
       if (isRecord(request) && Object.hasOwn(request, "op")) return this.#asked(request);
     } catch (error) {
       if (error instanceof CommClosed) {
         const fault = faultOf(error);
-        if (fault !== undefined) this.#tellDropped(comm, fault.message);
+        if (fault !== undefined) this.#logDropped(comm, fault.message);
         return false;
       }
       // The frame was complete but its content is invalid; the next message can still be read.
       await comm.write(errorReply(error));
       return true;
     }
-    this.#tellDropped(comm, 'not a request with "op"');
+    this.#logDropped(comm, 'not a request with "op"');
     comm.abort();
     return false;
   }
 
-  #tellDropped({ peerAddress }: Comm, why: string): void {
+  #logDropped({ peerAddress }: Comm, why: string): void {
     this.#peers.about(peerAddress, `${this.#name} dropped the connection from ${peerAddress}: ${why}`);
   }
 
-  #asked(request: RawMessage): Asked {
+  #asked(request: RawMessage): ParsedRequest {
     const { op, reply, close } = request as { readonly [field in "op" | "reply" | "close"]?: unknown };
     const row = this.#operations.get(op);
     const operation = row?.handle === undefined ? undefined : row.operation;
@@ -300,8 +300,8 @@ export class Server implements AsyncDisposable {
    * Waits for a slot for a large reply, then runs the handler again, so that no reply is held in memory
    * meanwhile.
    */
-  async #answerLater(asked: Asked, comm: Comm): Promise<void> {
-    using _lane = await this.#lanes.enter(payerOf(comm), this.#tasks.signal);
+  async #answerLater(asked: ParsedRequest, comm: Comm): Promise<void> {
+    using _slot = await this.#slots.enter(accountOf(comm), this.#tasks.signal);
     const answer = await this.#dispatchInTurn(asked, comm);
     if (comm.closed) return;
     await (isLong(answer) ? this.#replyInSlices(comm, answer) : this.#reply(comm, answer));
@@ -310,34 +310,34 @@ export class Server implements AsyncDisposable {
   /**
    * Sends the reply to a read-only query. Large replies need one of the peer's slots; small ones never wait.
    */
-  #answer(asked: Asked, comm: Comm, answer: unknown): Promise<void> { // hot: per request
-    const peer = payerOf(comm);
+  #answer(asked: ParsedRequest, comm: Comm, answer: unknown): Promise<void> { // hot: per request
+    const peer = accountOf(comm);
     if (isLong(answer)) {
-      const lane = this.#lanes.tryEnter(peer);
-      if (lane === undefined) return this.#answerLater(asked, comm);
-      return this.#replyInSlices(comm, answer).finally(() => lane[Symbol.dispose]());
+      const slot = this.#slots.tryEnter(peer);
+      if (slot === undefined) return this.#answerLater(asked, comm);
+      return this.#replyInSlices(comm, answer).finally(() => slot[Symbol.dispose]());
     }
-    if (this.#lanes.isFull(peer) && isLarge(answer)) return this.#answerLater(asked, comm);
+    if (this.#slots.isFull(peer) && isLarge(answer)) return this.#answerLater(asked, comm);
     const written = this.#reply(comm, answer);
-    const lane = (comm.queuedBytes ?? 0) < LARGE_BYTES ? undefined : this.#lanes.tryEnter(peer);
-    return lane === undefined ? written : written.finally(() => lane[Symbol.dispose]());
+    const slot = (comm.queuedBytes ?? 0) < LARGE_BYTES ? undefined : this.#slots.tryEnter(peer);
+    return slot === undefined ? written : written.finally(() => slot[Symbol.dispose]());
   }
 
   /** Handles a request once fair scheduling admits its peer. Returns the reply, or a promise of it. */
-  #dispatchInTurn(asked: Asked, comm: Comm): unknown { // hot: per request
+  #dispatchInTurn(asked: ParsedRequest, comm: Comm): unknown { // hot: per request
     const turn = turnOf(comm);
     return turn === undefined
       ? this.#dispatchNow(asked, comm)
       : turn.then(() => this.#dispatchNow(asked, comm));
   }
 
-  #dispatchNow(asked: Asked, comm: Comm): unknown { // hot: per request
+  #dispatchNow(asked: ParsedRequest, comm: Comm): unknown { // hot: per request
     if (comm.closed) return DONT_REPLY; // closed while the request waited
     return charged(comm, () => this.#dispatch(asked, comm)); // only the synchronous part is charged
   }
 
   /** Runs the handler, and turns errors into replies. Allocates no promise if the handler is synchronous. */
-  #dispatch(asked: Asked, comm: Comm): unknown { // hot: per request
+  #dispatch(asked: ParsedRequest, comm: Comm): unknown { // hot: per request
     try {
       const answer = this.#begin(asked, comm);
       return answer instanceof Promise ? answer.catch((error) => this.#failed(asked, comm, error)) : answer;
@@ -346,7 +346,7 @@ export class Server implements AsyncDisposable {
     }
   }
 
-  #begin(asked: Asked, comm: Comm): unknown { // hot: per request
+  #begin(asked: ParsedRequest, comm: Comm): unknown { // hot: per request
     const { op, row } = asked;
     if (typeof op !== "string") return this.#unknown(`a ${typeof op}`, comm);
     const refusal = this.#access?.(op, row?.operation.access ?? ADMINISTER, comm);
@@ -357,19 +357,19 @@ export class Server implements AsyncDisposable {
     return this.#handle(row, asked.parsed, comm);
   }
 
-  async #refuse(asked: Asked, comm: Comm, refusal: string): Promise<unknown> {
-    return await this.#hangUp(asked, comm, refusal) ??
+  async #refuse(asked: ParsedRequest, comm: Comm, refusal: string): Promise<unknown> {
+    return await this.#refuseAndClose(asked, comm, refusal) ??
       errorReply(Object.assign(new Error(refusal), { name: "PermissionError" }));
   }
 
-  async #unserved(asked: Asked, comm: Comm, row: UnservedOperation | undefined): Promise<unknown> {
+  async #unserved(asked: ParsedRequest, comm: Comm, row: UnservedOperation | undefined): Promise<unknown> {
     const what = `"${String(asked.op)}"`;
     const text = `This is a ${this.#name}, which has no handler ${what}`;
     return await this.#registrationFailed(asked, comm, text) ??
       (row === undefined ? this.#unknown(what, comm) : this.#lacking(row.operation, comm));
   }
 
-  async #failed(asked: Asked, comm: Comm, error: unknown): Promise<unknown> {
+  async #failed(asked: ParsedRequest, comm: Comm, error: unknown): Promise<unknown> {
     if (error instanceof CommClosed && comm.closed) throw error;
     // Do not log timeouts, which the caller requested, or cancellations, which mean that it disconnected.
     if (!(error instanceof Error) || (error.name !== "TimeoutError" && error.name !== "CancelledError")) {
@@ -401,18 +401,22 @@ export class Server implements AsyncDisposable {
    * request.
    */
   async #registrationFailed(
-    asked: Asked,
+    asked: ParsedRequest,
     comm: Comm,
     text: string,
   ): Promise<typeof DONT_REPLY | undefined> {
-    return asked.isRegistration && !comm.closed ? await this.#hangUp(asked, comm, text) : undefined;
+    return asked.isRegistration && !comm.closed ? await this.#refuseAndClose(asked, comm, text) : undefined;
   }
 
   /**
    * Writes a refusal in the format that the operation defines, then closes the connection. Returns undefined
    * if the operation has no such format; the peer then gets an error reply.
    */
-  async #hangUp({ row }: Asked, comm: Comm, text: string): Promise<typeof DONT_REPLY | undefined> {
+  async #refuseAndClose(
+    { row }: ParsedRequest,
+    comm: Comm,
+    text: string,
+  ): Promise<typeof DONT_REPLY | undefined> {
     if (row?.operation.refusal === undefined) return undefined;
     await comm.write(row.operation.refusal(text, this.#platform.clock.time()));
     await comm.close();

@@ -40,7 +40,7 @@ const refusals = {
   "register-worker": SCHEDULER_OPERATIONS["register-worker"].refusal,
 };
 
-/** A role that answers what the scheduler of the vectors does, as far as comm/ is concerned. */
+/** A server that replies like the scheduler in the test vectors, as far as comm/ is concerned. */
 const role: ServerOptions = {
   name: "Scheduler",
   operations: made({
@@ -93,7 +93,7 @@ const role: ServerOptions = {
   blockedHandlers: ["feed"],
 };
 
-/** What of the vectors is not about comm/, and why. */
+/** Test vectors that are not about comm/, each with the reason. */
 const ELSEWHERE: Readonly<Record<string, string>> = {
   "pickled-arg": "Python unpickles; ours passes pickles on",
   "no-handshake-fields": "Python goes silent; ours closes at once, see listen_test.ts",
@@ -166,7 +166,7 @@ async function served(options: Partial<ServerOptions>) {
   return { server, dial: () => connect(listener.contactAddress) };
 }
 
-Deno.test("Server tells our own peers that it does not know an operation", async () => {
+Deno.test("Server replies to an unknown operation with an error if the peer runs this package", async () => {
   const { server, dial } = await served({});
   const comm = await dial();
   const error = await assertRejects(() => call(comm, untyped("nonsense"), {}), RpcError);
@@ -175,7 +175,7 @@ Deno.test("Server tells our own peers that it does not know an operation", async
   await server.close();
 });
 
-Deno.test("Server passes on what a handler throws, and the comm goes on", async () => {
+Deno.test("Server replies with the error that a handler throws, and the comm stays open", async () => {
   const { server, dial } = await served({
     operations: made({
       fails: () => Promise.reject(new RangeError("too far")),
@@ -282,7 +282,7 @@ Deno.test("Server survives a handler whose peer goes away", async () => {
   await server.close();
 });
 
-Deno.test("call that is given up aborts its comm and rejects with the reason", async () => {
+Deno.test("a cancelled call aborts its comm and rejects with the reason", async () => {
   const asked = Promise.withResolvers<void>();
   const { server, dial } = await served({
     operations: made({
@@ -312,7 +312,7 @@ async function stream(sent: readonly unknown[]): Promise<[RawMessage[][], Stream
   return [batches, await handleStream(pair.server, (messages) => void batches.push([...messages]))];
 }
 
-Deno.test("handleStream hands over batches and bare maps in order until the link ends", async () => {
+Deno.test("handleStream delivers batches and bare maps in order until the connection closes", async () => {
   const [batches, end] = await stream([[{ op: "a" }, { op: "b" }], { op: "c" }, []]);
   assertEquals(batches, [[{ op: "a" }, { op: "b" }], [{ op: "c" }], []]);
   assert(!end.orderly && end.error instanceof CommClosed);
@@ -324,7 +324,7 @@ Deno.test("handleStream ends at close-stream and drops what follows", async () =
   assertEquals(end, { orderly: true, error: undefined });
 });
 
-Deno.test("handleStream takes OK for the end of a batch, as Dask does", async () => {
+Deno.test("handleStream treats OK as the end of a batch, as Dask does", async () => {
   const [batches] = await stream([[{ op: "a" }, "OK", { op: "b" }], [{ op: "c" }]]);
   assertEquals(batches, [[{ op: "a" }], [{ op: "c" }]]);
 });
@@ -377,7 +377,7 @@ Deno.test("Server and call go through get_data as Python's workers do", async ()
   Deno.stderr.writeSync(new TextEncoder().encode(text));
 });
 
-Deno.test("Server tells who registers without a reply that it is refused, and hangs up", async () => {
+Deno.test("Server sends a refusal to a registering peer that expects no reply, and disconnects", async () => {
   const fail = () => Promise.reject(new TypeError("no such thing"));
   const refusing = {
     "register-client": { answer: "stream", refusal: refusals["register-client"] },
@@ -415,7 +415,7 @@ Deno.test("Server tells who registers without a reply that it is refused, and ha
   }
 });
 
-Deno.test("Server makes a peer wait for large answers that it does not take, and nobody else", async () => {
+Deno.test("Server blocks only the peer that does not read its large replies", async () => {
   let begun = 0;
   const all = Promise.withResolvers<void>();
   await using server = new Server({
@@ -444,7 +444,7 @@ Deno.test("Server makes a peer wait for large answers that it does not take, and
   for (const link of links) link.abort();
 });
 
-Deno.test("Server takes 256 links of clients of one host that may only observe, and any others beside", async () => {
+Deno.test("Server limits read-only clients to 256 connections per host, without affecting other peers", async () => {
   using log = new LogWatch();
   await using server = new Server({ name: "Peer", operations: [] });
   const links: Comm[] = [];
@@ -461,10 +461,7 @@ Deno.test("Server takes 256 links of clients of one host that may only observe, 
   for (const link of links) link.abort();
 });
 
-/**
- * A server that answers one question with as many bytes as asked for, and asked for large ones that nobody
- * reads.
- */
+/** A server whose query returns a requested number of bytes, with large replies pending that nobody reads. */
 async function withFullLanes() {
   let asked = 0;
   let reached = Promise.withResolvers<void>();
@@ -486,7 +483,7 @@ async function withFullLanes() {
   return {
     server,
     links,
-    /** Asks, and does not read. */
+    /** Sends a request without reading the reply. */
     async ask(op: string, size: number): Promise<void> {
       const comm = await connect(contactAddress);
       links.push(comm);
@@ -515,7 +512,7 @@ async function withFullLanes() {
 const LARGE = 32 * 2 ** 20;
 
 for (const op of ["look", "gather"]) {
-  Deno.test(`Server answers small questions although nobody takes large answers of "${op}"`, async () => {
+  Deno.test(`Server answers small queries although the large replies of "${op}" are not being read`, async () => {
     await using busy = await withFullLanes();
     for (let i = 0; i < 2; i++) {
       await busy.ask(op, LARGE);
@@ -523,16 +520,16 @@ for (const op of ["look", "gather"]) {
     }
     for (let i = 0; i < 5; i++) assertEquals(await busy.call("look", 1000), 1000);
     await busy.ask("look", LARGE);
-    await busy.askedFor(8); // it waits for its turn now
+    await busy.askedFor(8); // the request now waits for a slot
     assertEquals(await busy.call("look", 1000), 1000);
     assertEquals(busy.asked(), 9);
-    await busy.links[0]?.read(); // which makes a turn free
+    await busy.links[0]?.read(); // frees a slot
     const { length } = await busy.links[2]?.read() as Uint8Array;
     assertEquals([length, busy.asked()], [LARGE, 10]);
   });
 }
 
-Deno.test("Server gives the turn of a peer that is gone to the next, also if that is gone", async () => {
+Deno.test("Server passes the slot of a disconnected peer on, even if the next one has disconnected too", async () => {
   await using busy = await withFullLanes();
   for (let i = 0; i < 4; i++) {
     await busy.ask("look", LARGE);
@@ -544,7 +541,7 @@ Deno.test("Server gives the turn of a peer that is gone to the next, also if tha
   assertEquals(await last, LARGE);
 });
 
-Deno.test("Server closes although requests wait for their turn", async () => {
+Deno.test("Server closes although requests are waiting for a slot", async () => {
   await using busy = await withFullLanes();
   for (const op of ["look", "gather"]) {
     await busy.ask(op, LARGE);
@@ -556,7 +553,7 @@ Deno.test("Server closes although requests wait for their turn", async () => {
 });
 
 for (const scheme of ["tcp", "inproc"] as const) {
-  Deno.test(`Server gives a request up that may wait when its link ends: ${scheme}`, async () => {
+  Deno.test(`Server cancels a blocking request when its connection closes: ${scheme}`, async () => {
     const waiting = Promise.withResolvers<void>();
     const gone = Promise.withResolvers<unknown>();
     await using server = new Server({
@@ -583,7 +580,7 @@ for (const scheme of ["tcp", "inproc"] as const) {
   });
 }
 
-Deno.test("Server tells Python's peers in words that it lacks an operation of Dask, which take nil for success", async () => {
+Deno.test("Server replies to an unimplemented Dask operation with an error, because Python takes nil for success", async () => {
   const operation = { op: "semaphore_acquire", access: ADMINISTER, isLacking: true } as const;
   await using server = new Server({ name: "Scheduler", operations: [{ operation }] });
   await using listener = await server.listen("tcp://127.0.0.1:0");

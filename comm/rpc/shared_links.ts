@@ -26,9 +26,9 @@ export class SharedLinks {
   readonly #network: Pick<Network, "connect">;
   readonly #clock: Clock;
   /** The connection that gets new channels, by the peer's role and address. */
-  readonly #current = new Map<string, SharedLink>();
+  readonly #current = new Map<string, SharedConnection>();
   /** All shared connections that are open or being dialled. */
-  readonly #links = new Set<SharedLink>();
+  readonly #connections = new Set<SharedConnection>();
 
   /** @param network Opens the underlying connections. */
   constructor(network: Pick<Network, "connect">, clock: Clock) {
@@ -45,38 +45,43 @@ export class SharedLinks {
 
   /** Opens a channel; returns undefined if the peer has no channels, or the connection is closing. */
   open(address: Address, options: ConnectOptions): Promise<Comm | undefined> {
-    return this.#linkTo(address, options).open(options.signal);
+    return this.#connectionTo(address, options).open(options.signal);
   }
 
   /** Stops opening channels on the current connections. Each closes when its last channel does. */
   retire(): void {
-    for (const link of this.#links) link.retire();
+    for (const connection of this.#connections) connection.retire();
   }
 
   /** Aborts all connections and dials. */
   abort(): void {
-    for (const link of this.#links) link.abort();
+    for (const connection of this.#connections) connection.abort();
   }
 
-  #linkTo(address: Address, options: ConnectOptions): SharedLink {
+  #connectionTo(address: Address, options: ConnectOptions): SharedConnection {
     const name = `${options.expect} ${address}`;
     const known = this.#current.get(name);
     if (known !== undefined) return known;
     const dial = (signal: AbortSignal) => this.#network.connect(address, { ...options, signal });
     const onOld = () => {
-      if (this.#current.get(name) === link) this.#current.delete(name);
+      if (this.#current.get(name) === connection) this.#current.delete(name);
     };
-    const link: SharedLink = new SharedLink(dial, this.#clock, onOld, () => this.#links.delete(link));
-    this.#links.add(link);
-    this.#current.set(name, link);
-    return link;
+    const connection: SharedConnection = new SharedConnection(
+      dial,
+      this.#clock,
+      onOld,
+      () => this.#connections.delete(connection),
+    );
+    this.#connections.add(connection);
+    this.#current.set(name, connection);
+    return connection;
   }
 }
 
 /**
  * One shared connection, including its dial. The dial has no timeout, because tasks may block this thread.
  */
-class SharedLink {
+class SharedConnection {
   readonly #clock: Clock;
   readonly #onOld: () => void;
   readonly #onEnd: () => void;

@@ -15,12 +15,12 @@ import { call } from "./call.ts";
 import { Server, type ServerOptions } from "./server.ts";
 import { SharedLinks } from "./shared_links.ts";
 
-/** Ends the timers that are set now. */
+/** Fires the timers that are currently set. */
 function passTime({ timers }: ManualClock): void {
   for (const callback of [...timers.keys()]) if (timers.delete(callback)) callback();
 }
 
-/** A server that echoes, and shared links to it, of which it notes each. */
+/** An echo server, and `SharedLinks` to it that record each connection they open. */
 async function start(options: Partial<ServerOptions> = {}, scheme: keyof typeof SCHEMES = "tls") {
   const sides = await sidesOf(scheme);
   const operations = served({ echo: ({ data }) => data });
@@ -52,7 +52,7 @@ async function start(options: Partial<ServerOptions> = {}, scheme: keyof typeof 
 const echo = (comm: Comm, data: unknown) => call(comm, untyped("echo"), { data });
 
 for (const scheme of ["tcp", "tls"] as const) {
-  Deno.test(`SharedLinks opens many comms on one link, with the certificate of that, ${scheme}`, async () => {
+  Deno.test(`SharedLinks opens many comms on one connection, with that connection's certificate, ${scheme}`, async () => {
     await using peer = await start({ limits: { links: 1 } }, scheme);
     const comms = await Promise.all(Array.from({ length: 300 }, () => peer.open()));
     assertEquals(await Promise.all(comms.map((comm, i) => echo(comm, i))), [...comms.keys()]);
@@ -66,7 +66,7 @@ for (const scheme of ["tcp", "tls"] as const) {
   });
 }
 
-Deno.test("SharedLinks dials anew after a while, and closes the old link with its last channel", async () => {
+Deno.test("SharedLinks dials again after a while, and closes the old connection with its last channel", async () => {
   await using peer = await start();
   const old = await peer.open();
   peer.passTime();
@@ -77,7 +77,7 @@ Deno.test("SharedLinks dials anew after a while, and closes the old link with it
   while (peer.server.comms().size > 3) await echo(asking, 0);
 });
 
-Deno.test("SharedLinks drops a link that takes nothing, when all its channels were given up", async () => {
+Deno.test("SharedLinks drops a stalled connection once all its channels were aborted", async () => {
   await using peer = await start({}, "tcp");
   await using proxy = new SilentProxy(peer.address);
   const comms = await Promise.all(Array.from({ length: 40 }, () => peer.open({}, proxy.address as Address)));
@@ -91,7 +91,7 @@ Deno.test("SharedLinks drops a link that takes nothing, when all its channels we
   await writes;
 });
 
-Deno.test("SharedLinks dials anew when the link has ended, and for a probe", async () => {
+Deno.test("SharedLinks dials again when the connection has closed, and for a probe", async () => {
   await using peer = await start();
   const first = await peer.open();
   assertEquals((await peer.open({ isProbe: true })).carrier, undefined);
@@ -101,7 +101,7 @@ Deno.test("SharedLinks dials anew when the link has ended, and for a probe", asy
   assertEquals(await echo(await peer.open(), 1), 1);
 });
 
-Deno.test("SharedLinks goes on for the others if the first caller gives up, and does not keep a failure", async () => {
+Deno.test("SharedLinks keeps dialling if the first caller cancels, and does not cache a failure", async () => {
   await using peer = await start();
   const controller = new AbortController();
   const [first, second] = [peer.open({ signal: controller.signal }), peer.open()];
@@ -136,7 +136,7 @@ Deno.test("SharedLinks waits for a dial as long as a caller does, and no longer"
   assertEquals([dials.map(({ aborted }) => aborted), clock.timers.size], [[true], 0]);
 });
 
-Deno.test("SharedLinks gives links of their own where the peer refuses channels, or has none", async () => {
+Deno.test("SharedLinks uses separate connections if the peer refuses or lacks channels", async () => {
   const access = (op: string) => op === "open_channels" ? "not for observers" : undefined;
   for (const [options, scheme] of [[{ access }, "tls"], [{}, "inproc"]] as const) {
     await using peer = await start(options, scheme);
@@ -146,12 +146,14 @@ Deno.test("SharedLinks gives links of their own where the peer refuses channels,
   }
 });
 
-Deno.test("Server limits channels apart from links, to half for a host, and says which setting does", async () => {
+Deno.test("Server has a separate channel limit, half of it per host, and names the setting", async () => {
   using log = new LogWatch();
   await using peer = await start({ limits: { channels: 4 } });
   const [first, second, third] = [await peer.open(), await peer.open(), await peer.open()];
   await assertRejects(() => echo(third, 1), CommClosed, "closed by the peer");
-  await log.line(/of channels, 2 are open, 2 of them from its host \(distributed\.comm\.limits\.channels\)/);
+  await log.line(
+    /too many channels: 2 are open, 2 of them from its host \(distributed\.comm\.limits\.channels\)/,
+  );
   assertEquals([await echo(second, 1), await echo(await peer.dial(), 2)], [1, 2]);
   await first.close();
   await echo(second, 0);
@@ -164,10 +166,10 @@ Deno.test("Server checks each request on a channel, and opens no channels within
   const comm = await peer.open();
   await assertRejects(() => echo(comm, 1), Error, "not for you");
   const { error = "" } = await call(comm, CHANNEL_OPERATIONS.open_channels, {});
-  assertMatch(error, /can't carry channels/);
+  assertMatch(error, /Cannot open channels/);
 });
 
-Deno.test("Server drops a link whose peer sends messages in place of records, and says so", async () => {
+Deno.test("Server drops a multiplexed connection whose peer sends messages instead of records, and logs that", async () => {
   using log = new LogWatch();
   await using peer = await start();
   const comm = await peer.dial();

@@ -60,10 +60,10 @@ export async function handleStream(
       const messages = Array.isArray(batch) ? batch as readonly unknown[] : [batch];
       const end = endOf(messages);
       const isWhole = end === messages.length;
-      const heard = (isWhole ? messages : messages.slice(0, end)) as readonly RawMessage[];
-      if (!isSmall(heard, partsOf)) await handleInTurns(comm, heard, onMessages, partsOf);
+      const received = (isWhole ? messages : messages.slice(0, end)) as readonly RawMessage[];
+      if (!isSmall(received, partsOf)) await handleInSlices(comm, received, onMessages, partsOf);
       else if (isWhole || end > 0) {
-        const handled = onMessages(heard); // hot: per batch
+        const handled = onMessages(received); // hot: per batch
         if (handled !== undefined) await handled;
       }
       if (isWhole || messages[end] === "OK") continue;
@@ -91,7 +91,7 @@ function isSmall(messages: readonly RawMessage[], partsOf: PartsOf): boolean {
   return messages[0]?.["more"] !== true; // `more` marks a part of a large message that the sender split
 }
 
-async function handleInTurns(
+async function handleInSlices(
   comm: Comm,
   messages: readonly RawMessage[],
   onMessages: OnMessages,

@@ -3,7 +3,7 @@ import type { Comm } from "../core/comm.ts";
 import { LinkPair } from "../../tests/support/links.ts";
 import { handleStream } from "./stream.ts";
 
-/** One end writes much, and the other one says goodbye meanwhile. */
+/** One end writes a lot, while the other sends a last message and closes. */
 async function partWhileWriting(writer: Comm, reader: Comm): Promise<void> {
   const heard = Promise.withResolvers<void>();
   const handling = handleStream(reader, () => heard.resolve());
@@ -19,7 +19,7 @@ async function partWhileWriting(writer: Comm, reader: Comm): Promise<void> {
 }
 
 for (const scheme of ["tcp", "tls"] as const) {
-  Deno.test(`The last words of a peer are read although this side was writing: ${scheme}`, async () => {
+  Deno.test(`A peer's last messages are read even if this side was writing: ${scheme}`, async () => {
     await using pair = await LinkPair.make(scheme);
     await partWhileWriting(pair.client, pair.server);
     await using other = await LinkPair.make(scheme);
@@ -27,7 +27,7 @@ for (const scheme of ["tcp", "tls"] as const) {
   });
 }
 
-Deno.test("handleStream hands over few messages at a time if each is about many keys", async () => {
+Deno.test("handleStream delivers fewer messages at a time if each has many keys", async () => {
   await using pair = await LinkPair.make("inproc");
   const counts = [1000, 1000, 400, 400, 400, 0, 1];
   const batch = counts.map((length) => ({ op: "many", keys: Array(length).fill("x") }));

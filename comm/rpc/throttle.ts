@@ -16,13 +16,13 @@ import type { Dials } from "./dials.ts";
 import type { Distance } from "./distance.ts";
 
 /** Number of concurrent requests that a new throttle allows. */
-const FEW = 8;
+const INITIAL_WIDTH = 8;
 /** Number of concurrent dials in the pool above which a throttle widens by at most one per check. */
 export const DIALS_MAX = 24;
 /**
  * Milliseconds between checks of a throttle with queued requests; the round trip to a distant peer is added.
  */
-export const LOOK_MS = 40;
+export const CHECK_MS = 40;
 /**
  * Increase of the width if no request has finished since the last check. Doubling would overreact, because a
  * garbage collection pause in the peer looks the same.
@@ -31,14 +31,14 @@ const STALLED_STEP = 16;
 /**
  * Maximum number of consecutive checks that are skipped while dials are in progress, because a dial can hang.
  */
-export const DIAL_LOOKS = 5;
+export const DIAL_CHECKS = 5;
 /** Weight of a skipped check whose timer took twice its interval, which shows that this process is busy. */
-const LATE_LOOK = 1 / 4;
+const LATE_CHECK = 1 / 4;
 /** After slow dials, checks are skipped for `CALM` times as long as the dials took, up to `CALM_MAX_MS`. */
 const [CALM, CALM_MAX_MS] = [3, 2000];
 /** Cost of a new connection: milliseconds of CPU time, and round trips until its first reply arrives. */
-const LINK_MS = 2;
-const LINK_TRIPS = 4;
+const CONNECT_MS = 2;
+const CONNECT_TRIPS = 4;
 /** Maximum width that high latency can justify. A listener allows 256 concurrent handshakes per host. */
 const FAR_MAX = 128;
 
@@ -101,13 +101,13 @@ export class Throttle {
   readonly #gate: ConcurrencyLimiter;
   readonly #isWait: boolean;
   /** Whether a request has finished since the last check that was not skipped. */
-  #hasMoved = false;
+  #hasProgressed = false;
   /** Number of consecutive skipped checks. */
-  #passed = 0;
-  #lookedAt = 0;
+  #skipped = 0;
+  #checkedAt = 0;
   /** Milliseconds for which checks are still skipped after the dials have finished. */
   #calmMs = 0;
-  #stopLooks: (() => void) | undefined = undefined;
+  #stopChecks: (() => void) | undefined = undefined;
 
   /** @param home The map from which the throttle removes itself when its last request finishes. */
   constructor(address: Address, parts: ThrottleParts, home: Map<Address, Throttle>, isWait: boolean) {
@@ -120,7 +120,7 @@ export class Throttle {
 
   /** Whether another request would have to wait. */
   get isFull(): boolean {
-    return this.#gate.inside >= Math.max(this.#gate.width, FEW);
+    return this.#gate.inside >= Math.max(this.#gate.width, INITIAL_WIDTH);
   }
 
   /**
@@ -134,26 +134,26 @@ export class Throttle {
    * Takes a slot, like {@linkcode ConcurrencyLimiter.enter}. Widens the throttle if an idle connection is
    * available.
    */
-  enter(hasIdleLink: boolean, signal?: AbortSignal): Promise<void> | undefined { // hot: per request
+  enter(hasIdleConnection: boolean, signal?: AbortSignal): Promise<void> | undefined { // hot: per request
     const gate = this.#gate;
-    const isCheap = hasIdleLink || (gate.inside < FEW && this.#freeDials > 0);
+    const isCheap = hasIdleConnection || (gate.inside < INITIAL_WIDTH && this.#freeDials > 0);
     if (isCheap && gate.waiting === 0) this.#widen(gate.inside + 1);
     const wait = gate.enter(signal);
     if (wait === undefined) return undefined;
     this.#widenForDistance();
-    if (this.#stopLooks === undefined) {
-      this.#hasMoved = false;
-      this.#lookedAt = this.#parts.clock.now();
-      this.#stopLooks = this.#parts.clock.every(LOOK_MS + this.#roundTripMs, () => this.#look());
+    if (this.#stopChecks === undefined) {
+      this.#hasProgressed = false;
+      this.#checkedAt = this.#parts.clock.now();
+      this.#stopChecks = this.#parts.clock.every(CHECK_MS + this.#roundTripMs, () => this.#check());
     }
     return wait;
   }
 
   /** Releases the slot of a finished request. */
   leave(): void { // hot: per request
-    this.#hasMoved = true;
+    this.#hasProgressed = true;
     this.#gate.leave();
-    if (this.#gate.waiting === 0) this.#rest();
+    if (this.#gate.waiting === 0) this.#stopChecking();
     if (this.#gate.inside === 0) this.#home.delete(this.#address);
   }
 
@@ -162,38 +162,38 @@ export class Throttle {
     this.#gate.turnAway(reason);
   }
 
-  #look(): void {
+  #check(): void {
     const { waiting, width } = this.#gate;
-    if (waiting === 0) return this.#rest();
-    if (this.#shouldPass()) return;
+    if (waiting === 0) return this.#stopChecking();
+    if (this.#shouldSkip()) return;
     // While requests are finishing, more connections help only if the peer is slow, so the width grows ever
     // more slowly. For a distant peer it does not grow if the queue would drain before a new connection is
     // ready.
-    const isLate = this.#roundTripMs > 0 && waiting <= LINK_TRIPS * width;
-    const step = !this.#hasMoved ? STALLED_STEP : isLate ? 0 : FEW / width;
+    const isLate = this.#roundTripMs > 0 && waiting <= CONNECT_TRIPS * width;
+    const step = !this.#hasProgressed ? STALLED_STEP : isLate ? 0 : INITIAL_WIDTH / width;
     this.#widen(width + Math.min(step, Math.max(this.#freeDials, 1)));
-    this.#hasMoved = false;
+    this.#hasProgressed = false;
   }
 
   /**
    * Whether to skip this check. Handshakes delay all replies, at both ends. Mistaking that delay for a slow
    * peer would cause ever more handshakes.
    */
-  #shouldPass(): boolean {
+  #shouldSkip(): boolean {
     const now = this.#parts.clock.now();
-    const ms = now - this.#lookedAt;
-    this.#lookedAt = now;
+    const ms = now - this.#checkedAt;
+    this.#checkedAt = now;
     if (this.#parts.dials.beside(this.#address, 1) > 0) {
-      const isLate = ms > 2 * (LOOK_MS + this.#roundTripMs);
-      const needsCalm = !this.#isWait && this.#roundTripMs === 0 && (isLate || this.#passed > 0);
+      const isLate = ms > 2 * (CHECK_MS + this.#roundTripMs);
+      const needsCalm = !this.#isWait && this.#roundTripMs === 0 && (isLate || this.#skipped > 0);
       if (needsCalm) this.#calmMs = Math.min(this.#calmMs + CALM * ms, CALM_MAX_MS);
-      this.#passed += isLate ? LATE_LOOK : 1;
-      if (this.#passed <= DIAL_LOOKS) return true;
+      this.#skipped += isLate ? LATE_CHECK : 1;
+      if (this.#skipped <= DIAL_CHECKS) return true;
     } else if (this.#calmMs > 0) {
       this.#calmMs -= ms;
       return true;
     }
-    this.#passed = this.#calmMs = 0;
+    this.#skipped = this.#calmMs = 0;
     return false;
   }
 
@@ -210,18 +210,18 @@ export class Throttle {
    */
   #widenForDistance(): void {
     const { waiting, inside, width } = this.#gate;
-    if (waiting <= LINK_TRIPS * width) return; // the queue drains before a new connection is ready
+    if (waiting <= CONNECT_TRIPS * width) return; // the queue drains before a new connection is ready
     const requests = waiting + inside;
-    this.#widen(Math.min(Math.sqrt(requests * this.#roundTripMs / LINK_MS), requests, FAR_MAX));
+    this.#widen(Math.min(Math.sqrt(requests * this.#roundTripMs / CONNECT_MS), requests, FAR_MAX));
   }
 
   #widen(width: number): void {
     this.#gate.widen(Math.min(width, this.#parts.limit));
   }
 
-  #rest(): void {
-    this.#stopLooks?.();
-    this.#stopLooks = undefined;
-    this.#passed = this.#calmMs = 0;
+  #stopChecking(): void {
+    this.#stopChecks?.();
+    this.#stopChecks = undefined;
+    this.#skipped = this.#calmMs = 0;
   }
 }

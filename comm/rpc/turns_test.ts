@@ -1,4 +1,4 @@
-/** Large messages are handled bit by bit, and others have their turn in between. */
+/** Tests that large messages are handled in slices, with event-loop yields in between. */
 
 import { assert, assertEquals } from "@std/assert";
 import type { RawMessage } from "../../protocol/messages/types/common.ts";
@@ -19,7 +19,7 @@ function work(ms: number): void {
   while (performance.now() < until);
 }
 
-Deno.test("handleStream hands over large batches and messages in order, bit by bit", async () => {
+Deno.test("handleStream delivers large batches and messages in slices, in order", async () => {
   await using pair = await LinkPair.make("tcp");
   pair.client.becomeStream();
   pair.server.becomeStream();
@@ -39,7 +39,7 @@ Deno.test("handleStream hands over large batches and messages in order, bit by b
   assertEquals(heard[702], { op: "close-client" });
 });
 
-Deno.test("handleStream lets others have their turn in the middle of a large message", async () => {
+Deno.test("handleStream yields to the event loop in the middle of a large message", async () => {
   await using hostile = await LinkPair.make("tcp");
   await using honest = await LinkPair.make("tcp");
   const keys = Array.from({ length: 40 * PART_SIZE }, (_, i) => `k${i}`);
@@ -49,7 +49,7 @@ Deno.test("handleStream lets others have their turn in the middle of a large mes
     work(5);
     if (++parts === 40) isOver.resolve();
   }, clientStreamParts);
-  // Somebody else answers questions on another link, in the same process.
+  // Another comm in the same process exchanges requests meanwhile.
   const answering = (async () => {
     for (;;) await honest.server.write([await honest.server.read(), parts]);
   })().catch(() => {});
@@ -66,7 +66,7 @@ Deno.test("handleStream lets others have their turn in the middle of a large mes
   await Promise.all([handling, answering]);
 });
 
-Deno.test("Server answers others while it writes an answer about very many things", async () => {
+Deno.test("Server answers other peers while it encodes a very long reply", async () => {
   const count = 200_000;
   let pongs = 0;
   const seen = new Set<number>();
@@ -92,7 +92,7 @@ Deno.test("Server answers others while it writes an answer about very many thing
   assert(seen.size > 3, `the answer was written after ${[...seen].join(", ")} others`);
 });
 
-Deno.test("Server does not begin with requests that waited until their links were gone", async () => {
+Deno.test("Server skips queued requests whose connections have closed", async () => {
   let begun = 0;
   const server = new Server({
     name: "Scheduler",

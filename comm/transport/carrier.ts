@@ -37,7 +37,7 @@ export class Carrier {
   writtenBytes = 0;
   /** Number of bytes read from the connection. */
   readBytes = 0;
-  readonly #link: ByteStream;
+  readonly #connection: ByteStream;
   readonly #accept: ((channel: ByteStream) => void) | undefined;
   readonly #host: ChannelHost;
   readonly #channels = new Map<number, Channel>();
@@ -60,11 +60,11 @@ export class Carrier {
    *
    * @param accept Receives the channels that the peer opens. Absent on the side that opens them.
    */
-  constructor(link: ByteStream, accept?: (channel: ByteStream) => void) {
-    this.#link = link;
+  constructor(connection: ByteStream, accept?: (channel: ByteStream) => void) {
+    this.#connection = connection;
     this.#accept = accept;
     this.#host = {
-      link,
+      connection,
       onReady: (channel) => this.#sendSoon(channel),
       onEnd: (channel) => this.#forget(channel),
     };
@@ -94,7 +94,7 @@ export class Carrier {
   #closeIfDone(): void {
     if (!this.#isRetired || this.#isOver || this.#isWriting || this.#channels.size > 0) return;
     this.#isOver = true;
-    this.#link.close().catch(() => {}); // no channel is left to report an error to
+    this.#connection.close().catch(() => {}); // no channel is left to report an error to
   }
 
   #forget(channel: Channel): void {
@@ -119,13 +119,13 @@ export class Carrier {
       while (this.#ready.size > 0) {
         const bytes = this.#takeRecords(whenSent);
         this.writtenBytes += bytes.length;
-        if (bytes.length > 0) await this.#link.write([bytes]);
-        for (const tell of whenSent.splice(0)) tell();
+        if (bytes.length > 0) await this.#connection.write([bytes]);
+        for (const notify of whenSent.splice(0)) notify();
       }
     } catch (error) {
       this.#fail(error);
     } finally {
-      for (const tell of whenSent) tell();
+      for (const notify of whenSent) notify();
       this.#isWriting = false;
       this.#closeIfDone();
     }
@@ -137,11 +137,11 @@ export class Carrier {
     for (const channel of this.#ready) {
       if (length >= WRITE_BYTES) break;
       this.#ready.delete(channel);
-      const tell = channel.take((kind, value) => {
+      const notify = channel.take((kind, value) => {
         records.push([channel.id, kind, value]);
         length += HEAD_BYTES + (typeof value === "number" ? 0 : value.length);
       });
-      if (tell !== undefined) whenSent.push(tell);
+      if (notify !== undefined) whenSent.push(notify);
     }
     if (length > this.#memory.length) this.#memory = new Uint8Array(2 * length);
     const bytes = this.#memory.subarray(0, length);
@@ -160,13 +160,13 @@ export class Carrier {
 
   #fail(error: unknown): void {
     if (!this.#isOver) this.#failure ??= error instanceof Error ? error : new Error(String(error));
-    this.#link.abort();
+    this.#connection.abort();
   }
 
   async #read(): Promise<Error | undefined> {
     try {
       let records = 0;
-      for (let chunk = await this.#link.read(); chunk !== null; chunk = await this.#link.read()) {
+      for (let chunk = await this.#connection.read(); chunk !== null; chunk = await this.#connection.read()) {
         const began = performance.now();
         this.readBytes += chunk.length;
         for (let at = 0; at < chunk.length;) { // hot: per batch
@@ -180,7 +180,7 @@ export class Carrier {
     }
     this.#isOver = true;
     for (const channel of this.#channels.values()) channel.end(this.#failure);
-    this.#link.abort();
+    this.#connection.abort();
     return this.#failure;
   }
 
@@ -213,7 +213,7 @@ export class Carrier {
     if (kind === Kind.data) this.#left = count;
     else if (kind === Kind.credit) this.#channels.get(id)?.addCredit(count);
     else if (kind === Kind.end) this.#channels.get(id)?.end();
-    else throw new FrameError(`A record of a channel is of the unknown kind ${kind}`);
+    else throw new FrameError(`Channel record has the unknown kind ${kind}`);
   }
 
   #admit(id: number): void {

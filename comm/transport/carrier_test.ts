@@ -8,14 +8,14 @@ import { Carrier } from "./carrier.ts";
 import { Kind, WINDOW_BYTES } from "./channel.ts";
 import { SLICE_BYTES } from "./slices.ts";
 
-/** One end of a link in memory. It hands bytes out in pieces of given sizes, and spoils each afterwards. */
+/** One end of an in-memory connection. It returns chunks of given sizes, and overwrites each afterwards. */
 class End implements ByteStream {
   readonly localAddr = { hostname: "here", port: 1 };
   readonly remoteAddr = { hostname: "there", port: 2 };
   sentBytes = 0;
   writes = 0;
   peer: End = this;
-  /** Writes wait for it. */
+  /** Writes block until this resolves. */
   open: Promise<void> = Promise.resolve();
   readonly #sizes: readonly number[];
   readonly #unread: (Uint8Array | null)[] = [];
@@ -69,7 +69,7 @@ function link(sizes: readonly number[] = []): [End, End] {
   return [near, far];
 }
 
-/** Two carriers of one link. `pair` returns both ends of a new channel. */
+/** Both multiplexers of one connection. `pair` returns both ends of a new channel. */
 function carriers(sizes?: readonly number[]) {
   const [near, far] = link(sizes);
   const waiting: ((channel: ByteStream) => void)[] = [];
@@ -88,7 +88,7 @@ function pattern(length: number, seed: number): Uint8Array {
   return bytes;
 }
 
-/** Reads `length` bytes, as a reader of frames does: with `hasRoom`, it says where they belong. */
+/** Reads `length` bytes as a frame reader does; with `hasRoom`, it passes a destination buffer. */
 async function readExactly(stream: ByteStream, length: number, hasRoom = false): Promise<Uint8Array> {
   const bytes = new Uint8Array(length);
   for (let at = 0; at < length;) {
@@ -110,7 +110,7 @@ function record(id: number, kind: number, count = 0, data: Uint8Array = new Uint
   return bytes;
 }
 
-Deno.test("Carrier brings the bytes of each channel in order, both ways, however the link cuts them", async () => {
+Deno.test("Carrier delivers each channel's bytes in order, both ways, however the connection fragments them", async () => {
   const length = fc.oneof(fc.nat(20), fc.nat(3 * SLICE_BYTES), fc.constant(WINDOW_BYTES + SLICE_BYTES));
   const channel = fc.record({ lengths: fc.array(length, { maxLength: 3 }), hasRoom: fc.boolean() });
   const sizes = fc.array(fc.integer({ min: 1, max: 9 }), { maxLength: 5 }).chain((small) =>
@@ -140,7 +140,7 @@ Deno.test("Carrier brings the bytes of each channel in order, both ways, however
   );
 });
 
-Deno.test("Carrier goes on beside a channel that is not read, of which it keeps no more than a window", async () => {
+Deno.test("Carrier is not blocked by an unread channel, and buffers at most one window for it", async () => {
   const { near, pair } = carriers();
   const [[stuck, stuckEnd], [own, other]] = await Promise.all([pair(), pair()]);
   const much = pattern(3 * WINDOW_BYTES, 0);
@@ -155,14 +155,14 @@ Deno.test("Carrier goes on beside a channel that is not read, of which it keeps 
   near.abort();
 });
 
-Deno.test("Carrier sends what many channels say in one turn in one write", async () => {
+Deno.test("Carrier batches the writes of many channels in one event-loop turn", async () => {
   const { near, dialling } = carriers();
   await Promise.all(Array.from({ length: 500 }, () => dialling.open()?.write([pattern(50, 0)])));
   assertEquals([near.writes, dialling.writtenBytes], [1, 500 * (8 + 8 + 50)]);
   near.abort();
 });
 
-Deno.test("A channel keeps the last words of its peer, though it writes after their end", async () => {
+Deno.test("A channel keeps its peer's last bytes, even if it writes after the peer has closed", async () => {
   const { near, pair } = carriers();
   const [own, other] = await pair();
   const unsent = own.write([pattern(2 * WINDOW_BYTES, 0)]);
@@ -176,7 +176,7 @@ Deno.test("A channel keeps the last words of its peer, though it writes after th
   near.abort();
 });
 
-Deno.test("A channel closes though both sides have more to say than a window", async () => {
+Deno.test("A channel closes even if both sides have more than a window of unsent data", async () => {
   const { near, pair } = carriers();
   const ends = await pair();
   const writes = ends.map((end) => end.write([pattern(3 * WINDOW_BYTES, 0)]));
@@ -184,7 +184,7 @@ Deno.test("A channel closes though both sides have more to say than a window", a
   near.abort();
 });
 
-Deno.test("A channel that is aborted ends at once, and alone", async () => {
+Deno.test("Aborting a channel closes it immediately, and no other channel", async () => {
   const { near, pair } = carriers();
   const [[own, other], [second, secondEnd]] = await Promise.all([pair(), pair()]);
   const waits = [own.read(), own.write([pattern(2 * WINDOW_BYTES, 0)])];
@@ -200,7 +200,7 @@ Deno.test("A channel that is aborted ends at once, and alone", async () => {
   near.abort();
 });
 
-Deno.test("Carrier gives all channels the reason why the link broke, after what had come", async () => {
+Deno.test("Carrier reports a broken connection to all channels, after their buffered data", async () => {
   const { near, dialling, pair } = carriers();
   const [[own, other], [second]] = await Promise.all([pair(), pair()]);
   await other.write([pattern(3, 0)]);
@@ -215,7 +215,7 @@ Deno.test("Carrier gives all channels the reason why the link broke, after what 
   await own.close();
 });
 
-Deno.test("Carrier that is retired opens nothing, and closes its link after the end of the last channel", async () => {
+Deno.test("A retired Carrier opens no channels, and closes its connection after the last channel", async () => {
   const { dialling, accepting, pair } = carriers();
   const [own, other] = await pair();
   dialling.retire();
@@ -225,7 +225,7 @@ Deno.test("Carrier that is retired opens nothing, and closes its link after the 
   assertEquals([await other.read(), await other.read()], [pattern(3, 0), null]);
 });
 
-Deno.test("Carrier drops the link of a peer that breaks the rules", async () => {
+Deno.test("Carrier drops the connection of a peer that violates the protocol", async () => {
   const open = record(1, Kind.open);
   const slice = record(1, Kind.data, SLICE_BYTES, new Uint8Array(SLICE_BYTES));
   const cases: [boolean, Uint8Array[], RegExp][] = [
@@ -234,7 +234,11 @@ Deno.test("Carrier drops the link of a peer that breaks the rules", async () => 
     [true, [open, record(2, Kind.data, 1)], /2 was never opened/],
     [true, [open, record(0, Kind.credit, 1)], /0 was never opened/],
     [true, [open, record(1, 4)], /unknown kind 4/],
-    [true, [open, ...Array(Math.ceil(WINDOW_BYTES / SLICE_BYTES) + 1).fill(slice)], /more than its credit/],
+    [
+      true,
+      [open, ...Array(Math.ceil(WINDOW_BYTES / SLICE_BYTES) + 1).fill(slice)],
+      /than its flow-control credit/,
+    ],
     [false, [open], /Only the side that dialled/],
   ];
   for (const [accepts, records, reason] of cases) {
@@ -259,7 +263,7 @@ Deno.test("Carrier drops a peer that opens channels without end, and reads nothi
   assertMatch(String(await carrier.ended), /reads nothing/);
 });
 
-Deno.test("Carrier ends well after any records", async () => {
+Deno.test("Carrier closes cleanly after arbitrary records", async () => {
   const one = fc.tuple(fc.nat(3), fc.nat(4), fc.oneof(fc.nat(20), fc.nat(2 ** 24 - 1)), fc.uint8Array());
   await fc.assert(
     fc.asyncProperty(fc.array(one), async (rows) => {

@@ -29,7 +29,7 @@ export type OnRecord = (kind: number, value: Uint8Array | number) => void;
 /** What a channel needs from its multiplexer. */
 export interface ChannelHost {
   /** The shared connection. */
-  readonly link: ByteStream;
+  readonly connection: ByteStream;
   /** Signals that the channel has records to send, so that {@linkcode Channel.take} must be called soon. */
   onReady(channel: Channel): void;
   /** Signals that the channel is closed, and accepts no more records. */
@@ -73,7 +73,7 @@ export class Channel implements ByteStream {
 
   /** @param isOwn Whether this side opens the channel. */
   constructor(id: number, host: ChannelHost, isOwn: boolean) {
-    const { localAddr, remoteAddr, tls } = host.link;
+    const { localAddr, remoteAddr, tls } = host.connection;
     this.id = id;
     this.localAddr = localAddr;
     this.remoteAddr = remoteAddr;
@@ -86,14 +86,14 @@ export class Channel implements ByteStream {
     this.#room = undefined;
     if (this.#error !== undefined) return Promise.reject(this.#error);
     const chunk = this.#unread.shift();
-    if (chunk !== undefined) return Promise.resolve(this.#handOut(chunk));
+    if (chunk !== undefined) return Promise.resolve(this.#consume(chunk));
     if (this.#broken !== undefined) return Promise.reject(this.#broken);
     if (this.#stage === "over") return Promise.resolve(null);
     this.#room = room;
     return (this.#reader = Promise.withResolvers()).promise;
   }
 
-  #handOut(chunk: Uint8Array): Uint8Array {
+  #consume(chunk: Uint8Array): Uint8Array {
     this.#freed += chunk.length;
     if (this.#hasCreditToGive) this.#host.onReady(this);
     return chunk;
@@ -114,11 +114,11 @@ export class Channel implements ByteStream {
   }
 
   close(): Promise<void> {
-    this.#stop(new Error("Link was closed by this side"));
+    this.#stop(new Error("Connection was closed by this side"));
     return this.#closed.promise;
   }
 
-  abort(reason: Error = new Error("Link was aborted by this side")): void {
+  abort(reason: Error = new Error("Connection was aborted by this side")): void {
     this.isAborted = true;
     this.#stop(reason);
     for (const { reject } of this.#writes.clear()) reject(reason);
@@ -182,15 +182,15 @@ export class Channel implements ByteStream {
   receive(bytes: Uint8Array): void { // hot: per batch
     this.#held += bytes.length;
     if (this.#held > WINDOW_BYTES + SLICE_BYTES) {
-      throw new FrameError("A channel got more than its credit");
+      throw new FrameError("A channel received more bytes than its flow-control credit");
     }
     if (this.#error !== undefined) {
-      this.#handOut(bytes); // keep granting credit, or two closing sides with unsent data would deadlock
+      this.#consume(bytes); // keep granting credit, or two closing sides with unsent data would deadlock
       return;
     }
     const chunk = this.#copyOf(bytes);
     if (this.#reader === undefined) return this.#unread.push(chunk);
-    this.#reader.resolve(this.#handOut(chunk));
+    this.#reader.resolve(this.#consume(chunk));
     this.#reader = undefined;
   }
 

@@ -52,7 +52,7 @@ class HeldHost implements GraphQueueHost {
             ({ op: "python-graph", keys, rows: [{ key: "own", dependencies }] }) as never
           ),
         ),
-      endWorker: () => reject(new CommClosed(worker, "Link was closed by the peer")),
+      endWorker: () => reject(new CommClosed(worker, "Connection was closed by the peer")),
     });
     return promise;
   }
@@ -85,7 +85,7 @@ Deno.test("A graph that crashes the workers that materialize it does not fail ot
     materialise: (graphs, worker) => {
       const keys = graphs.flatMap(({ keys }) => keys);
       asked.push(keys.join(" "));
-      if (keys.includes("deadly" as Key)) throw new CommClosed(worker, "Link was closed by the peer");
+      if (keys.includes("deadly" as Key)) throw new CommClosed(worker, "Connection was closed by the peer");
       return Promise.resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys, rows: [] }) as never));
     },
     deliver: (_client, messages) => delivered.resolve(messages),
@@ -121,7 +121,7 @@ Deno.test("A graph that crashes workers does not fail another client's graph if 
       await new Promise((resolve) => setTimeout(resolve));
       if (own.includes("deadly")) {
         if (own === together) startWorker();
-        throw new CommClosed(worker, "Link was closed by the peer");
+        throw new CommClosed(worker, "Connection was closed by the peer");
       }
       return graphs.map(({ keys }) => ({ op: "python-graph", keys, rows: [] }) as never);
     },
@@ -176,7 +176,7 @@ Deno.test("A graph does not fail because workers are retired, however many", asy
         return Promise.resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys, rows: [] }) as never));
       }
       queue.workerRetired(worker);
-      throw new CommClosed(worker, "Link was closed by the peer");
+      throw new CommClosed(worker, "Connection was closed by the peer");
     },
     deliver: (_client, messages) => delivered.resolve(messages),
     onWait: () => {},
@@ -199,7 +199,7 @@ Deno.test("Graphs continue with the next Python worker after crashing all existi
         return Promise.resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys, rows: [] }) as never));
       }
       alive = alive.filter((other) => other !== worker);
-      throw new CommClosed(worker, "Link was closed by the peer");
+      throw new CommClosed(worker, "Connection was closed by the peer");
     },
     deliver: (_client, messages) => delivered.resolve(messages),
     onWait: (_client, graphs) => {
@@ -224,7 +224,7 @@ Deno.test("A graph retries the only Python worker if it closed the connection bu
   const queue = new GraphQueue({
     chooseWorker: (tried) => tried.has(worker) ? undefined : worker,
     materialise: (graphs) => {
-      if (++tries === 1) return Promise.reject(new CommClosed(worker, "Link was closed by the peer"));
+      if (++tries === 1) return Promise.reject(new CommClosed(worker, "Connection was closed by the peer"));
       return Promise.resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys, rows: [] }) as never));
     },
     deliver: (_client, messages) => delivered.resolve(messages),

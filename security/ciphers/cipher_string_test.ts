@@ -5,7 +5,7 @@ import { DENO_SUITES } from "./ciphers.ts";
 
 const TLS12 = DENO_SUITES.filter((name) => !name.startsWith("TLS_"));
 
-/** Every kind of word, sign and command, alone and together. What they mean is asked of OpenSSL. */
+/** Every kind of keyword, operator and command, alone and combined. OpenSSL provides the expected results. */
 const STRINGS: readonly string[] = [
   "ALL",
   "DEFAULT",
@@ -115,7 +115,7 @@ async function byOpenssl(text: string): Promise<ReadonlySet<string> | undefined>
   return new Set(stdout.trim().split(":").filter((name) => TLS12.includes(name)));
 }
 
-Deno.test("expandCipherString makes of each string what openssl ciphers makes of it, for Deno's suites", async () => {
+Deno.test("expandCipherString agrees with openssl ciphers, for Deno's suites", async () => {
   assert(STRINGS.length >= 60);
   for (const text of STRINGS) {
     const expected = await byOpenssl(text);
@@ -164,6 +164,6 @@ Deno.test("expandCipherString leaves all suites of TLS 1.3 unless some are named
   assertEquals(of("HIGH:@SECLEVEL=4"), all.filter((name) => name !== "TLS_AES_128_GCM_SHA256"));
 });
 
-Deno.test("expandCipherString tells the words that nobody knows", () => {
+Deno.test("expandCipherString reports unknown keywords", () => {
   assertEquals(expandCipherString("HGIH:HIGH:!aNULLL:!MD5:kRSA:AES256-SHA").unknown, ["HGIH", "aNULLL"]);
 });

@@ -112,8 +112,8 @@ function expanded(text: string): CipherString {
   } catch (cause) {
     const part = cause instanceof Error ? cause.message : String(cause);
     throw new ContradictionError(
-      `"tlsCiphers" "${text}" can't be read from "${part}" on: it must be a cipher string of OpenSSL, such as ` +
-        '"HIGH:!aNULL" or names of suites with colons between',
+      `"tlsCiphers" "${text}" is invalid at "${part}": it must be an OpenSSL cipher string, such as ` +
+        '"HIGH:!aNULL" or colon-separated suite names',
     );
   }
 }

@@ -11,7 +11,7 @@ import { SecurityError } from "../material/errors.ts";
 
 const TLS13 = DENO_SUITES.slice(0, 3);
 
-Deno.test("parseCiphers takes what OpenSSL makes of a string for TLS 1.2, and all of TLS 1.3", () => {
+Deno.test("parseCiphers allows OpenSSL's selection for TLS 1.2, and all suites of TLS 1.3", () => {
   assertEquals(
     parseCiphers("ECDHE+AESGCM:!AES128"),
     new Set([...TLS13, "ECDHE-ECDSA-AES256-GCM-SHA384", "ECDHE-RSA-AES256-GCM-SHA384"]),
@@ -47,17 +47,17 @@ Deno.test("parseCiphers refuses a string that fits none of the versions", () => 
   parseCiphers("CHACHA20", "1.2", "1.2");
 });
 
-Deno.test("parseCiphers tells the word that it does not know, if nothing is left without it", () => {
+Deno.test("parseCiphers names an unknown keyword if no suite remains", () => {
   const { message } = assertThrows(() => parseCiphers("HGIH:!aNULL"), SecurityError);
   assertMatch(message, /can negotiate \("HGIH": unknown\): it has /);
   assertEquals(unknownCipherWords("HIGH:!aNULLL"), ["aNULLL"]);
 });
 
-Deno.test("parseCiphers refuses what OpenSSL can't read, from where it can't", () => {
+Deno.test("parseCiphers rejects a string that OpenSSL can't parse, and quotes the invalid part", () => {
   const { message } = assertThrows(() => parseCiphers("HIGH:@WEAK:!aNULL"), SecurityError);
   assertMatch(
     message,
-    /^"tlsCiphers" "HIGH:@WEAK:!aNULL" can't be read from "@WEAK" on: it must be a cipher string/,
+    /^"tlsCiphers" "HIGH:@WEAK:!aNULL" is invalid at "@WEAK": it must be an OpenSSL cipher string/,
   );
 });
 
@@ -70,7 +70,7 @@ Deno.test("cipherAllowed compares the negotiated suite", () => {
   assertEquals(cipherAllowed(undefined, "ECDHE-ECDSA-AES256-GCM-SHA384"), true);
 });
 
-Deno.test("checkListenerCiphers refuses what is never met, and tells what is negotiated", () => {
+Deno.test("checkListenerCiphers rejects suites that are never negotiated, and lists those that are", () => {
   const both = { minVersion: "1.2", maxVersion: "1.3", rsa: false } as const;
   const check = (text: string, range: Partial<Parameters<typeof checkListenerCiphers>[0]>): void =>
     checkListenerCiphers({ ciphers: parseCiphers(text), ...both, ...range });

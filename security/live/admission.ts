@@ -43,7 +43,7 @@ export function admit(
 ): AdmittedPeer {
   const chain = readChain(shown, peer);
   const { cas } = context.trust;
-  checkWriting(chain, context, peer);
+  checkEncoding(chain, context, peer);
   const now = new Date();
   const purpose: Purpose = peer.way === "dial" ? "server" : "client";
   const verdict = context.trust.admit(chain, { now, purpose });
@@ -82,15 +82,13 @@ export function encodingFault(
     if (one.version !== 3) continue; // path validation gives a clearer error
     const fault = derFault(one.raw);
     if (fault === undefined) continue;
-    return `"${
-      certificateName(one)
-    }", a certificate that it sent, is not written as DER demands: ${fault}. ` +
-      "Deno's TLS might ask for no proof of its key; let its CA make a new one";
+    return `"${certificateName(one)}", a certificate that it sent, is not valid DER: ${fault}. ` +
+      "Deno's TLS might skip the proof of its key; have its CA issue a new one";
   }
   return undefined;
 }
 
-function checkWriting(chain: readonly Certificate[], context: TlsContext, peer: TlsPeer): void {
+function checkEncoding(chain: readonly Certificate[], context: TlsContext, peer: TlsPeer): void {
   const fault = encodingFault(chain, context.trust.cas);
   if (fault !== undefined) throw policyRefusal(peer, fault);
   const [leaf] = chain;
@@ -99,7 +97,7 @@ function checkWriting(chain: readonly Certificate[], context: TlsContext, peer: 
     peer,
     `its certificate "${
       certificateName(leaf)
-    }" can't be read by Deno's TLS, which then asks for no proof of its key`,
+    }" can't be read by Deno's TLS, which would then skip the proof of its key`,
   );
 }
 

@@ -22,7 +22,7 @@ import { diagnose } from "../x509/diagnosis.ts";
 import { digest } from "../material/files.ts";
 import { findPath, type Purpose } from "../x509/path.ts";
 import { canAsk } from "../x509/webpki.ts";
-import { LivingLinks, Refusals } from "./living_links.ts";
+import { OpenConnections, Refusals } from "./living_links.ts";
 import { checkLists, readLists, Revocation } from "../revocation.ts";
 import type { TlsContextOptions } from "../policy.ts";
 import { Trust } from "../trust.ts";
@@ -70,7 +70,7 @@ export interface SecuritySource {
 /** A role's certificates and TLS policy, used in every handshake. Inspecting it does not reveal the key. */
 export class TlsContext implements TlsContextOptions {
   /** The open TLS connections. */
-  readonly links: LivingLinks = new LivingLinks();
+  readonly links: OpenConnections = new OpenConnections();
   /** Number of refusals by reason. */
   readonly refusals: Refusals = new Refusals();
   readonly #onChange = new Set<() => void>();
@@ -165,13 +165,13 @@ export class TlsContext implements TlsContextOptions {
     if (this.requireEncryption !== requiresEncryption(wanted)) {
       throw new SecurityError(
         `"requireEncryption" can't be ${
-          this.requireEncryption ? "taken back" : "turned on, links may be plain"
+          this.requireEncryption ? "turned off" : "turned on"
         } while a role runs: start it again`,
       );
     }
     if (this.trust.rules !== undefined && wanted.authorization === undefined) {
       throw new SecurityError(
-        '"authorization" can\'t be taken back while a role runs, since every certificate of the CA might do anything then: ' +
+        '"authorization" can\'t be removed while a role runs, because every certificate of the CA would get full rights: ' +
           "start it again",
       );
     }
@@ -179,7 +179,7 @@ export class TlsContext implements TlsContextOptions {
     this.#given = record;
     this.#generation++;
     for (const changed of this.#onChange) changed();
-    this.refusals.ended += this.links.judge(this.trust);
+    this.refusals.ended += this.links.recheck(this.trust);
   }
 
   /** Calls `changed` after every reload, until the returned function is called. */
@@ -245,7 +245,7 @@ async function load(
   const keyValue = checked[fields.key];
   const certFile = await readPems(fields.cert, certValue);
   const keyFile = keyValue === undefined ? certFile : await readPems(fields.key, keyValue);
-  const [own, ...behind] = certificatesOf(certFile);
+  const [own, ...intermediates] = certificatesOf(certFile);
   if (own === undefined) {
     throw new SecurityError(
       `${certFile.label} holds no certificate: it must be PEM text ("-----BEGIN CERTIFICATE-----")${certFile.hint}`,
@@ -253,19 +253,19 @@ async function load(
   }
   const hint = keyValue === undefined ? `: set "${fields.key}", or add the key to that file` : undefined;
   const key = privateKeyOf(keyFile, hint);
-  const given = [own, ...behind] as const;
+  const given = [own, ...intermediates] as const;
   checkOwn(given, certFile, key, keyFile, cas);
   if (!canAsk(own)) {
     logger.warning(
-      "Deno's own reader of certificates can't be asked whether it reads those of peers: is DENO_CERT or --cert a file that " +
-        "is not there? Our reading of them stands alone (decision 0018)",
+      "Cannot test peers' certificates with Deno's own parser: does DENO_CERT or --cert name a missing " +
+        "file? Only this package's own encoding checks apply",
     );
   }
   const trust = await loadTrust(checked, cas, given, before?.trust.revocation);
   const refusals = refusalsOf(given, role, certFile.label, cas, trust);
   for (const refusal of refusals) logger.warning(refusal);
   const old = refusals.length > 0 ? stillAccepted(before, role, cas, trust) : undefined;
-  if (old !== undefined) logger.warning(`The ${role} goes on with its old certificate, which peers accept`);
+  if (old !== undefined) logger.warning(`The ${role} keeps its old certificate, which peers accept`);
   const chain = old?.options.chain ?? given;
   const { tlsMinVersion: minVersion = "1.2", tlsMaxVersion: maxVersion = "1.3" } = checked;
   const settings = {
@@ -352,13 +352,13 @@ async function loadCa(value: string): Promise<readonly Certificate[]> {
   for (const { ca, problem } of problems) {
     const text = `${source.label} holds the CA "${certificateName(ca)}" with ${problem}`;
     if (problems.length === live.length) throw new SecurityError(text);
-    logger.warning(`${text}: what it signed is refused`);
+    logger.warning(`${text}: certificates that it signed are refused`);
   }
   return certificates;
 }
 
 function checkOwn(
-  [own, ...behind]: readonly [Certificate, ...(readonly Certificate[])],
+  [own, ...intermediates]: readonly [Certificate, ...(readonly Certificate[])],
   certFile: Source,
   key: string,
   keyFile: Source,
@@ -376,7 +376,7 @@ function checkOwn(
       `${certFile.label} has a critical extension that Deno does not know (${
         unknownCritical.join(", ")
       }), so no ` +
-        "handshake with it would succeed: have it issued again without, or with one that is not critical",
+        "handshake with it would succeed: have it reissued without that extension, or with it marked non-critical",
     );
   }
   if (!isValidNow(own)) {
@@ -388,20 +388,20 @@ function checkOwn(
     throw new SecurityError(
       `The private key of ${keyFile.label} does not belong to the certificate "${certificateName(own)}" of ` +
         certFile.label +
-        (behind.length > 0 ? ", whose first certificate must be the role's own" : ""),
+        (intermediates.length > 0 ? ", whose first certificate must be the role's own" : ""),
     );
   }
-  for (const ca of findPath([own, ...behind], cas)?.slice(1, -1) ?? []) {
+  for (const ca of findPath([own, ...intermediates], cas)?.slice(1, -1) ?? []) {
     const weak = keyProblem(ca);
     if (weak === undefined) continue;
     throw new SecurityError(
-      `${certFile.label} is signed by way of the CA "${certificateName(ca)}", which has ${weak}`,
+      `${certFile.label} is signed through the intermediate CA "${certificateName(ca)}", which has ${weak}`,
     );
   }
-  const old = behind.find((one) => one.version !== 3 && !cas.some((ca) => isSame(ca, one)));
+  const old = intermediates.find((one) => one.version !== 3 && !cas.some((ca) => isSame(ca, one)));
   if (old !== undefined) {
     throw new SecurityError(
-      `${certFile.label} has "${certificateName(old)}" behind the role's own certificate, which is X.509 ` +
+      `${certFile.label} has "${certificateName(old)}" after the role's own certificate, which is X.509 ` +
         `v${old.version} and refused: nothing in it says that it may sign for others. Make a v3 one, with the ` +
         'extension "basicConstraints=critical,CA:TRUE"',
     );
@@ -483,13 +483,13 @@ function loadCiphers(
   const ciphers = parseCiphers(text, minVersion, maxVersion);
   for (const word of unknownCipherWords(text)) {
     logger.warning(
-      `"tlsCiphers" has "${word}", which OpenSSL would pass over as well: nothing is called that`,
+      `"tlsCiphers" has "${word}", which is not a known suite or keyword, and is ignored as in OpenSSL`,
     );
   }
   const preferred = forbiddenPreference({ ciphers, minVersion, maxVersion, rsa });
   if (preferred !== undefined && runtime.name === "Deno") { // Node and Bun offer only the allowed suites
     logger.warning(
-      `"tlsCiphers" leaves out ${preferred}, which Deno prefers and can't be told not to: a link between two roles ` +
+      `"tlsCiphers" leaves out ${preferred}, which Deno prefers and can't be told not to: a connection between two roles ` +
         "of this package will be refused",
     );
   }
@@ -499,7 +499,7 @@ function loadCiphers(
 function validity(certificate: Certificate | undefined): string {
   if (certificate === undefined) return "no certificate";
   const { validFrom, validTo } = certificate;
-  return `it holds from ${validFrom.toISOString()} to ${validTo.toISOString()}, and now is ${
+  return `it is valid from ${validFrom.toISOString()} to ${validTo.toISOString()}, and now is ${
     new Date().toISOString()
   }`;
 }

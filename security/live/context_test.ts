@@ -116,7 +116,7 @@ Deno.test({
   fn: async () => {
     assertEquals(
       await refusal({ tlsCaFile: "ca.pem", tlsClientCert: "client.pem" }),
-      'Cannot read "tlsCaFile" file "ca.pem": Deno may not; run it with --allow-read="ca.pem"',
+      'Cannot read "tlsCaFile" file "ca.pem": Deno lacks the permission; run it with --allow-read="ca.pem"',
     );
   },
 });
@@ -141,13 +141,13 @@ Deno.test("loadTlsContext refuses an own certificate with a critical extension t
   );
 });
 
-Deno.test("loadTlsContext refuses an own certificate outside its time", async () => {
+Deno.test("loadTlsContext refuses an own certificate outside its validity period", async () => {
   const ca = await TestCa.make();
   for (const time of [expired(), notYetValid()]) {
     const { cert, key } = await ca.issue("client", time);
     assertMatch(
       await refusal({ tlsCaFile: ca.pem, tlsClientCert: cert, tlsClientKey: key }),
-      /^"tlsClientCert" \(PEM text\) is not valid now: it holds from .*Z to .*Z, and now is .*Z$/,
+      /^"tlsClientCert" \(PEM text\) is not valid now: it is valid from .*Z to .*Z, and now is .*Z$/,
     );
   }
   const old = await TestCa.make("old", expired());
@@ -173,7 +173,7 @@ Deno.test("loadTlsContext refuses a key of another certificate", async () => {
   );
 });
 
-Deno.test("loadTlsContext refuses files without what they must hold", async () => {
+Deno.test("loadTlsContext refuses files that lack the required certificate or key", async () => {
   const security = await clientOf(await TestCa.make());
   const { tlsClientKey: _, ...noKey } = security;
   assertEquals(
@@ -196,7 +196,7 @@ Deno.test("loadTlsContext refuses files without what they must hold", async () =
   );
 });
 
-Deno.test("loadTlsContext takes PEM that lost its line breaks for text, and shows none of it", async () => {
+Deno.test("loadTlsContext treats PEM that lost its line breaks as text, and never prints it", async () => {
   const security = await clientOf(await TestCa.make());
   for (const lost of ["", " ", "\\n"]) {
     const tlsClientKey = security.tlsClientKey.replaceAll("\n", lost);
@@ -219,7 +219,7 @@ Deno.test("loadTlsContext takes PEM that lost its line breaks for text, and show
   }
 });
 
-Deno.test("loadTlsContext refuses files of which a part is cut off", async () => {
+Deno.test("loadTlsContext refuses truncated files", async () => {
   const ca = await TestCa.make();
   const security = await clientOf(ca);
   const cut = ca.pem + (await TestCa.make("next")).pem.slice(0, -12);
@@ -237,19 +237,19 @@ Deno.test("TlsContext.reload neither turns requireEncryption on nor off", async 
   await assertRejects(
     () => strict.reload({ ...security, requireEncryption: false }),
     SecurityError,
-    "can't be taken back",
+    "can't be turned off",
   );
 });
 
-Deno.test("TlsContext.reload takes no rules back, which would let everybody in", async () => {
+Deno.test("TlsContext.reload refuses to remove the authorization rules, which would let everybody in", async () => {
   const security = await clientOf(await TestCa.make());
   const authorization = { rules: [{ cn: "*", role: "client" }] } as const;
   const context = await loadTlsContext({ ...security, authorization }, "client");
-  await assertRejects(() => context.reload(security), SecurityError, `"authorization" can't be taken back`);
+  await assertRejects(() => context.reload(security), SecurityError, `"authorization" can't be removed`);
   await context.reload({ ...security, authorization: { rules: [{ cn: "ann", role: "client" }] } });
 });
 
-Deno.test("TlsContext.reload keeps a certificate rather than take one that peers refuse, and takes the rest", async () => {
+Deno.test("TlsContext.reload keeps the old certificate if peers would refuse the new one, and reloads the rest", async () => {
   const ca = await TestCa.make();
   const security = await clientOf(ca);
   const context = await loadTlsContext(security, "client");
@@ -259,7 +259,7 @@ Deno.test("TlsContext.reload keeps a certificate rather than take one that peers
   const renewed = { ...security, tlsClientCert: useless.cert, tlsClientKey: useless.key };
   using log = new LogWatch();
   await context.reload({ ...renewed, tlsRevoked: [fingerprint256(leaked.raw)] });
-  assertMatch(log.lines.join("\n"), /will refuse this client: .*\n.* goes on with its old certificate/);
+  assertMatch(log.lines.join("\n"), /will refuse this client: .*\n.* keeps its old certificate/);
   assertEquals([TlsContext.material(context).cert, TlsContext.material(context).key], [cert, key]);
   assert("kind" in context.trust.keep([leaked]), "a revocation counts at once");
   await context.reload({ ...renewed, tlsRevoked: [fingerprint256(context.certificate.raw)] });

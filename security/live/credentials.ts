@@ -90,11 +90,11 @@ export class Credentials {
       await context.reload(security);
     } catch (error) {
       const why = error instanceof Error ? error.message : String(error);
-      const isNews = held !== this.#refused.held || withoutTimes(why) !== withoutTimes(this.#refused.why);
+      const shouldLog = held !== this.#refused.held || withoutTimes(why) !== withoutTimes(this.#refused.why);
       this.#refused = { held, why };
-      if (isNews || !isRegular) {
+      if (shouldLog || !isRegular) {
         logger.error(
-          `Cannot take over new certificates, so that the ${context.role} goes on with the old: ${why}`,
+          `Cannot reload certificates, so the ${context.role} keeps the old ones: ${why}`,
         );
       }
       throw error;
@@ -122,26 +122,26 @@ export class Credentials {
   }
 
   async #hasChanged(context: TlsContext): Promise<boolean> {
-    const looks = await stamp(context.files);
+    const stamps = await stamp(context.files);
     // Refused files are tried again: a certificate may have become valid meanwhile.
-    if (looks === this.#stamp && this.#refused.held === "") return false;
-    this.#stamp = looks;
+    if (stamps === this.#stamp && this.#refused.held === "") return false;
+    this.#stamp = stamps;
     return await digest(context.files) !== context.digest;
   }
 
   #warn(context: TlsContext): void {
     const { certificate, trust, links, role } = context;
     const now = Date.now();
-    const look = (what: string, one: Certificate) => {
-      this.#expiry.look(() => `${what} "${certificateName(one)}"`, one, now);
+    const check = (what: string, one: Certificate) => {
+      this.#expiry.check(() => `${what} "${certificateName(one)}"`, one, now);
     };
-    look(`The ${role}'s own certificate`, certificate);
-    for (const ca of trust.cas) look("The certificate of the CA", ca);
-    for (const peer of links.peers()) look("The certificate of the peer", peer);
+    check(`The ${role}'s own certificate`, certificate);
+    for (const ca of trust.cas) check("The certificate of the CA", ca);
+    for (const peer of links.peers()) check("The certificate of the peer", peer);
     for (const { issuer, nextUpdate } of trust.revocation.lists) {
       if (nextUpdate === undefined) continue;
       const name = () => `The revocation list of "${nameText(issuer)}"`;
-      this.#expiry.look(name, { validTo: nextUpdate }, now, [1]);
+      this.#expiry.check(name, { validTo: nextUpdate }, now, [1]);
     }
   }
 
@@ -158,7 +158,7 @@ export class Credentials {
     const { handshake, revoked, unauthorized, operation, ended, keptOut } = context.refusals;
     const peers = new Map<string, CertificateFacts>();
     for (const peer of context.links.peers()) {
-      const facts = factsOf(peer, now);
+      const facts = detailsOf(peer, now);
       peers.set(facts.fingerprint256, facts);
     }
     const lists: Record<string, number> = {};
@@ -166,8 +166,8 @@ export class Credentials {
       if (nextUpdate !== undefined) lists[nameText(issuer)] = daysLeft(nextUpdate, now);
     }
     return {
-      certificate: factsOf(context.certificate, now),
-      ca: context.trust.cas.map((ca) => factsOf(ca, now)),
+      certificate: detailsOf(context.certificate, now),
+      ca: context.trust.cas.map((ca) => detailsOf(ca, now)),
       peers: [...peers.values()],
       crl_days_left: lists,
       refused: { handshake, revoked, unauthorized, operation, ended, kept_out: keptOut },
@@ -202,15 +202,15 @@ function withoutTimes(text: string): string {
 /**
  * Caches the immutable details of certificates, because every `identity` request reports those of all peers.
  */
-const lastingFacts = new WeakMap<Certificate, Omit<CertificateFacts, "days_left">>();
+const cachedDetails = new WeakMap<Certificate, Omit<CertificateFacts, "days_left">>();
 
-function factsOf(certificate: Certificate, now: number): CertificateFacts {
-  const lasting = lastingFacts.get(certificate) ?? {
+function detailsOf(certificate: Certificate, now: number): CertificateFacts {
+  const lasting = cachedDetails.get(certificate) ?? {
     name: certificateName(certificate),
     subject: nameText(certificate.subject),
     fingerprint256: fingerprint256(certificate.raw),
     valid_to: certificate.validTo.toISOString(),
   };
-  lastingFacts.set(certificate, lasting);
+  cachedDetails.set(certificate, lasting);
   return { ...lasting, days_left: daysLeft(certificate.validTo, now) };
 }

@@ -11,7 +11,7 @@ import { fingerprint256, parseCertificate } from "../x509/certificate.ts";
 
 const DAY_MS = 86_400_000;
 
-Deno.test("Credentials tells days left and warns of a certificate that ends soon when it begins", async () => {
+Deno.test("Credentials reports the days left, and warns at start-up of a certificate that expires soon", async () => {
   const ca = await TestCa.make("test-ca", { validTo: new Date(Date.now() + 400.5 * DAY_MS) });
   const { cert, key } = await ca.issue("soon", { validTo: new Date(Date.now() + 5.5 * DAY_MS) });
   const context = await loadTlsContext(
@@ -24,7 +24,7 @@ Deno.test("Credentials tells days left and warns of a certificate that ends soon
   assertEquals(lines.length, 1);
   assertEquals(
     / - WARNING - (.*), on /.exec(lines[0] ?? "")?.[1],
-    `The client's own certificate "CN=soon,O=test" ends in 5 days`,
+    `The client's own certificate "CN=soon,O=test" expires in 5 days`,
   );
   const facts = credentials?.facts();
   assertEquals([facts?.certificate.days_left, facts?.ca[0]?.days_left], [5, 400]);
@@ -39,7 +39,7 @@ Deno.test("Credentials tells days left and warns of a certificate that ends soon
   assertEquals(credentials?.metrics(), { certificate_days_left: 5 });
 });
 
-Deno.test("Credentials.check takes a changed file over once, and a broken one not again and again", async () => {
+Deno.test("Credentials.check reloads a changed file once, and does not keep logging a broken one", async () => {
   const folder = await Deno.makeTempDir();
   const ca = await TestCa.make();
   const [first, second] = [await ca.issue("first"), await ca.issue("second")];
@@ -54,7 +54,7 @@ Deno.test("Credentials.check takes a changed file over once, and a broken one no
     const refused = () => assertRejects(() => credentials.check(), SecurityError, "does not belong");
     using log = new LogWatch();
     for (let i = 0; i < 3; i++) await refused();
-    const told = () => log.lines.filter((line) => line.includes("Cannot take over new certificates")).length;
+    const told = () => log.lines.filter((line) => line.includes("Cannot reload certificates")).length;
     assertEquals(told(), 1, "said once");
     await assertRejects(() => credentials.reload(), SecurityError, "does not belong");
     assertEquals(told(), 2, "who asks is told");
@@ -63,7 +63,7 @@ Deno.test("Credentials.check takes a changed file over once, and a broken one no
     await credentials.check();
     assertEquals(context.generation, 1);
     assertEquals(context.certificate.subject.at(-1), ["CN", "second"]);
-    // Written anew with what it had: nothing to do.
+    // Rewriting the file with the same content causes no reload.
     await Deno.remove(path);
     await Deno.writeTextFile(path, second.cert + second.key);
     await credentials.check();
@@ -73,7 +73,7 @@ Deno.test("Credentials.check takes a changed file over once, and a broken one no
   }
 });
 
-Deno.test("Credentials.check takes over what was refused for its time when that has come", async () => {
+Deno.test("Credentials.check loads a certificate that was not valid yet once it becomes valid", async () => {
   const folder = await Deno.makeTempDir();
   const ca = await TestCa.make();
   const first = await ca.issue("first");
@@ -95,7 +95,7 @@ Deno.test("Credentials.check takes over what was refused for its time when that 
   }
 });
 
-Deno.test("Credentials.reload revokes a leaked key although the revocation list has run out meanwhile", async () => {
+Deno.test("Credentials.reload revokes a leaked key although the revocation list has expired", async () => {
   const ca = await TestCa.make();
   const [own, leaked] = [await ca.issue("scheduler"), await ca.issue("leaked")];
   const nextUpdate = new Date(Math.ceil(Date.now() / 1000) * 1000 + 1000);
@@ -116,12 +116,12 @@ Deno.test("Credentials.reload revokes a leaked key although the revocation list 
   assertEquals(log.lines.some((line) => /WARNING - The revocation list of .* has expired/.test(line)), true);
   const verdict = context.trust.keep([victim]);
   assertEquals("kind" in verdict && verdict.kind, "revoked");
-  // One that has run out and is another one is no list to take over.
+  // A new list that has already expired is not loaded.
   const older = pem("X509 CRL", await ca.crl([], { nextUpdate: new Date(Date.now() - 5000) }));
   await assertRejects(() => credentials.reload({ ...of(), tlsCrlFile: older }), SecurityError, "has expired");
 });
 
-Deno.test("Credentials of a role without TLS has nothing to tell, and can't get any", async () => {
+Deno.test("Credentials of a role without TLS reports nothing, and can't load certificates later", async () => {
   await using credentials = new Credentials(undefined);
   await credentials.reload();
   await credentials.check();

@@ -33,7 +33,7 @@ export class ExpiryWarnings {
    * slow.
    * @param thresholds Days before expiry, in descending order.
    */
-  look(
+  check(
     name: () => string,
     thing: { readonly validTo: Date },
     now: number,
@@ -50,7 +50,7 @@ export class ExpiryWarnings {
     this.#warned.set(id, passed);
     const when = thing.validTo.toISOString();
     if (left < 0) logger.error(`${what} has expired on ${when}`);
-    else logger.warning(`${what} ends in ${daysText(left)}, on ${when}: renew it`);
+    else logger.warning(`${what} expires in ${daysText(left)}, on ${when}: renew it`);
   }
 }
 

@@ -13,7 +13,7 @@ import type { Certificate } from "../x509/certificate.ts";
 const logger = getLogger("distributed.security");
 
 /** An open TLS connection. */
-export interface LivingLink {
+export interface OpenConnection {
   /** Describes the peer for error messages. */
   readonly peer: TlsPeer;
   /** The peer's certificate, followed by the intermediates that it sent. */
@@ -41,8 +41,8 @@ export class Refusals {
 }
 
 /** The open TLS connections of one role. */
-export class LivingLinks {
-  readonly #links = new Set<LivingLink>();
+export class OpenConnections {
+  readonly #links = new Set<OpenConnection>();
 
   /** Yields the certificate of each connection's peer. */
   *peers(): Iterable<Certificate> {
@@ -55,36 +55,38 @@ export class LivingLinks {
   }
 
   /** Tracks a connection until the returned function is called. */
-  add(link: LivingLink): () => void {
-    this.#links.add(link);
-    return () => void this.#links.delete(link);
+  add(connection: OpenConnection): () => void {
+    this.#links.add(connection);
+    return () => void this.#links.delete(connection);
   }
 
   /**
    * Closes all connections whose peer `trust` no longer accepts with at least the same rights. Returns the
    * number of closed connections.
    */
-  judge(trust: Trust): number {
+  recheck(trust: Trust): number {
     let ended = 0;
-    for (const link of [...this.#links]) {
-      const reason = whyEnd(trust.keep(link.chain), link);
+    for (const connection of [...this.#links]) {
+      const reason = reasonToClose(trust.keep(connection.chain), connection);
       if (reason === undefined) continue;
-      const error = policyRefusal(link.peer, reason);
-      logger.warning(`Ended a link: ${error.message}`);
-      link.end(error);
+      const error = policyRefusal(connection.peer, reason);
+      logger.warning(`Closed a connection: ${error.message}`);
+      connection.end(error);
       ended++;
     }
     return ended;
   }
 }
 
-function whyEnd(
+function reasonToClose(
   verdict: Refused | { readonly grant: Grant | undefined },
-  link: LivingLink,
+  connection: OpenConnection,
 ): string | undefined {
   if ("kind" in verdict) return verdict.reason;
   if (verdict.grant === undefined) return undefined;
-  if (link.grant === undefined) return 'it came in before there was an "authorization": it has to come again';
-  if (covers(verdict.grant, link.grant)) return undefined;
-  return 'its certificate may do less by "authorization" than when the link was made';
+  if (connection.grant === undefined) {
+    return 'it connected before "authorization" was configured, and must reconnect';
+  }
+  if (covers(verdict.grant, connection.grant)) return undefined;
+  return '"authorization" now grants its certificate fewer rights than when it connected';
 }

@@ -5,7 +5,7 @@ import { parseCertificate } from "../x509/certificate.ts";
 import { loadTlsContext } from "./context.ts";
 import { LocalCaller } from "./local_caller.ts";
 
-Deno.test("LocalCaller.admit takes an expired certificate only while it was let in without a break", async () => {
+Deno.test("LocalCaller.admit accepts an expired certificate only if it has been admitted continuously", async () => {
   const ca = await TestCa.make();
   const security = await ca.security();
   const server = await loadTlsContext(security, "worker");
@@ -23,6 +23,6 @@ Deno.test("LocalCaller.admit takes an expired certificate only while it was let 
   assert(!isLetIn(second.cert, tooLate));
   assert(isLetIn(second.cert, now));
   await server.reload({ ...security, tlsRevoked: [parseCertificate(second.cert).serial] });
-  await server.reload(security); // CAs take what has expired off their lists
+  await server.reload(security); // CAs remove expired certificates from their lists
   assert(!isLetIn(second.cert, tooLate));
 });

@@ -96,7 +96,7 @@ export class Authority {
       throw new SecurityError(
         last + DAY_MS <= now
           ? `The CA has expired on ${end}: make a new one`
-          : `The CA ends on ${end}, too soon for another certificate: make a new one`,
+          : `The CA expires on ${end}, too soon for another certificate: make a new one`,
       );
     }
     const issuer: Issuer = {

@@ -11,14 +11,14 @@ import { runtime } from "../../internal/runtime.ts";
  * Returns a string from the files' metadata that changes when one is written or replaced. Cheap to compute.
  */
 export async function stamp(paths: Iterable<string>): Promise<string> {
-  const looks = await Promise.all(Array.from(paths, async (path) => {
+  const stamps = await Promise.all(Array.from(paths, async (path) => {
     try {
       return (await runtime.look(path)).stamp;
     } catch (error) {
       return String(error);
     }
   }));
-  return looks.join("\0");
+  return stamps.join("\0");
 }
 
 /** Returns a hash of the files' contents. Read errors are hashed too, and left for the reload to report. */

@@ -13,13 +13,13 @@
 export function hidden<T extends object>(
   record: T,
   name: string,
-  told: () => Readonly<Record<string, unknown>>,
+  redacted: () => Readonly<Record<string, unknown>>,
 ): T {
   const copy = { ...record };
-  const inspect = (): string => `${name} ${JSON.stringify(told())}`;
+  const inspect = (): string => `${name} ${JSON.stringify(redacted())}`;
   for (const hook of ["Deno.customInspect", "Deno.privateCustomInspect", "nodejs.util.inspect.custom"]) {
     Object.defineProperty(copy, Symbol.for(hook), { value: inspect, enumerable: true });
   }
-  Object.defineProperty(copy, "toJSON", { value: told, enumerable: false });
+  Object.defineProperty(copy, "toJSON", { value: redacted, enumerable: false });
   return Object.freeze(copy);
 }

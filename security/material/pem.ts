@@ -97,7 +97,7 @@ function certificateIn({ kind, content }: PemBlock): Certificate {
 /** Checks the outer structure, because {@linkcode parseCertificate} reads only the signed part. */
 function checkSigned(parts: DerReader): void {
   for (const tag of [Tag.sequence, Tag.sequence, Tag.bitString]) parts.next(tag);
-  if (!parts.done) throw new SyntaxError("something stands behind its signature");
+  if (!parts.done) throw new SyntaxError("there is trailing data after its signature");
 }
 
 /** The error of one block: `"tlsCaFile" file "ca.pem": block 2 (CERTIFICATE, line 31) has no end: …`. */
@@ -155,12 +155,12 @@ function refuseDer(bytes: Uint8Array, option: string, label: string): void {
   if (isPkcs12(bytes)) {
     const convert = 'take them out with "openssl pkcs12 -in FILE -noenc -out FILE.pem"';
     throw new SecurityError(
-      `${label} is a PKCS#12 store of certificates and keys, and PEM is wanted: ${convert}`,
+      `${label} is a PKCS#12 store of certificates and keys, but PEM is required: ${convert}`,
     );
   }
   const command = option.endsWith("Key") ? "pkey" : "x509";
   throw new SecurityError(
-    `${label} is DER, and PEM is wanted: convert it with "openssl ${command} -inform DER -in FILE -out FILE.pem"`,
+    `${label} is DER, but PEM is required: convert it with "openssl ${command} -inform DER -in FILE -out FILE.pem"`,
   );
 }
 
@@ -183,7 +183,9 @@ function isDer(bytes: Uint8Array): boolean {
 function whyUnreadable(cause: unknown, path: string): string {
   const fault = runtime.faultOf(cause);
   if (fault === "absent") return "there is no such file";
-  if (fault === "unpermitted") return `${runtime.name} may not; run it with ${runtime.readFlag}="${path}"`;
-  if (fault === "denied") return "the operating system does not let this user";
+  if (fault === "unpermitted") {
+    return `${runtime.name} lacks the permission; run it with ${runtime.readFlag}="${path}"`;
+  }
+  if (fault === "denied") return "the operating system denies access to this user";
   return cause instanceof Error ? cause.message : String(cause);
 }

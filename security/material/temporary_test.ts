@@ -2,7 +2,7 @@ import { assert } from "@std/assert";
 import { certificatesOf, sourceOf } from "./pem.ts";
 import { temporaryPems } from "./temporary.ts";
 
-Deno.test("temporaryPems makes certificates that hold after a clock of the wrong time zone is set back", async () => {
+Deno.test("temporaryPems creates certificates that stay valid if the clock is set back by a time zone", async () => {
   const { tlsCaFile, tlsWorkerCert } = await temporaryPems({});
   for (const text of [tlsCaFile, tlsWorkerCert]) {
     const [certificate] = certificatesOf(sourceOf("a test", text));

@@ -46,7 +46,7 @@ Deno.test("parseCertificate reads dates beyond 2050, where their form changes", 
   assertEquals(new Date(new X509Certificate(cert).validTo), validTo);
 });
 
-Deno.test("parseCertificate refuses a time that there is not, and prints it on one line", async () => {
+Deno.test("parseCertificate rejects an invalid date, and prints it on one line", async () => {
   const ca = await OddCa.make("ca");
   for (
     const text of [
@@ -65,25 +65,25 @@ Deno.test("parseCertificate refuses a time that there is not, and prints it on o
   }
 });
 
-Deno.test("parseCertificate tells v1 from v3", async () => {
+Deno.test("parseCertificate distinguishes v1 from v3", async () => {
   const ca = await TestCa.make();
   assertEquals(parseCertificate((await ca.issue("x", { version: 1 })).cert).version, 1);
   assertEquals(parseCertificate((await ca.issue("x", expired())).cert).version, 3);
 });
 
-Deno.test("parseCertificate refuses what is cut off, at every byte", async () => {
+Deno.test("parseCertificate rejects a certificate that is truncated at any byte", async () => {
   const { raw } = parseCertificate((await TestCa.make()).pem);
   for (let length = 0; length < raw.length; length++) {
     assertThrows(() => parseCertificate(raw.subarray(0, length)), SyntaxError);
   }
 });
 
-Deno.test("nameText escapes what could be read as another attribute or forge a line of a log", () => {
+Deno.test("nameText escapes characters that could fake another attribute or a log line", () => {
   assertEquals(nameText([["O", "a,CN=b"], ["CN", 'x\nERROR "y"']]), 'CN=x\\u{a}ERROR \\"y\\",O=a\\,CN\\=b');
   assertEquals(nameText([["CN", "\u001b[31m\u202e"]]), "CN=\\u{1b}[31m\\u{202e}");
 });
 
-Deno.test("certificateName is the subject, and what else tells certificates without a common name apart", async () => {
+Deno.test("certificateName is the subject, plus a distinguishing name if there is no common name", async () => {
   const ca = await TestCa.make();
   const nameOf = async (options: TestCertificateOptions) =>
     certificateName(parseCertificate((await ca.issue("x", options)).cert));
@@ -144,7 +144,7 @@ Deno.test("readName names attributes as RFC 4514 does, and others by their numbe
   assertEquals(readName(new DerReader(two).enter(Tag.sequence)), [["CN", "v0"], ["SERIALNUMBER", "v1"]]);
 });
 
-Deno.test("readName reads texts of one and two bytes a character, byte order marks as they are", () => {
+Deno.test("readName decodes one-byte and two-byte strings, and keeps byte order marks", () => {
   const textOf = (value: Uint8Array): string | undefined => {
     const name = der(Tag.sequence, der(Tag.set, attribute("2.5.4.3", value)));
     return readName(new DerReader(name).enter(Tag.sequence))[0]?.[1];
@@ -155,7 +155,7 @@ Deno.test("readName reads texts of one and two bytes a character, byte order mar
   assertEquals(textOf(der(0x13, encoder.encode("printable"))), "printable");
 });
 
-Deno.test("readTime takes two-digit years for those from 1950 to 2049, and no other form", () => {
+Deno.test("readTime maps two-digit years to 1950 through 2049, and rejects other formats", () => {
   const timeOf = (tag: number, text: string): Date => readTime(new DerReader(der(tag, encoder.encode(text))));
   assertEquals(timeOf(Tag.utcTime, "500101000000Z"), new Date("1950-01-01T00:00:00Z"));
   assertEquals(timeOf(Tag.utcTime, "491231235959Z"), new Date("2049-12-31T23:59:59Z"));
@@ -174,7 +174,7 @@ Deno.test("readTime takes two-digit years for those from 1950 to 2049, and no ot
   ) assertThrows(() => timeOf(tag, text), SyntaxError, `"${text}" is not a time`);
 });
 
-Deno.test("parseCertificate reads PEM and DER alike, refuses what is no base64, and keeps a copy", async () => {
+Deno.test("parseCertificate reads PEM and DER alike, rejects invalid base64, and copies its input", async () => {
   const { pem } = await TestCa.make();
   const certificate = parseCertificate(pem);
   const der = Uint8Array.from(certificate.raw);
@@ -190,7 +190,7 @@ Deno.test("parseCertificate reads PEM and DER alike, refuses what is no base64, 
   );
 });
 
-Deno.test("serialText and hexOf write hexadecimal digits one way", () => {
+Deno.test("serialText and hexOf normalize hexadecimal digits in the same way", () => {
   assertEquals(serialText(Uint8Array.of(0, 0x0a, 0xb0, 0)), "AB000");
   assertEquals(serialText(Uint8Array.of(0, 0)), "0");
   assertEquals(hexOf("0xaB:cd"), "ABCD");
@@ -198,7 +198,7 @@ Deno.test("serialText and hexOf write hexadecimal digits one way", () => {
   assertEquals(hexOf("a0xb"), "A0XB");
 });
 
-Deno.test("fingerprint256 and isSame go by every byte", () => {
+Deno.test("fingerprint256 and isSame depend on every byte", () => {
   const [one, other] = [Uint8Array.of(1, 2, 3), Uint8Array.of(1, 2, 4)];
   assertEquals(
     fingerprint256(one),

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { boundsFault, issuerFault, leafFault, type Purpose, rootFault } from "./path.ts";
+import { issuerFault, leafFault, nameConstraintsFault, type Purpose, rootFault } from "./path.ts";
 import { isSignedBy, isUncheckable, signatureName } from "./signatures.ts";
 import { type Certificate, certificateName, isSame, nameText } from "./certificate.ts";
 
@@ -36,13 +36,13 @@ export function diagnose(
   // A self-signed certificate usually also has CA:TRUE, which `openssl req -x509` sets. Skip that complaint,
   // because reporting it as self-signed is more helpful.
   const isTrusted = cas.some((ca) => isSame(ca, leaf)) || nameText(leaf.subject) === nameText(leaf.issuer);
-  const what = leafFault(leaf, isTrusted, {}) ?? ofItsIssuers(leaf, sent, cas, now, purpose) ??
+  const what = leafFault(leaf, isTrusted, {}) ?? issuerChainFault(leaf, sent, cas, now, purpose) ??
     leafFault(leaf, isTrusted, { now, purpose });
   return what === undefined ? undefined : `certificate "${certificateName(leaf)}" ${what}`;
 }
 
 /** Follows the chain up to a trusted CA, and returns the first problem on the way. */
-function ofItsIssuers(
+function issuerChainFault(
   leaf: Certificate,
   sent: readonly Certificate[],
   cas: readonly Certificate[],
@@ -58,9 +58,9 @@ function ofItsIssuers(
     const why = (words: string): string => `${subject}${words}`;
     const issuer = nameText(at.issuer);
     const roots = cas.filter((ca) => nameText(ca.subject) === issuer);
-    if (cas.some((ca) => isSame(ca, at))) return ofSignatures([...below, at]);
+    if (cas.some((ca) => isSame(ca, at))) return signatureFault([...below, at]);
     if (signatures > MOST_SIGNATURES) {
-      return "has certificates above it that CAs of their issuers' names did not sign";
+      return "has issuers in its chain that name trusted CAs, but were not signed by them";
     }
     signatures += roots.length;
     const signers = roots.filter((root) => isSignedBy(at.raw, root));
@@ -71,7 +71,7 @@ function ofItsIssuers(
         return why(`is signed by "${issuer}" of "tlsCaFile", which ${fault}`);
       }
       const signed = [...below, at];
-      return ofSignatures(signed) ?? boundsFault([...signed, ...signers.slice(0, 1)]);
+      return signatureFault(signed) ?? nameConstraintsFault([...signed, ...signers.slice(0, 1)]);
     }
     const algorithm = signatureName(at.raw);
     if (roots.length > 0 && algorithm !== undefined) {
@@ -96,7 +96,7 @@ function ofItsIssuers(
 }
 
 /** Checks the signatures of a path from the trusted CA downwards, so that only trusted keys are used. */
-function ofSignatures(path: readonly Certificate[]): string | undefined {
+function signatureFault(path: readonly Certificate[]): string | undefined {
   for (let at = path.length - 1; at > 0; at--) {
     const [signed, issuer] = [path[at - 1], path[at]];
     if (signed === undefined || issuer === undefined || isSignedBy(signed.raw, issuer)) continue;
@@ -123,5 +123,5 @@ function withoutIssuer(
   }
   if (isRoot) return `is signed by "${issuer}", which is not in "tlsCaFile": it is of another CA`;
   return `is signed by "${issuer}", which is not in "tlsCaFile" and was not sent along: it is of another CA, or its file ` +
-    "lacks the CAs between";
+    "lacks the intermediate CAs";
 }

@@ -31,7 +31,7 @@ function signedWith(certificate: Certificate, hex: string): Certificate {
   return { ...certificate, raw };
 }
 
-Deno.test("diagnose finds nothing in what is good, with the CAs between or without", () => {
+Deno.test("diagnose finds no problem in a valid chain, with or without intermediates", () => {
   for (const purpose of ["server", "client"] as const) {
     assertEquals(of([good], purpose), "nothing");
     assertEquals(of([below, middle], purpose), "nothing");
@@ -61,14 +61,14 @@ Deno.test("diagnose says what is wrong, with the names that matter", async () =>
       "server",
       /says that "CN=root" signed it, but not the one in "tlsCaFile": it is of another CA with the same name/,
     ],
-    [[middle], "server", /is a CA's \(CA:TRUE\)/],
+    [[middle], "server", /is a CA certificate \(CA:TRUE\)/],
     [
       [parseCertificate(stranger.pem)],
       "server",
       /"CN=stranger" is self-signed, and not in "tlsCaFile"/,
     ],
     [[below], "server", /is signed by "CN=middle", which is not in "tlsCaFile" and was not sent along/],
-    [await chained(noCa), "server", /is signed by "CN=no-ca", which is no CA \(CA:FALSE\)/],
+    [await chained(noCa), "server", /is signed by "CN=no-ca", which is not a CA \(CA:FALSE\)/],
     [await chained(oldCa), "client", /is signed by "CN=old-ca", which has expired on /],
     [
       await chained(v1),
@@ -125,7 +125,7 @@ Deno.test("diagnose ends on certificates that sign each other in a circle", asyn
   assertMatch(of(circle), /is signed by|above it/);
 });
 
-Deno.test("diagnose checks few signatures for a stranger who names trusted CAs again and again", async () => {
+Deno.test("diagnose checks few signatures for a chain that names trusted CAs repeatedly", async () => {
   const [a, b, stranger] = [await OddCa.make("a"), await OddCa.make("b"), await OddCa.make("stranger")];
   // Each names the other of the two as its issuer, and none is signed by it.
   const fakes = await Promise.all(
@@ -138,7 +138,7 @@ Deno.test("diagnose checks few signatures for a stranger who names trusted CAs a
   const cas = [a, a, a, a, b, b, b, b].map(({ cert }) => parseCertificate(cert));
   assertEquals(
     diagnose([leaf, ...fakes].map((one) => parseCertificate(one)), cas, new Date(), "client"),
-    'certificate "CN=leaf" has certificates above it that CAs of their issuers\' names did not sign',
+    'certificate "CN=leaf" has issuers in its chain that name trusted CAs, but were not signed by them',
   );
 });
 
@@ -189,7 +189,7 @@ Deno.test("diagnose says so where a signature can't be checked, which is OpenSSL
   }
 });
 
-Deno.test("diagnose looks at all that is trusted, not at the first or the last", async () => {
+Deno.test("diagnose considers all trusted CAs, not only the first or the last", async () => {
   const others = await Promise.all(
     ["a", "b"].map(async (name) => parseCertificate((await TestCa.make(name)).pem)),
   );
@@ -207,10 +207,10 @@ Deno.test("diagnose looks at all that is trusted, not at the first or the last",
   assertEquals(said([good], [root, old]), "nothing");
   assertMatch(said([good], [old]), /is signed by "CN=root" of "tlsCaFile", which has expired on 1970-/);
   assertEquals(said([root], [root]), "nothing", "what is trusted itself may be a CA's");
-  assertMatch(said([middle], [root]), /is a CA's/);
+  assertMatch(said([middle], [root]), /is a CA certificate/);
 });
 
-Deno.test("diagnose names the certificate above, if it is that one", async () => {
+Deno.test("diagnose names the intermediate if that is the faulty certificate", async () => {
   const sub = await middleCa.intermediate("sub");
   const chain = [parseCertificate((await sub.issue("role")).cert), parseCertificate(sub.pem)];
   assertMatch(
@@ -242,7 +242,7 @@ Deno.test("diagnose gives up above ten certificates", async () => {
   assertEquals(said, undefined);
 });
 
-Deno.test("diagnose says what names a CA may sign for", () => {
+Deno.test("diagnose reports violated name constraints", () => {
   const name = (text: string) => ({ tag: 0x82, content: new TextEncoder().encode(text) });
   const bounds = { nameConstraints: { permitted: [name("a.example")], excluded: [] } };
   const named = saying(below, { names: [name("b.example")] });
@@ -256,6 +256,6 @@ Deno.test("diagnose says what names a CA may sign for", () => {
   assertMatch(said ?? "", /has a name that "CN=root" above it may not sign for/);
 });
 
-Deno.test("diagnose tells of an unknown CA first, whatever algorithm that signs with", () => {
+Deno.test("diagnose reports an unknown CA first, whatever its signature algorithm", () => {
   assertMatch(of([signedWith(below, "06082a8648ce3d040301")]), /"CN=middle", which is not in "tlsCaFile"/);
 });

@@ -13,7 +13,7 @@ import { der, derBitString, derOid, DerReader, Tag } from "./der.ts";
 import { extensionList, type Extensions, readExtensions } from "./extensions.ts";
 import { derExtension } from "./issue.ts";
 
-/** What extensions behind a public key say. */
+/** Parses the given extensions, as if they followed a certificate's public key. */
 function read(...extensions: readonly Uint8Array[]): Extensions {
   return readExtensions(new DerReader(der(Tag.context | 3, der(Tag.sequence, ...extensions))));
 }
@@ -32,12 +32,12 @@ const NOTHING: Extensions = {
   unknownCritical: [],
 };
 
-Deno.test("readExtensions takes no extensions for no restriction", () => {
+Deno.test("readExtensions treats missing extensions as unrestricted", () => {
   assertEquals(read(), NOTHING);
   assertEquals(readExtensions(new DerReader(new Uint8Array())), NOTHING);
 });
 
-Deno.test("readExtensions looks for extensions behind unique identifiers", () => {
+Deno.test("readExtensions finds the extensions after unique identifiers", () => {
   const identifiers = [der(0x81, Uint8Array.of(0, 1)), der(0x82, Uint8Array.of(0, 2))];
   const extensions = der(Tag.context | 3, der(Tag.sequence, basicConstraints(true)));
   const rest = der(Tag.sequence, ...identifiers, extensions);
@@ -46,7 +46,7 @@ Deno.test("readExtensions looks for extensions behind unique identifiers", () =>
   assertEquals(readExtensions(new DerReader(none).enter(Tag.sequence)), NOTHING);
 });
 
-Deno.test("readExtensions tells alternative names by kind, and keeps all", () => {
+Deno.test("readExtensions groups alternative names by kind, and keeps all", () => {
   const { uris, dnsNames, names } = read(alternativeNames(
     generalName(0x82, "a.example"),
     generalName(0x86, "spiffe://a/b"),
@@ -73,7 +73,7 @@ Deno.test("readExtensions reads basic constraints", () => {
   assertEquals(of(integer(3)), [false, 3]);
 });
 
-Deno.test("readExtensions reads what a key may be used for", () => {
+Deno.test("readExtensions reads the key usages", () => {
   const of = (bits: number): boolean[] => {
     const { signsHandshakes, signsCertificates, signsCrls } = read(keyUsage(bits, 0));
     return [signsHandshakes, signsCertificates, signsCrls];
@@ -89,7 +89,7 @@ Deno.test("readExtensions reads what a key may be used for", () => {
   assertEquals(read(extendedKeyUsage()).usages, []);
 });
 
-Deno.test("readExtensions names what is critical and not known, and nothing else", () => {
+Deno.test("readExtensions lists exactly the unknown critical extensions", () => {
   const nothing = new Uint8Array();
   const all = read(
     derExtension("1.2.3", true, nothing),

@@ -66,7 +66,7 @@ export function readNameConstraints(value: Uint8Array): NameConstraints {
   const parts = whole.enter(Tag.sequence);
   const permitted = readSubtrees(parts, Tag.context);
   const excluded = readSubtrees(parts, Tag.context | 1);
-  if (!parts.done || !whole.done) throw new SyntaxError("X.509: name constraints hold more than they may");
+  if (!parts.done || !whole.done) throw new SyntaxError("X.509: name constraints have trailing data");
   return { permitted, excluded };
 }
 
@@ -79,7 +79,7 @@ function readSubtrees(parts: DerReader, tag: number): GeneralName[] {
     const base = subtree.next();
     // RFC 5280 forbids the optional `minimum` and `maximum` fields.
     if (!subtree.done || !GENERAL_NAMES.has(base.tag)) {
-      throw new SyntaxError("X.509: a name constraint is not as it should be");
+      throw new SyntaxError("X.509: a name constraint is malformed");
     }
     bases.push(base);
   }

@@ -1,4 +1,4 @@
-/** Bounds of names, as we judge them and as rustls does: on a listener it looks at them always. */
+/** Compares our check of name constraints with that of rustls, which always checks them on a listener. */
 
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { createServer, type TLSSocket } from "node:tls";
@@ -69,7 +69,7 @@ const CASES: readonly (readonly [bounds: Bounds, within: readonly Names[], outsi
     [[uri("https://acme.example")], [mail("a@acme.example")]],
   ],
   [{ excluded: [uri("acme.example")] }, [acme], [[uri("https://b.example")]]],
-  // All have a subject.
+  // Every certificate has a subject, which is a directory name.
   [{ permitted: [someone] }, [], [[], acme]],
   [{ excluded: [someone] }, [], [[]]],
 ];
@@ -113,7 +113,7 @@ async function rustls(): Promise<
   };
 }
 
-Deno.test("findPath keeps to the bounds that a CA has for names, as rustls does", async () => {
+Deno.test("findPath enforces name constraints as rustls does", async () => {
   await using judge = await rustls();
   const NOW = { now: new Date(Date.now() + 60_000), purpose: "client" } as const;
   for (const [{ permitted = [], excluded = [] }, within, outside] of CASES) {
@@ -139,7 +139,7 @@ Deno.test("findPath keeps to the bounds that a CA has for names, as rustls does"
   }
 });
 
-Deno.test("findPath counts bounds of every CA above, and diagnose names who is out of whose", async () => {
+Deno.test("findPath enforces the name constraints of every CA, and diagnose names the violator and the CA", async () => {
   const now = new Date();
   const bounded = { extensions: [...caExtensions(), nameConstraints(acme)] };
   const [top, middle] = [await OddCa.make("top", bounded), await root.intermediate("middle", bounded)];
@@ -174,7 +174,7 @@ Deno.test("findPath counts bounds of every CA above, and diagnose names who is o
   assertEquals(findPath(good, [parseCertificate(root.cert)], { now })?.length, 4);
 });
 
-Deno.test("readNameConstraints refuses what it can't be sure of", () => {
+Deno.test("readNameConstraints rejects malformed constraints", () => {
   const base = der(Tag.sequence, dns("a"));
   const bad = [
     der(Tag.sequence, der(Tag.context, der(Tag.sequence, dns("a"), der(0x80, Uint8Array.of(0))))),

@@ -71,7 +71,7 @@ Deno.test("identityOf looks at alternative names of every kind", async () => {
   assertNotEquals(await of(0xa4, derName([["CN", "a"]])), await of(0xa4, derName([["CN", "b"]])));
 });
 
-Deno.test("identityOf takes a subject for the same however its text is encoded", async () => {
+Deno.test("identityOf does not depend on the string encoding of the subject", async () => {
   const odd = await OddCa.make("odd");
   const subject = printableName("worker-1");
   assertEquals(

@@ -179,7 +179,7 @@ export function ipBytes(address: string): Uint8Array {
   }
   // The URL parser accepts every IPv6 notation, and normalizes it to hexadecimal groups.
   const host = address.includes(":") ? URL.parse(`http://[${address}]`)?.hostname : undefined;
-  if (host === undefined) throw new TypeError(`"${address}" is no IP address`);
+  if (host === undefined) throw new TypeError(`"${address}" is not an IP address`);
   const [head = [], tail = []] = host.slice(1, -1).split("::").map((part) =>
     part === "" ? [] : part.split(":")
   );

@@ -67,7 +67,7 @@ Deno.test("makeCertificate gives roles and CAs the extensions that each needs", 
   assertEquals([old.version, old.extensions.dnsNames, old.extensions.usages], [1, [], undefined]);
 });
 
-Deno.test("makeCertificate names keys by their SHA-1, and the issuer's as it is told", async () => {
+Deno.test("makeCertificate identifies keys by their SHA-1, and uses a given key id for the issuer", async () => {
   const spki = await publicKeyOf(keys);
   const own = createHash("sha1").update(spki).digest();
   assertEquals(await keyIdOf(spki), new Uint8Array(own));
@@ -127,6 +127,6 @@ Deno.test("ipBytes reads addresses of both families, and nothing else", () => {
     assertEquals(ipBytes(text), Uint8Array.from(bytes), text);
   }
   for (const text of ["", "10.0.0", "10.0.0.256", "x10.0.0.1", "10.0.0.1x", "host", "::g"]) {
-    assertThrows(() => ipBytes(text), TypeError, "is no IP address");
+    assertThrows(() => ipBytes(text), TypeError, "is not an IP address");
   }
 });

@@ -11,7 +11,7 @@ function checker(checks: PassedChecks, verdict: boolean): (...inputs: number[][]
   };
 }
 
-Deno.test("PassedChecks spares only the very same inputs their check", () => {
+Deno.test("PassedChecks skips the check only for identical inputs", () => {
   const isChecked = checker(new PassedChecks(), true);
   assertEquals([isChecked([1, 2], [3]), isChecked([1, 2], [3])], [true, false]);
   assertEquals([isChecked([1], [2, 3]), isChecked([3], [1, 2]), isChecked([1, 2], [4])], [true, true, true]);

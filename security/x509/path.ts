@@ -17,7 +17,7 @@ import { type Certificate, certificateName, isSame, nameText } from "./certifica
 export type Purpose = "client" | "server";
 
 /** Requirements on a path besides signatures. */
-export interface PathDemands {
+export interface PathRequirements {
   /** Time at which all certificates must be valid. Default: validity periods are not checked. */
   readonly now?: Date;
   /** Purpose that all certificates must allow. Default: any. */
@@ -40,7 +40,7 @@ const LONGEST_PATH = 10;
 export function findPath(
   chain: readonly Certificate[],
   cas: readonly Certificate[],
-  demands: PathDemands = {},
+  demands: PathRequirements = {},
 ): readonly Certificate[] | undefined {
   const [leaf, ...between] = chain;
   if (leaf === undefined) return undefined;
@@ -59,7 +59,7 @@ function search(
   path: readonly Certificate[],
   left: Set<Certificate>,
   cas: readonly Certificate[],
-  demands: PathDemands,
+  demands: PathRequirements,
 ): readonly Certificate[] | undefined {
   const last = path.at(-1);
   if (last === undefined || path.length > LONGEST_PATH) return undefined;
@@ -67,7 +67,7 @@ function search(
   for (const root of cas) {
     if (rootFault(root, below, demands) !== undefined || !issued(root, last)) continue;
     const whole = [...path, root];
-    if (boundsFault(whole) === undefined) return whole;
+    if (nameConstraintsFault(whole) === undefined) return whole;
   }
   for (const next of left) {
     if (issuerFault(next, below, demands) !== undefined || !issued(next, last)) continue;
@@ -90,14 +90,14 @@ function issued(issuer: Certificate, certificate: Certificate): boolean {
 export function leafFault(
   certificate: Certificate,
   isTrusted: boolean,
-  demands: PathDemands,
+  demands: PathRequirements,
 ): string | undefined {
   const { version, extensions: { isCa, unknownCritical } } = certificate;
   if (version !== 3) {
     return `is X.509 v${version}, which is refused: make a v3 one (openssl x509 -req … -extfile …)`;
   }
   if (isCa && !isTrusted) {
-    return "is a CA's (CA:TRUE): a role needs one that a CA signed for it (CA:FALSE)";
+    return "is a CA certificate (CA:TRUE): a role needs one that a CA issued for it (CA:FALSE)";
   }
   if (unknownCritical.length > 0) return notUnderstood(unknownCritical);
   // Ignore the key usage of a trusted CA, because the holder of its key could issue itself any certificate.
@@ -114,7 +114,7 @@ export function leafFault(
 export function issuerFault(
   certificate: Certificate,
   below: number,
-  demands: PathDemands,
+  demands: PathRequirements,
 ): string | undefined {
   if (certificate.version !== 3) {
     return `is X.509 v${certificate.version}, which does not say that it may sign for others`;
@@ -128,7 +128,7 @@ export function issuerFault(
 export function rootFault(
   certificate: Certificate,
   below: number,
-  demands: PathDemands,
+  demands: PathRequirements,
 ): string | undefined {
   const fault = certificate.version === 3
     ? caFault(certificate, below, demands)
@@ -139,12 +139,12 @@ export function rootFault(
 /** Checks `purpose` against the OpenSSL trust settings of a certificate in the CA file. */
 function trustFault({ trust }: Certificate, purpose: Purpose | undefined): string | undefined {
   if (trust === undefined || purpose === undefined || isTrustedFor(USAGES[purpose], trust)) return undefined;
-  return `is not trusted for ${purpose}s by the settings behind it (openssl x509 -trustout)`;
+  return `is not trusted for ${purpose}s by its trust settings (openssl x509 -trustout)`;
 }
 
-function caFault(certificate: Certificate, below: number, demands: PathDemands): string | undefined {
+function caFault(certificate: Certificate, below: number, demands: PathRequirements): string | undefined {
   const { isCa, pathLength, signsCertificates, unknownCritical, usages } = certificate.extensions;
-  if (!isCa) return "is no CA (CA:FALSE), so that it may not sign for others";
+  if (!isCa) return "is not a CA (CA:FALSE), so it may not sign certificates";
   if (!signsCertificates) return "may not sign certificates by its key usage";
   if (pathLength !== undefined && pathLength < below) {
     return `may have ${pathLength === 0 ? "no CA" : `at most ${pathLength} CAs`} below it (path length)`;
@@ -161,7 +161,7 @@ function caFault(certificate: Certificate, below: number, demands: PathDemands):
  * Checks the name constraints of all CAs on a path. Returns a violation, phrased as a statement about
  * `path[0]`.
  */
-export function boundsFault(path: readonly Certificate[]): string | undefined {
+export function nameConstraintsFault(path: readonly Certificate[]): string | undefined {
   for (const [at, { extensions: { nameConstraints } }] of path.entries()) {
     if (nameConstraints === undefined) continue;
     const outside = path.slice(0, at).find(({ extensions }) => !isWithin(extensions.names, nameConstraints));

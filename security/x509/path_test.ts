@@ -8,11 +8,18 @@ import {
   OddCa,
   SERVER_AUTH,
 } from "../../tests/support/pki/odd_certificates.ts";
-import { boundsFault, findPath, issuerFault, leafFault, type PathDemands, rootFault } from "./path.ts";
+import {
+  findPath,
+  issuerFault,
+  leafFault,
+  nameConstraintsFault,
+  type PathRequirements,
+  rootFault,
+} from "./path.ts";
 import { type Certificate, isSame, parseCertificate } from "./certificate.ts";
 
-/** In a minute: a busy machine makes some certificates seconds after this line. */
-const NOW: PathDemands = { now: new Date(Date.now() + 60_000), purpose: "server" };
+/** One minute ahead, because a busy machine creates some certificates seconds after this line. */
+const NOW: PathRequirements = { now: new Date(Date.now() + 60_000), purpose: "server" };
 const parse = (pem: string): Certificate => parseCertificate(pem);
 
 const rootCa = await TestCa.make("root");
@@ -44,7 +51,7 @@ Deno.test("findPath takes a certificate that is in the bundle itself, CA or not"
   assertEquals(findPath([middle], [root], NOW), undefined, "a CA's below it is no role's");
 });
 
-Deno.test("findPath holds every certificate of the path to what it says, and to the time", async () => {
+Deno.test("findPath enforces the extensions and the validity period of every certificate on the path", async () => {
   const below = async (options: Parameters<TestCa["issue"]>[1]) =>
     parse((await rootCa.issue("leaf", options)).cert);
   const refused:
@@ -101,7 +108,7 @@ Deno.test("findPath demands digitalSignature of a role's key usage, if it has on
   }
 });
 
-Deno.test("findPath counts only CAs between for a path length", async () => {
+Deno.test("findPath counts only intermediate CAs towards a path length", async () => {
   const sub = await middleCa.intermediate("sub");
   const [deep, subCert] = [parse((await sub.issue("deep")).cert), parse(sub.pem)];
   const of = (between: number, top: number) =>
@@ -115,13 +122,13 @@ Deno.test("findPath counts only CAs between for a path length", async () => {
   assertEquals(of(1, 1), undefined);
 });
 
-Deno.test("findPath without demands minds neither time nor use, and a v1 root vouches by being in the bundle", async () => {
+Deno.test("findPath without demands ignores time and purpose, and accepts a trusted v1 root", async () => {
   const old = parse((await rootCa.issue("leaf", { ...expired(), usages: ["clientAuth"] })).cert);
   assertEquals(findPath([old], [root])?.length, 2);
   assertEquals(findPath([leaf, middle], [{ ...root, version: 1 }], NOW)?.length, 3);
 });
 
-Deno.test("findPath tries every way up, and ends on certificates that sign each other in a circle", async () => {
+Deno.test("findPath tries every path, and terminates on certificates that sign each other in a cycle", async () => {
   const twin = { ...middle, validTo: new Date(0) };
   assertEquals(findPath([leaf, twin, middle], [root], NOW)?.some((one) => isSame(one, middle)), true);
   const [a, b] = [{ ...middle, issuer: middle.subject }, { ...middle, issuer: root.subject }];
@@ -141,13 +148,13 @@ Deno.test("findPath follows at most ten CAs, the trusted one among them", async 
   assertEquals(findPath([deep, ...between], between.slice(-1)), undefined);
 });
 
-Deno.test("leafFault, issuerFault and rootFault say what is wrong, so that somebody can act on it", () => {
+Deno.test("leafFault, issuerFault and rootFault give actionable reasons", () => {
   const now = new Date("2030-01-01T00:00:00Z");
   const year = (y: number) => new Date(`${y}-01-01T00:00:00Z`);
   const inForce = { validFrom: year(2029), validTo: year(2031) };
   const role: Certificate = { ...leaf, ...inForce };
   const ca: Certificate = { ...middle, ...inForce };
-  const demands: PathDemands = { now, purpose: "client" };
+  const demands: PathRequirements = { now, purpose: "client" };
   const leafFaults:
     readonly (readonly [certificate: Certificate, isTrusted: boolean, words: string | undefined])[] = [
       [role, false, undefined],
@@ -158,7 +165,7 @@ Deno.test("leafFault, issuerFault and rootFault say what is wrong, so that someb
         true,
         "is X.509 v1, which is refused: make a v3 one (openssl x509 -req … -extfile …)",
       ],
-      [ca, false, "is a CA's (CA:TRUE): a role needs one that a CA signed for it (CA:FALSE)"],
+      [ca, false, "is a CA certificate (CA:TRUE): a role needs one that a CA issued for it (CA:FALSE)"],
       [ca, true, undefined],
       [
         saying(role, { unknownCritical: ["1.2.3", "1.2.4"] }),
@@ -200,7 +207,7 @@ Deno.test("leafFault, issuerFault and rootFault say what is wrong, so that someb
   const caFaults:
     readonly (readonly [extensions: Partial<Certificate["extensions"]>, words: string | undefined])[] = [
       [{}, undefined],
-      [{ isCa: false }, "is no CA (CA:FALSE), so that it may not sign for others"],
+      [{ isCa: false }, "is not a CA (CA:FALSE), so it may not sign certificates"],
       [{ signsCertificates: false }, "may not sign certificates by its key usage"],
       [{ pathLength: 2 }, undefined],
       [{ pathLength: 1 }, "may have at most 1 CAs below it (path length)"],
@@ -225,21 +232,21 @@ Deno.test("leafFault, issuerFault and rootFault say what is wrong, so that someb
   }
 });
 
-Deno.test("boundsFault names who is out of bounds, and whose bounds they are", () => {
+Deno.test("nameConstraintsFault names the certificate that violates name constraints, and the CA that set them", () => {
   const name = (text: string) => ({ tag: 0x82, content: new TextEncoder().encode(text) });
   const bounds = { nameConstraints: { permitted: [name("a.example")], excluded: [] } };
   const inside = saying(leaf, { names: [name("x.a.example")] });
   const outside = saying(leaf, { names: [name("x.b.example")] });
   const bound = saying(middle, bounds);
-  assertEquals(boundsFault([inside, bound, root]), undefined);
-  assertEquals(boundsFault([outside, middle, root]), undefined);
-  assertEquals(boundsFault([saying(outside, bounds)]), undefined, "bounds are for those below");
+  assertEquals(nameConstraintsFault([inside, bound, root]), undefined);
+  assertEquals(nameConstraintsFault([outside, middle, root]), undefined);
+  assertEquals(nameConstraintsFault([saying(outside, bounds)]), undefined, "bounds are for those below");
   assertEquals(
-    boundsFault([outside, bound, root]),
+    nameConstraintsFault([outside, bound, root]),
     'has a name that "CN=middle" above it may not sign for (name constraints)',
   );
   assertEquals(
-    boundsFault([inside, saying(middle, { names: [name("b.example")] }), saying(root, bounds)]),
+    nameConstraintsFault([inside, saying(middle, { names: [name("b.example")] }), saying(root, bounds)]),
     'has "CN=middle" above it, with a name that "CN=root" above it may not sign for (name constraints)',
   );
 });

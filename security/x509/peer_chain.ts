@@ -28,7 +28,7 @@ export interface ShownCertificates {
  */
 export function withDoubt(why: string, { isGuess = false }: ShownCertificates): string {
   if (!isGuess || !why.includes("not sent along")) return why;
-  return `${why} (this runtime does not tell what the peer sent along: CAs between it and yours must be in the file ` +
+  return `${why} (this runtime does not expose the peer's intermediate CAs: they must be in the file ` +
     "of your own certificate)";
 }
 

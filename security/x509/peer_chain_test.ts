@@ -16,7 +16,7 @@ function linked(raws: readonly unknown[]): unknown {
   return raws.toReversed().reduce((issuerCertificate, raw) => ({ raw, issuerCertificate }), undefined);
 }
 
-Deno.test("peerChain takes what was sent, each once, and at most ten", () => {
+Deno.test("peerChain returns the sent certificates without duplicates, and allows at most ten", () => {
   const [a, b] = certificates;
   const sent = [a, a, b, a].filter((one) => one !== undefined);
   assertEquals(shown(peerChain({ sent, linked: linked(certificates) })), certificates.slice(0, 2));
@@ -49,11 +49,14 @@ Deno.test("shownBytes counts all certificates that were sent", () => {
   assertEquals(shownBytes({ sent: undefined, linked: linked(sent) }), 0);
 });
 
-Deno.test("withDoubt adds to a reason only what it is due to", () => {
+Deno.test("withDoubt adds its hint only to a missing intermediate in a guessed chain", () => {
   const [missing, expired] = ["its CA was not sent along", "it has expired"];
   const shown = { sent: undefined, linked: undefined };
   assertEquals(withDoubt(missing, shown), missing);
   assertEquals(withDoubt(expired, { ...shown, isGuess: true }), expired);
   const doubted = withDoubt(missing, { ...shown, isGuess: true });
-  assertEquals(doubted.startsWith(`${missing} (this runtime does not tell what the peer sent along`), true);
+  assertEquals(
+    doubted.startsWith(`${missing} (this runtime does not expose the peer's intermediate CAs`),
+    true,
+  );
 });

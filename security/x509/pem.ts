@@ -80,12 +80,12 @@ function contentOf(lines: readonly string[], end: string | undefined, kind: stri
       length > STRICT_LENGTH || (length < STRICT_LENGTH && at + 1 < content.length)
     )
   ) {
-    return bad(`has a blank line in it, and behind that lines that don't have ${STRICT_LENGTH} characters`);
+    return bad(`has a blank line in it, followed by lines that don't have ${STRICT_LENGTH} characters`);
   }
   if (header.length === 0) return decoded(content.join(""));
   return /^Proc-Type:\s*4\s*,\s*ENCRYPTED/.test(header[0] ?? "")
     ? { ...decoded(content.join("")), isEncrypted: true }
-    : bad("has lines above a blank line that are no header of an encrypted key: take them out");
+    : bad("has lines above a blank line that are not the header of an encrypted key: remove them");
 }
 
 function decoded(text: string): Content {

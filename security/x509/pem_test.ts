@@ -18,7 +18,7 @@ Deno.test("readPem reads what pem wrote, and numbers blocks and their lines", ()
   ]);
 });
 
-Deno.test("readPem finds no block where its first line is none", () => {
+Deno.test("readPem finds no block if the BEGIN line is malformed", () => {
   for (
     const text of [
       "",
@@ -57,16 +57,16 @@ Deno.test("readPem says what is wrong with a block, and reads the next one", () 
     [block("Name: value", "AAAA"), "has a header, and no blank line between it and the content"],
     [
       block(FIRST, "", SECOND),
-      "has lines above a blank line that are no header of an encrypted key: take them out",
+      "has lines above a blank line that are not the header of an encrypted key: remove them",
     ],
     [block("", FIRST, "", SECOND), "has a blank line in it"],
     [
       block("", SECOND, FIRST),
-      "has a blank line in it, and behind that lines that don't have 64 characters",
+      "has a blank line in it, followed by lines that don't have 64 characters",
     ],
     [
       block("", FIRST + SECOND),
-      "has a blank line in it, and behind that lines that don't have 64 characters",
+      "has a blank line in it, followed by lines that don't have 64 characters",
     ],
   ];
   for (const [text, fault] of cases) {

@@ -26,7 +26,7 @@ async function opensslIn(folder: string, ...args: string[]): Promise<void> {
 }
 
 for (const [kind, args] of Object.entries(KINDS)) {
-  Deno.test(`isSignedBy judges certificates and revocation lists of OpenSSL: ${kind}`, async () => {
+  Deno.test(`isSignedBy verifies certificates and revocation lists from OpenSSL: ${kind}`, async () => {
     const folder = await Deno.makeTempDir();
     try {
       const text = (name: string) => Deno.readTextFile(`${folder}/${name}`);
@@ -88,7 +88,7 @@ for (const [kind, args] of Object.entries(KINDS)) {
   });
 }
 
-/** What is signed with the algorithm `oid`, as far as anybody looks at that. */
+/** Returns a minimal signed structure with the algorithm `oid`. */
 function signedWith(oid: string): Uint8Array {
   return der(
     Tag.sequence,
@@ -116,7 +116,7 @@ Deno.test("signatureName names algorithms that are not trusted, and no others", 
   for (const [oid, name] of Object.entries(names)) assertEquals(signatureName(signedWith(oid)), name, oid);
 });
 
-Deno.test("isSignedBy says no to what can't be read, and to algorithms that are not trusted", async () => {
+Deno.test("isSignedBy is false for malformed input and untrusted algorithms", async () => {
   const ca = await OddCa.make("ca");
   const issuer = parseCertificate(ca.cert);
   const { cert } = await ca.issue();
@@ -135,7 +135,7 @@ Deno.test("isSignedBy says no to what can't be read, and to algorithms that are 
   assertEquals(isSignedBy(cert, { ...issuer, raw: Uint8Array.of(1, 2, 3) }), false);
 });
 
-Deno.test("isSignedBy judges every hash that comes with a salt as long as itself, and no other", async () => {
+Deno.test("isSignedBy accepts RSA-PSS only if the salt is as long as the hash", async () => {
   for (const [bits, size] of [[256, 32], [384, 48], [512, 64]] as const) {
     const keys = await crypto.subtle.generateKey(
       {
@@ -160,7 +160,7 @@ Deno.test("isSignedBy judges every hash that comes with a salt as long as itself
   }
 });
 
-Deno.test("isUncheckable is said of P-521 keys with another hash than SHA-512 alone", async () => {
+Deno.test("isUncheckable is true only for P-521 keys with a hash other than SHA-512", async () => {
   const p256 = parseCertificate((await OddCa.make("ca")).cert);
   assertEquals(isUncheckable(signedWith("1.2.840.10045.4.3.2"), p256), false);
   assertEquals(isUncheckable(signedWith("1.2.840.10045.4.3.2"), { ...p256, raw: new Uint8Array() }), false);

@@ -50,7 +50,7 @@ function checkCertificate(raw: Uint8Array): void {
   const body = outer.enter(Tag.sequence);
   const algorithm = outer.next(Tag.sequence).whole;
   expect(outer.next(Tag.bitString).content[0] === 0, "its signature has unused bits");
-  expect(outer.done && whole.done, "something stands behind its signature");
+  expect(outer.done && whole.done, "there is trailing data after its signature");
   const version = body.next(Tag.context).content;
   expect(isEqual(version, VERSION_3), "its version is not 3");
   body.next(Tag.integer); // serial number
@@ -60,18 +60,18 @@ function checkCertificate(raw: Uint8Array): void {
   body.next(Tag.sequence); // subject
   const key = body.enter(Tag.sequence);
   key.next(Tag.sequence);
-  expect(key.next(Tag.bitString).content[0] === 0 && key.done, "its public key is not as it should be");
+  expect(key.next(Tag.bitString).content[0] === 0 && key.done, "its public key is malformed");
   if (body.done) return;
   const tagged = body.enter(EXTENSIONS);
   const extensions = tagged.enter(Tag.sequence);
-  expect(tagged.done && body.done, "something stands behind its extensions");
+  expect(tagged.done && body.done, "there is trailing data after its extensions");
   checkExtensions(extensions);
 }
 
 function checkValidity(validity: DerReader): void {
   readTime(validity);
   readTime(validity);
-  expect(validity.done, "something stands behind its times");
+  expect(validity.done, "there is trailing data after its validity period");
 }
 
 function checkExtensions(list: DerReader): void {
@@ -81,16 +81,16 @@ function checkExtensions(list: DerReader): void {
     const oid = oidText(extension.next(Tag.oid).content);
     expect(!seen.has(oid), `extension ${oid} occurs twice`);
     seen.add(oid);
-    if (extension.peek() === Tag.boolean) expectBoolean(extension, `extension ${oid} is not as it should be`);
+    if (extension.peek() === Tag.boolean) expectBoolean(extension, `extension ${oid} is malformed`);
     const value = extension.next(Tag.octetString).content;
-    expect(extension.done, `something stands behind extension ${oid}`);
+    expect(extension.done, `there is trailing data after extension ${oid}`);
     // Check the standard X.509 extensions; the values of others are opaque bytes.
     if (oid.startsWith("2.5.29.")) checkKnown(oid, value);
   }
 }
 
 function checkKnown(oid: string, value: Uint8Array): void {
-  const fault = `extension ${oid} is not as it should be`;
+  const fault = `extension ${oid} is malformed`;
   checkLengths(value);
   const content = new DerReader(value);
   switch (oid) {
@@ -132,7 +132,7 @@ function expectAll(list: DerReader, isKind: (tag: number) => boolean, fault: str
 /** Requires exactly one element, in which all lengths are minimally encoded and within bounds. */
 function checkLengths(bytes: Uint8Array): void {
   const end = elementEnd(bytes, 0, bytes.length, 0);
-  expect(end === bytes.length, "something stands behind it");
+  expect(end === bytes.length, "there is trailing data after it");
 }
 
 function elementEnd(bytes: Uint8Array, from: number, limit: number, depth: number): number {
@@ -145,10 +145,10 @@ function elementEnd(bytes: Uint8Array, from: number, limit: number, depth: numbe
   let length = first;
   if (first >= 0x80) {
     const count = first & 0x7f;
-    expect(count >= 1 && count <= 4 && at + count <= limit, "a length in it is not as it should be");
+    expect(count >= 1 && count <= 4 && at + count <= limit, "a length in it is malformed");
     length = 0;
     for (let i = 0; i < count; i++) length = length * 256 + (bytes[at++] ?? 0);
-    expect(length >= 0x80 && length >= 256 ** (count - 1), "a length in it is longer than it need be");
+    expect(length >= 0x80 && length >= 256 ** (count - 1), "a length in it is not minimally encoded");
     expect(length <= LONGEST, `an element of it has more than ${LONGEST} bytes`);
   }
   const end = at + length;

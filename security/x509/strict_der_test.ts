@@ -20,12 +20,12 @@ import { Security } from "../security.ts";
 import { derFault } from "./strict_der.ts";
 import { webpkiSays } from "./webpki.ts";
 
-/** Where webpki says this, Deno's client asks for no proof of the key. */
+/** The webpki errors after which Deno's client skips the proof of key possession. */
 const UNREADABLE = /BadEncoding|UnsupportedCertVersion/;
 
 const ca = await OddCa.make("our-ca");
 
-Deno.test("derFault says what is wrong with how a certificate is written, and nothing of what is harmless", async () => {
+Deno.test("derFault reports encoding errors, and accepts harmless variations", async () => {
   for (const { what, cert, fault } of await oddLeaves(ca, await makeKeys())) {
     const said = derFault(cert);
     if (fault === undefined) assertEquals(said, undefined, what);
@@ -43,11 +43,11 @@ Deno.test("derFault refuses what is nested too deeply, longer than webpki reads,
   assertEquals(derFault(Uint8Array.of(0x3f, 0)), "a tag of it has more than one byte");
   assertEquals(
     derFault(Uint8Array.of(Tag.sequence, 0x85, 0, 0, 0, 0, 1)),
-    "a length in it is not as it should be",
+    "a length in it is malformed",
   );
 });
 
-/** Certificates as they are met: other makers', ours, of all kinds. */
+/** Real certificates of all kinds, from other tools and from ours. */
 async function realCertificates(): Promise<Map<string, Uint8Array<ArrayBuffer>>> {
   const texts = new Map(
     madePairs().map((
@@ -156,11 +156,14 @@ Deno.test("derFault is exact about what an extension of X.509 may hold", async (
     ["2.5.29.17", sequence(der(0x82), der(0x80))],
   ];
   for (const [oid, value] of wrong) {
-    assertEquals(await faultOf(oid, value), `extension ${oid} is not as it should be`, value.toHex());
+    assertEquals(await faultOf(oid, value), `extension ${oid} is malformed`, value.toHex());
   }
   for (const oid of ["2.5.29.30", "2.5.29.31"]) {
     assertMatch(await faultOf(oid, boolean(0)) ?? "", /expected tag 48/);
-    assertEquals(await faultOf(oid, new Uint8Array([...sequence(), 5, 0])), "something stands behind it");
+    assertEquals(
+      await faultOf(oid, new Uint8Array([...sequence(), 5, 0])),
+      "there is trailing data after it",
+    );
   }
 });
 
@@ -173,17 +176,17 @@ Deno.test("derFault is exact about lengths and depths", () => {
   assertEquals(derFault(nested(17)), "it is nested too deeply");
   assertEquals(derFault(nested(16)), "unexpected end");
   const said = (hex: string): string => derFault(Uint8Array.fromHex(hex)) ?? "nothing";
-  assertEquals(said("3080"), "a length in it is not as it should be");
+  assertEquals(said("3080"), "a length in it is malformed");
   assertEquals(said("30"), "an element of it is cut off");
   assertEquals(said(""), "an element of it is cut off");
   assertEquals(said("300204"), "an element of it is cut off");
   assertEquals(said("30020401"), "an element of it is cut off");
   assertEquals(said("3001040100"), "an element of it is cut off");
-  assertEquals(said("30020400" + "00"), "something stands behind it");
-  assertEquals(said("3081"), "a length in it is not as it should be");
-  assertEquals(said("308102" + "0400"), "a length in it is longer than it need be");
-  assertEquals(said("30820080" + "00".repeat(0x80)), "a length in it is longer than it need be");
-  assertEquals(said("3084000000800400"), "a length in it is longer than it need be");
+  assertEquals(said("30020400" + "00"), "there is trailing data after it");
+  assertEquals(said("3081"), "a length in it is malformed");
+  assertEquals(said("308102" + "0400"), "a length in it is not minimally encoded");
+  assertEquals(said("30820080" + "00".repeat(0x80)), "a length in it is not minimally encoded");
+  assertEquals(said("3084000000800400"), "a length in it is not minimally encoded");
   const longest = new Uint8Array(4 + 0xfffe);
   longest.set([Tag.octetString, 0x82, 0xff, 0xfe]);
   assertMatch(derFault(longest) ?? "", /expected tag 48/);

@@ -12,7 +12,7 @@ function settings(trusted: readonly string[] | undefined, rejected: readonly str
   );
 }
 
-Deno.test("readTrustSettings reads the usages for which a certificate is trusted, and not", () => {
+Deno.test("readTrustSettings reads the trusted and the rejected usages", () => {
   for (const [trusted, rejected] of [[undefined, []], [[SERVER], [CLIENT, ANY]], [[], []]] as const) {
     assertEquals(readTrustSettings(settings(trusted, rejected)), { trusted, rejected });
   }
@@ -20,7 +20,7 @@ Deno.test("readTrustSettings reads the usages for which a certificate is trusted
   assertThrows(() => readTrustSettings(Uint8Array.of(Tag.integer, 1, 1)), SyntaxError);
 });
 
-Deno.test("isTrustedFor takes what is not rejected, and is named if usages are", () => {
+Deno.test("isTrustedFor accepts a usage that is not rejected, and is listed if there is a list", () => {
   const cases = [
     [undefined, [], true],
     [undefined, [CLIENT], true],

@@ -24,7 +24,7 @@ for (
     ["P-521", () => openssl(...P521, "-subj", "/CN=ca", "-keyout", "/dev/null")],
   ] as const
 ) {
-  Deno.test(`twins finds the other signature of a certificate signed with ${curve}, which is as good`, async () => {
+  Deno.test(`twins finds the other valid signature of a certificate signed with ${curve}`, async () => {
     const signed = parseCertificate(await make());
     const good = twins(signed.raw).filter((one) => isSignedBy(one, signed));
     assertEquals(good.length, 1);
@@ -38,7 +38,7 @@ Deno.test("fingerprints of a certificate and of its twin name both", () => {
   assertEquals(both.every((one) => fingerprints(twin).includes(one)), true);
 });
 
-Deno.test("fingerprints of an RSA or Ed25519 certificate, and of nonsense, are but one", () => {
+Deno.test("fingerprints returns a single one for RSA, Ed25519 and malformed certificates", () => {
   for (const id of ["openssl-rsa-2048", "openssl-ed25519"]) {
     assertEquals(fingerprints(parseCertificate(madeBy(id).ca).raw).length, 1);
   }
@@ -59,7 +59,7 @@ Deno.test("tlsRevoked by fingerprint holds when the certificate comes back with 
   assertEquals(listener.streams.left, []);
 });
 
-Deno.test("a rule by fingerprint can't be left behind with the other signature", () => {
+Deno.test("a fingerprint rule can't be evaded with the other signature", () => {
   const rules = new Rules({
     rules: [
       { fingerprint: fingerprint256(leaked.cert), role: "client", access: "observe" },
@@ -71,7 +71,7 @@ Deno.test("a rule by fingerprint can't be left behind with the other signature",
   }
 });
 
-Deno.test("twins of what is no ECDSA certificate, or damaged, are none", () => {
+Deno.test("twins is empty for non-ECDSA and malformed certificates", () => {
   const signed = (oid: string, ...numbers: readonly Uint8Array[]): Uint8Array =>
     der(
       Tag.sequence,

@@ -22,7 +22,7 @@ type Readable = Pick<Certificate, "raw">;
 
 /** The error message for a certificate that parses: the key does not match. */
 let expected: string | undefined;
-let strangerKey: string | undefined;
+let unrelatedKey: string | undefined;
 const read = new PassedChecks();
 
 /**
@@ -50,10 +50,10 @@ export function canAsk(good: Readable): boolean {
  * Returns Deno's error message for a client with this certificate. The wording depends on the Deno version.
  */
 export function webpkiSays({ raw }: Readable): string {
-  strangerKey ??= generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey
+  unrelatedKey ??= generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey
     .export({ type: "pkcs8", format: "pem" }).toString();
   try {
-    Deno.createHttpClient({ cert: pem("CERTIFICATE", raw), key: strangerKey }).close();
+    Deno.createHttpClient({ cert: pem("CERTIFICATE", raw), key: unrelatedKey }).close();
     return "";
   } catch (error) {
     return error instanceof Error ? error.message : String(error);

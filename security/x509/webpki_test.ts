@@ -7,7 +7,7 @@ import { canAsk, isReadable } from "./webpki.ts";
 
 const good = await OddCa.make("our-ca");
 
-Deno.test("isReadable takes real certificates with keys of all kinds, whatever kind ours is", async () => {
+Deno.test("isReadable accepts real certificates with all key types, whatever type ours has", async () => {
   for (const { id, ca, pairs } of madePairs()) {
     const texts = [ca, ...Object.values(pairs).map(({ cert }) => cert)].join("");
     for (const certificate of certificatesOf(await readPems(id, texts))) {
@@ -16,7 +16,7 @@ Deno.test("isReadable takes real certificates with keys of all kinds, whatever k
   }
 });
 
-Deno.test("isReadable refuses two bytes behind a certificate, X.509 v1 and nonsense, for ever and ever", async () => {
+Deno.test("isReadable always rejects trailing bytes, X.509 v1 and garbage", async () => {
   const v1 = await good.sign({ version: null, extensions: null }, good.keys);
   for (const raw of [concat(good.cert, NULL), v1, Uint8Array.of(1, 2, 3), new Uint8Array()]) {
     for (let i = 0; i < 2; i++) assertEquals(isReadable({ raw }, { raw: good.cert }), false);
@@ -24,7 +24,7 @@ Deno.test("isReadable refuses two bytes behind a certificate, X.509 v1 and nonse
   assertEquals(isReadable({ raw: good.cert }, { raw: good.cert }), true);
 });
 
-Deno.test("canAsk tells whether an answer means anything", () => {
+Deno.test("canAsk detects whether the webpki test works", () => {
   assertEquals(canAsk({ raw: good.cert }), true);
-  assertEquals(canAsk({ raw: Uint8Array.of(1, 2, 3) }), false); // the same is said of everything
+  assertEquals(canAsk({ raw: Uint8Array.of(1, 2, 3) }), false); // every input gets the same error
 });

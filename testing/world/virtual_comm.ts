@@ -363,7 +363,7 @@ export class VirtualComm implements Comm {
   }
 
   #fail(how: string, reason?: CommClosed): CommClosed {
-    this.#ended ??= reason ?? new CommClosed(this.peerAddress, `Link to "${this.peerAddress}" ${how}`);
+    this.#ended ??= reason ?? new CommClosed(this.peerAddress, `Connection to "${this.peerAddress}" ${how}`);
     const ended = this.#ended;
     this.role.comms.delete(this);
     this.#inbox = [];

@@ -404,7 +404,7 @@ Deno.test("--listen-address and --contact-address that contradict are refused wi
     [["--listen-address", "tcp://h:1", "--nworkers", "2"], /is for one worker/],
     [["--listen-address", "tcp://h:1", "--host", "h"], /leave --host out/],
     [["--listen-address", "tcp://h:1", "--worker-port", "1"], /leave --worker-port out/],
-    [["--scheduler-file", "s.json"], /both say where the scheduler is/],
+    [["--scheduler-file", "s.json"], /both specify the scheduler/],
     [["--listen-address", "127.0.0.1:9000"], /it must begin with a protocol/],
   ];
   for (const [args, message] of cases) {

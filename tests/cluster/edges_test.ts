@@ -117,7 +117,7 @@ Deno.test("Client.connect gives up in time if nobody answers its registration", 
     ));
     if (!message.startsWith("No scheduler answered")) break;
   }
-  assertStringIncludes(message, "took the link, but did not answer within");
+  assertStringIncludes(message, "accepted the connection, but did not answer within");
   await silent.close();
 });
 

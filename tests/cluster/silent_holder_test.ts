@@ -55,7 +55,10 @@ for (const isDirect of [true, false]) {
       await client.gather([result]);
       return assertEquals(liar.asked, 3); // nor does the scheduler wait for it in the client's place
     }
-    assertMatch(await log.line(/Cannot gather from/), /took a request, and did not answer it within 2\.4 s/);
+    assertMatch(
+      await log.line(/Cannot gather from/),
+      /accepted a request, but did not answer it within 2\.4 s/,
+    );
   });
 }
 

@@ -443,7 +443,7 @@ Deno.test("workerClient gives up connecting when its task is stopped", async () 
     await workerClient();
     await workerClient().catch((error) => Object.assign(globalThis, { why: String(error) }));
   });
-  await log.line(/of channels, 1 are open/);
+  await log.line(/too many channels: 1 are open/);
   await refused.cancel();
   let why: unknown;
   while (why === undefined) {

@@ -53,11 +53,11 @@ Deno.test({
     await scheduler.line(PROMISED);
     await network.cut();
     await Promise.all([
-      client.line(/^SchedulerClosed: Lost the scheduler at .*No sign of life/m, { stream: "stdout" }),
-      far.line(/Connection to scheduler broken.* No sign of life from .* new connections to it fail/),
-      scheduler.line(/No sign of life from .*Removing worker .*\n(.*\n)*.*Remove worker addr: \S+ name: far/),
+      client.line(/^SchedulerClosed: Lost the scheduler at .*No heartbeat from/m, { stream: "stdout" }),
+      far.line(/Connection to scheduler broken.* No heartbeat from .* new connections to it fail/),
+      scheduler.line(/No heartbeat from .*Removing worker .*\n(.*\n)*.*Remove worker addr: \S+ name: far/),
       scheduler.line(/Remove client Client-quiet/),
-      scheduler.line(/No sign of life from .*Client \S+ may still reconnect\n(.*\n)*.*Remove client/),
+      scheduler.line(/No heartbeat from .*Client \S+ may still reconnect\n(.*\n)*.*Remove client/),
     ]);
   },
 });
@@ -89,7 +89,7 @@ for (const protocol of ["tls", "tcp"] as const) {
       await client.line(/told/, { stream: "stdout" });
       await network.cut();
       await Promise.all([
-        scheduler.line(/No sign of life from .*Client \S+ may still reconnect\n(.*\n)*.*Remove client/),
+        scheduler.line(/No heartbeat from .*Client \S+ may still reconnect\n(.*\n)*.*Remove client/),
         scheduler.line(/Remove client Client-quiet/),
       ]);
     },
@@ -112,7 +112,7 @@ Deno.test("Worker and client give up a scheduler behind a silent proxy within th
   await client.line(/waiting/, { stream: "stdout" });
   proxy.fallSilent();
   // These seconds are counted in steps, so a busy machine does not make them more.
-  const silence = /No sign of life from \S+ for (\S+) s, though its machine accepts connections/;
+  const silence = /No heartbeat from \S+ for (\S+) s, though its machine accepts connections/;
   const lines = await Promise.all([client.line(silence, { stream: "stdout" }), worker.line(silence)]);
   for (const [line, seconds] of lines) assert(Number(seconds) <= limit, line);
 });
@@ -141,6 +141,6 @@ Deno.test("A program in synchronous code and a worker that stands still are not 
   worker.kill("SIGCONT");
   await client.line(new RegExp(`the result is -${worker.pid}`), { stream: "stdout" });
   assertEquals((await client.ended).code, 0, client.stderr);
-  assert(!scheduler.stderr.includes("No sign of life"), scheduler.stderr);
-  assert(!client.stderr.includes("No sign of life"), client.stderr);
+  assert(!scheduler.stderr.includes("No heartbeat from"), scheduler.stderr);
+  assert(!client.stderr.includes("No heartbeat from"), client.stderr);
 });

@@ -46,8 +46,8 @@ for (const protocol of ["tcp", "tls"] as const) {
     await using cluster = await schedulerBehindProxy(protocol);
     await using client = await Client.connect(cluster.proxy.address, cluster.options);
     cluster.proxy.fallSilent();
-    await log.line(/ERROR - Lost the scheduler at "t.*": No sign of life from "t.*" for \S+ s/);
-    const line = await log.line(/No sign of life from "t.* for .*Client Client-\S+ may still reconnect/);
+    await log.line(/ERROR - Lost the scheduler at "t.*": No heartbeat from "t.*" for \S+ s/);
+    const line = await log.line(/No heartbeat from "t.* for .*Client Client-\S+ may still reconnect/);
     assertMatch(line, /WARNING/);
     await log.line(new RegExp(`Remove client ${client.id}`));
   });
@@ -64,12 +64,12 @@ Deno.test("A client that waits for a result is told that its scheduler is gone",
   const waits = [future.result(), client.gather([future])].map(async (waiting) => {
     const error = await assertRejects(() => waiting);
     assertInstanceOf(error, SchedulerClosed);
-    assertMatch(error.message, /^Lost the scheduler at .*: No sign of life from .*timeouts\.tcp/);
+    assertMatch(error.message, /^Lost the scheduler at .*: No heartbeat from .*timeouts\.tcp/);
   });
   // A request has a link of its own, which may be given up first.
   const error = await assertRejects(() => client.schedulerInfo());
   assertInstanceOf(error, DistributedError);
-  assertMatch(error.message, /No sign of life from .*timeouts\.tcp/);
+  assertMatch(error.message, /No heartbeat from .*timeouts\.tcp/);
   await Promise.all(waits);
   await log.line(/Remove client/);
 });
@@ -79,9 +79,9 @@ Deno.test("A worker and its scheduler notice that nothing arrives any more", asy
   await using cluster = await schedulerBehindProxy("tls");
   await using worker = await Worker.start(cluster.proxy.address, { nthreads: 1, ...cluster.options });
   cluster.proxy.fallSilent();
-  await log.line(/ERROR - Connection to scheduler broken.* No sign of life from /);
+  await log.line(/ERROR - Connection to scheduler broken.* No heartbeat from /);
   const line = await log.line(/Removing worker/);
-  assertMatch(line, /though it answers on new links .*its tasks will run elsewhere/);
+  assertMatch(line, /though it answers on new connections .*its tasks will run elsewhere/);
   await log.line(new RegExp(`Remove worker addr: ${worker.address}`));
 });
 
@@ -109,6 +109,6 @@ Deno.test("A worker that waits for a result of another one asks elsewhere when n
   await other.exception();
   proxy.fallSilent();
   const size = client.with({ workers: ["reader"] }).submit((x: Uint8Array) => x.length, other);
-  await log.line(/Cannot get 1 results from .*(No sign of life from|took a request, and did not answer)/);
+  await log.line(/Cannot get 1 results from .*(No heartbeat from|accepted a request, but did not answer)/);
   size.release();
 });

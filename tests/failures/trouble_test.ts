@@ -143,7 +143,7 @@ Deno.test("A worker on a slow link is not taken for dead, and its results arrive
     here,
   );
   assertEquals(await total.result(), 870);
-  assert(!/No sign of life|Remove worker/.test(scheduler.stderr + slow.stderr), scheduler.stderr);
+  assert(!/No heartbeat from|Remove worker/.test(scheduler.stderr + slow.stderr), scheduler.stderr);
 });
 
 Deno.test("A program whose scheduler is lost for good ends, though it does not close its client", async () => {

@@ -103,7 +103,7 @@ Deno.test("Without certificates the dashboard is for this machine, unless plain 
   await assertRejects(
     () => Scheduler.start({ ...plain, dashboardAddress: "0.0.0.0:0" }),
     Error,
-    "say http://0.0.0.0:0 if everybody who reaches it may look",
+    "use http://0.0.0.0:0 if everybody who can reach it may have access",
   );
   await using scheduler = await Scheduler.start({ ...plain, dashboardAddress: "127.0.0.1:0" });
   const port = Number(scheduler.identity().services["dashboard"]);

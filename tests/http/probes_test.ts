@@ -118,7 +118,7 @@ Deno.test("A scheduler does not start with a token for probes that can be guesse
     await assertRejects(
       () => Scheduler.start({ ...plain, probeAddress: "0.0.0.0:0" }),
       Error,
-      "Cannot show health at",
+      "Cannot serve health at",
     );
   } finally {
     await Deno.remove(file);

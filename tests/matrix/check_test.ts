@@ -68,8 +68,8 @@ const SAID: Readonly<Record<string, Readonly<Partial<Record<End, RegExp>>>>> = {
       /Look at the own .* signed by "O=matrix,CN=short-middle.*", which may have no CA below it \(path length\)/,
   },
   "CA:FALSE issuer": {
-    listener: /refuses .*: .* is signed by "O=matrix,CN=no-ca.*", which is no CA \(CA:FALSE\)/,
-    dialler: /Look at the own .* is signed by "O=matrix,CN=no-ca.*", which is no CA \(CA:FALSE\)/,
+    listener: /refuses .*: .* is signed by "O=matrix,CN=no-ca.*", which is not a CA \(CA:FALSE\)/,
+    dialler: /Look at the own .* is signed by "O=matrix,CN=no-ca.*", which is not a CA \(CA:FALSE\)/,
   },
   "forged key": {
     listener: /refused: its certificate leads to the CA in "tlsCaFile", but it did not prove that it has the/,
@@ -91,15 +91,18 @@ const SAID: Readonly<Record<string, Readonly<Partial<Record<End, RegExp>>>>> = {
   },
   "revoked by list": {
     listener: /refused: its certificate "O=matrix,CN=revoked" is revoked by its CA \(serial/,
-    dialler: /ended the link 3 times between TLS and its first message .* revoked, .*; its log tells/,
+    dialler:
+      /closed the connection 3 times between TLS and its first message .* revoked, .*; its log has the reason/,
   },
   "revoked by fingerprint": {
     listener: /refused: its certificate "O=matrix,CN=revoked" is revoked by "tlsRevoked" \(serial/,
-    dialler: /ended the link 3 times between TLS and its first message .* revoked, .*; its log tells/,
+    dialler:
+      /closed the connection 3 times between TLS and its first message .* revoked, .*; its log has the reason/,
   },
   "revoked CA in the chain": {
     listener: /refused: .* \(of the CA "O=matrix,CN=middle" above it\) is revoked by its CA \(serial/,
-    dialler: /ended the link 3 times between TLS and its first message .* revoked, .*; its log tells/,
+    dialler:
+      /closed the connection 3 times between TLS and its first message .* revoked, .*; its log has the reason/,
   },
 };
 

@@ -302,7 +302,10 @@ Deno.test("A role that may not read its files says which and how to let it, with
       }),
     });
     assertEquals(code, 1);
-    assertMatch(stderr, /Cannot read --tls-[a-z-]+ file ".*": Deno may not; run it with --allow-read=".*"/);
+    assertMatch(
+      stderr,
+      /Cannot read --tls-[a-z-]+ file ".*": Deno lacks the permission; run it with --allow-read=".*"/,
+    );
   }
 });
 
@@ -310,7 +313,7 @@ Deno.test("A scheduler refuses cipher strings that nothing fits, or that no peer
   await using files = await TwoCas.make();
   const attempts = [
     [["--tls-ciphers", "aNULL"], /has no suite that Deno can negotiate/],
-    [["--tls-ciphers", "HIGH:?"], /can't be read from "\?" on/],
+    [["--tls-ciphers", "HIGH:?"], /is invalid at "\?"/],
     [
       ["--tls-ciphers", "TLS_AES_128_GCM_SHA256", "--tls-min-version", "1.3"],
       /none of the suites that peers of this listener negotiate \(TLS_AES_256_GCM_SHA384\)/,

@@ -49,7 +49,7 @@ for (const hasRules of [false, true]) {
       assertEquals(await callOn(home.address), ++count);
       using logs = new LogWatch();
       await home.reloadSecurity({ ...security, tlsRevoked });
-      assertEquals(logs.lines.filter((line) => line.includes("Ended a link")), []);
+      assertEquals(logs.lines.filter((line) => line.includes("Closed a connection")), []);
     });
 
     await t.step("a revoked certificate is refused, and its successor is not", async () => {

@@ -33,25 +33,25 @@ Deno.test("Each role warns 30, 7 and 1 days before certificates end, its own and
   using log = new LogWatch();
   await using scheduler = await Scheduler.start({ ...local, security });
   await log.line(
-    /WARNING - The scheduler's own certificate "CN=scheduler,O=test" ends in 29 days, on .*Z: renew it/,
+    /WARNING - The scheduler's own certificate "CN=scheduler,O=test" expires in 29 days, on .*Z: renew it/,
   );
   await using worker = await Worker.start(scheduler.address, { nthreads: 1, security });
   await log.line(
-    /WARNING - The worker's own certificate "CN=worker,O=test" ends in 6 days, on .*Z: renew it/,
+    /WARNING - The worker's own certificate "CN=worker,O=test" expires in 6 days, on .*Z: renew it/,
   );
   await using client = await Client.connect(scheduler.address, { security });
   await log.line(
-    /WARNING - The client's own certificate "CN=client,O=test" ends in less than a day, on .*: renew it/,
+    /WARNING - The client's own certificate "CN=client,O=test" expires in less than a day, on .*: renew it/,
   );
   // Peers are looked at regularly, and at a reload.
   await scheduler.reloadSecurity();
   for (const [name, days] of [["worker", "6 days"], ["client", "less than a day"]] as const) {
     await log.line(
-      new RegExp(`WARNING - The certificate of the peer "CN=${name},O=test" ends in ${days}, on`),
+      new RegExp(`WARNING - The certificate of the peer "CN=${name},O=test" expires in ${days}, on`),
     );
   }
   await worker.reloadSecurity();
-  await log.line(/WARNING - The certificate of the peer "CN=scheduler,O=test" ends in 29 days, on/);
+  await log.line(/WARNING - The certificate of the peer "CN=scheduler,O=test" expires in 29 days, on/);
   // Each once for each role that sees it, and none of the CA, whose end is far.
   const about = (text: string) =>
     log.lines.filter((line) => line.includes(text) && line.includes("WARNING")).length;
@@ -69,7 +69,7 @@ Deno.test("A role warns of a CA that ends within 30 days", async () => {
   const ca = await TestCa.make("test-ca", inDays(20.5));
   using log = new LogWatch();
   await using _ = await Scheduler.start({ ...local, security: await securityOf(ca, {}) });
-  await log.line(/WARNING - The certificate of the CA "CN=test-ca" ends in 20 days, on .*: renew it/);
+  await log.line(/WARNING - The certificate of the CA "CN=test-ca" expires in 20 days, on .*: renew it/);
 });
 
 Deno.test("An expired certificate lets nobody new in, and ends no link that is up", async () => {

@@ -144,7 +144,7 @@ const BAD: readonly Bad[] = [
       const { cert, key } = await intermediate.issue("mallory", user);
       return { cert: cert + intermediate.pem, key };
     },
-    /is signed by "CN=no-ca", which is no CA/,
+    /is signed by "CN=no-ca", which is not a CA/,
     "handshake",
   ],
   [

@@ -219,7 +219,7 @@ Deno.test("reloadSecurity takes another record, whose tlsRevoked and rules hold 
   await assertRejects(
     () => scheduler.reloadSecurity({ ...all, requireEncryption: false }),
     SecurityError,
-    "can't be taken back",
+    "can't be turned off",
   );
   await scheduler.reloadSecurity({ ...all, tlsRevoked: [parseCertificate(pair.cert).serial] });
   await assertRejects(() => revoked.submit((x: number) => x, 1).result());

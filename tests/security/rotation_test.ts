@@ -176,7 +176,7 @@ Deno.test("Certificates are renewed again and again under load, broken files in 
   await load;
   assertEquals(shown, renewed);
   assertEquals(new Set(shown).size, 10);
-  const told = log.lines.filter((line) => line.includes("ERROR - Cannot take over new certificates"));
+  const told = log.lines.filter((line) => line.includes("ERROR - Cannot reload certificates"));
   assert(told.length >= 5, "each broken file; a role that looks by itself meanwhile tells it, too");
   const { security, nWorkers } = scheduler.identity();
   assertEquals(nWorkers, 2);
@@ -283,12 +283,12 @@ Deno.test({
     // A broken file is told of once, and the old one stays.
     await Deno.writeTextFile(own.crl, "nothing");
     role.kill("SIGHUP");
-    await role.line(/ERROR - Cannot take over new certificates.*scheduler\.crl" holds no revocation list/);
+    await role.line(/ERROR - Cannot reload certificates.*scheduler\.crl" holds no revocation list/);
     assertEquals((await client.schedulerInfo()).security?.reloads, 1);
     // At SIGHUP.
     await Deno.writeTextFile(own.crl, pem("X509 CRL", await ca.crl([await Deno.readTextFile(theirs.cert)])));
     role.kill("SIGHUP");
-    await role.line(/Ended a link: .*"CN=mallory,O=test" is revoked by its CA/);
+    await role.line(/Closed a connection: .*"CN=mallory,O=test" is revoked by its CA/);
     await assertRejects(() => client.submit((x: number) => x, 1).result());
     await assertRejects(connect, CommAuthError);
     await role.line(/Refused a connection from .*: its certificate "CN=mallory,O=test" is revoked by its CA/);

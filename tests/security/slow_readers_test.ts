@@ -52,9 +52,12 @@ Deno.test("a client that never reads is dropped, takes little memory, and harms 
   const before = peakBytes(scheduler) ?? 0;
   await using hostile = await register(cluster, "hostile");
   const asking = askOn(hostile, done.key);
-  const dropped = scheduler.line(/Stream to "tls:\S+ dropped: the peer does not read, and (\d+) bytes wait/, {
-    stream: "stderr",
-  });
+  const dropped = scheduler.line(
+    /Stream to "tls:\S+ dropped: the peer does not read, and (\d+) bytes are queued/,
+    {
+      stream: "stderr",
+    },
+  );
   let isOver = false;
   dropped.then(() => isOver = true, () => isOver = true);
   let rounds = 0;
@@ -82,7 +85,7 @@ Deno.test("many clients of one host that never read are dropped before they take
   for (const link of links) stack.use(link);
   const asking = links.map((link) => askOn(link, done.key));
   const first = await Promise.race(asking);
-  await scheduler.line(/peers on 127\.0\.0\.1 do not read, and \d+ bytes wait for them/);
+  await scheduler.line(/peers on 127\.0\.0\.1 do not read, and \d+ bytes are queued for them/);
   assert(first > 10_000, `${first} questions`);
   assertEquals(await client.submit((x: number) => x + 1, 41).result({ timeout: "60s" }), 42);
   await Promise.all(asking);
@@ -134,7 +137,7 @@ Deno.test("a peer that takes nothing of an answer is dropped after stall-timeout
   await using hostile = await dial(cluster);
   await hostile.write({ op: "gather", keys: [big.key] });
   await scheduler.line(
-    /Scheduler dropped the connection from tls:\S+ \d+ bytes wait, of which it took none for 0\.4 s/,
+    /Scheduler dropped the connection from tls:\S+ \d+ bytes are queued, and it read nothing for 0\.4 s/,
     { stream: "stderr" },
   );
   assertEquals(await client.submit((x: number) => x + 1, 41).result(), 42);

@@ -18,7 +18,7 @@ import { TestCa } from "../support/pki/pki.ts";
 import { IS_TLS_STRICT, UNVERIFIED_SERVER } from "../support/pki/strict_tls.ts";
 import { type Claim, concat, rawDial, RawServer } from "../support/raw_tls/raw_tls.ts";
 
-const NOT_DER = /"CN=scheduler,O=test", a certificate that it sent, is not written as DER demands/;
+const NOT_DER = /"CN=scheduler,O=test", a certificate that it sent, is not valid DER/;
 const NONSENSE = Uint8Array.of(1, 2, 3);
 
 function derOf(pem: string | undefined): Uint8Array {

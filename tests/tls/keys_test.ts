@@ -101,7 +101,11 @@ for (
     // Beside a CA that can be used, it is a warning.
     using log = new LogWatch();
     await loadTlsContext({ ...good, tlsCaFile: `${odd.tlsCaFile}${good.tlsCaFile}` }, "scheduler");
-    assert(log.lines.some((line) => line.includes("WARNING") && line.includes("what it signed is refused")));
+    assert(
+      log.lines.some((line) =>
+        line.includes("WARNING") && line.includes("certificates that it signed are refused")
+      ),
+    );
   });
 }
 
@@ -152,7 +156,7 @@ Deno.test("A role refuses at its start a small RSA key of a CA behind its certif
     const { message } = await assertRejects(() => loadTlsContext(security, role), SecurityError);
     assertStringIncludes(
       message,
-      'is signed by way of the CA "CN=small", which has an RSA key of 1024 bits; ',
+      'is signed through the intermediate CA "CN=small", which has an RSA key of 1024 bits; ',
     );
   }
 });

@@ -200,7 +200,7 @@ for (const [id, pattern, name] of RULED) {
     // Whom no rule fits is refused by name.
     await scheduler.reloadSecurity({ ...security, authorization: { rules } });
     await log.line(
-      words("Ended a link: ", `no rule of "authorization" fits its certificate "${name("client")}"`),
+      words("Closed a connection: ", `no rule of "authorization" fits its certificate "${name("client")}"`),
     );
     await assertRejects(() => Client.connect(scheduler.address, { security }), CommAuthError);
     await log.line(

@@ -129,7 +129,7 @@ Deno.test("loadTlsContext trusts a TRUSTED CERTIFICATE for what its settings say
     const stream = await dialAs(GOOD, listener.port); // a client, which the listener trusts
     await (await listener.streams.next()).close();
     await stream.close();
-    const said = /"CN=pem-ca" of "tlsCaFile", which is not trusted for servers by the settings behind it/;
+    const said = /"CN=pem-ca" of "tlsCaFile", which is not trusted for servers by its trust settings/;
     assertMatch(
       (await assertRejects(() => dialAs(clientsOnly, listener.port), TlsRefusedError)).message,
       said,

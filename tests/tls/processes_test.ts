@@ -93,7 +93,7 @@ Deno.test("dial's stream tells that OpenSSL refused our certificate, after the h
   const error = await assertRejects(() => stream.read(), TlsRefusedError);
   assertMatch(
     error.message,
-    /^TLS link was refused by .*: it does not trust the issuer of our certificate "CN=client,O=test"$/,
+    /^TLS connection was refused by .*: it does not trust the issuer of our certificate "CN=client,O=test"$/,
   );
   assertEquals([error.side, error.final], ["peer", true]);
   await stream.close();

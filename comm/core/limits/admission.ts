@@ -31,8 +31,8 @@ const REFUSAL_COST_KNOWN = 5;
  * this rate, which takes many hosts to reach, all unknown hosts are rejected so that known hosts are still
  * served.
  */
-const STRANGERS_REFUSED = 200;
-const STRANGERS_BURST = 800;
+const UNKNOWN_HOSTS_RATE = 200;
+const UNKNOWN_HOSTS_BURST = 800;
 /** Maximum number of remembered hosts. */
 const HOSTS_MAX = 10_000;
 
@@ -44,7 +44,7 @@ interface Host {
   /** Number of the host's handshakes in progress. */
   pending: number;
   /** Whether the current run of rejections of this host has been logged. */
-  isTold: boolean;
+  isLogged: boolean;
   /** Whether the host has ever completed a handshake. */
   isKnown: boolean;
 }
@@ -57,8 +57,8 @@ export class Admission {
   readonly #hosts = new Map<string, Host>();
   #pending = 0;
   /** Number of refusals that unknown hosts may still cause now. */
-  #strangers = STRANGERS_BURST;
-  #strangersAt = 0;
+  #unknownTokens = UNKNOWN_HOSTS_BURST;
+  #unknownTokensAt = 0;
 
   /** @param limits Overrides of the default limits. */
   constructor(limits: Partial<FullLinkLimits> = {}) {
@@ -74,11 +74,11 @@ export class Admission {
     if (this.#pending >= this.limits.handshakes) return false;
     const entry = this.#entry(host, now);
     if (entry.tokens < 1 || entry.pending >= this.limits.handshakesPerHost) return false;
-    if (!entry.isKnown && this.#strangersLeft(now) < 1) return false;
+    if (!entry.isKnown && this.#unknownTokensLeft(now) < 1) return false;
     entry.tokens--;
     entry.pending++;
     this.#pending++;
-    entry.isTold = false;
+    entry.isLogged = false;
     return true;
   }
 
@@ -97,11 +97,11 @@ export class Admission {
   }
 
   /** Whether to log a rejection of `host`: true only for the first of consecutive rejections. */
-  isNews(host: string, now: number): boolean {
+  shouldLog(host: string, now: number): boolean {
     const entry = this.#entry(host, now);
-    const isNews = !entry.isTold;
-    entry.isTold = true;
-    return isNews;
+    const shouldLog = !entry.isLogged;
+    entry.isLogged = true;
+    return shouldLog;
   }
 
   /**
@@ -121,14 +121,14 @@ export class Admission {
     entry.tokens = Math.max(before - REFUSAL_COST * refusals, Math.min(before, -this.#burst * refusals));
     // A single host must not be able to exhaust the budget that all unknown hosts share.
     const paid = Math.max(0, before - Math.max(entry.tokens, -this.#burst));
-    this.#strangers = this.#strangersLeft(now) - paid / REFUSAL_COST;
+    this.#unknownTokens = this.#unknownTokensLeft(now) - paid / REFUSAL_COST;
   }
 
-  #strangersLeft(now: number): number {
-    const gained = Math.max(0, now - this.#strangersAt) / 1000 * STRANGERS_REFUSED;
-    this.#strangers = Math.min(STRANGERS_BURST, this.#strangers + gained);
-    this.#strangersAt = now;
-    return this.#strangers;
+  #unknownTokensLeft(now: number): number {
+    const gained = Math.max(0, now - this.#unknownTokensAt) / 1000 * UNKNOWN_HOSTS_RATE;
+    this.#unknownTokens = Math.min(UNKNOWN_HOSTS_BURST, this.#unknownTokens + gained);
+    this.#unknownTokensAt = now;
+    return this.#unknownTokens;
   }
 
   #entry(address: string, now: number): Host {
@@ -141,7 +141,7 @@ export class Admission {
       return known;
     }
     if (this.#hosts.size >= HOSTS_MAX) this.#forget();
-    const entry: Host = { tokens: this.#burst, at: now, pending: 0, isTold: false, isKnown: false };
+    const entry: Host = { tokens: this.#burst, at: now, pending: 0, isLogged: false, isKnown: false };
     this.#hosts.set(host, entry);
     return entry;
   }

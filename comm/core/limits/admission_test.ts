@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { Admission, hostGroup } from "./admission.ts";
 
-Deno.test("Admission bounds the handshakes that are under way, over all hosts and from one", () => {
+Deno.test("Admission limits concurrent handshakes, in total and per host", () => {
   const admission = new Admission({ handshakes: 3, handshakesPerHost: 2 });
   assertEquals([admission.admit("a", 0), admission.admit("a", 0), admission.admit("a", 0)], [
     true,
@@ -15,7 +15,7 @@ Deno.test("Admission bounds the handshakes that are under way, over all hosts an
   assertEquals(admission.admit("a", 0), false);
 });
 
-Deno.test("Admission lets a host open so many links per second, and four seconds' worth at once", () => {
+Deno.test("Admission limits a host's connections per second, with a burst of four seconds' worth", () => {
   const admission = new Admission({ acceptsPerSecond: 10 });
   const admitted = (now: number) => {
     let count = 0;
@@ -35,11 +35,11 @@ Deno.test("Admission slows down a host whose handshakes are refused, and no othe
   assertEquals(admission.admit("b", 0), true);
   assertEquals(admission.admit("a", 1000), true);
   for (let i = 0; i < 1000; i++) admission.refused("a", 1000);
-  // What a host can owe is bounded: it is let in again some seconds later.
+  // A host's debt is bounded, so it is admitted again a few seconds later.
   assertEquals(admission.admit("a", 6000), true);
 });
 
-Deno.test("Admission gives a host whose refusals take long no more time than others", () => {
+Deno.test("Admission charges slow refused handshakes in proportion to their CPU time", () => {
   const refusals = (costMs?: number): number => {
     const admission = new Admission({ acceptsPerSecond: 500 });
     let count = 0;
@@ -60,21 +60,21 @@ Deno.test("Admission gives a host whose refusals take long no more time than oth
   }
 });
 
-Deno.test("Admission counts refusals of strangers by what they take", () => {
+Deno.test("Admission weights the refusals of unknown hosts by their CPU time", () => {
   const admission = new Admission();
   let refused = 0;
   for (; admission.admit(`host-${refused}`, 0); refused++) admission.refused(`host-${refused}`, 0, 5);
   assertEquals(refused, 160);
 });
 
-Deno.test("Admission does not shut out a host that it knows for those that are refused at its address", () => {
+Deno.test("Admission does not lock out a known host because of refused peers at the same address", () => {
   const admission = new Admission({ acceptsPerSecond: 100 });
   admission.admit("a", 0);
   admission.proved("a");
   admission.settled("a");
   for (let i = 0; i < 1000; i++) admission.refused("a", 0);
   assertEquals([admission.admit("a", 0), admission.admit("a", 2100)], [false, true]);
-  // And yet who is refused there again and again is so only so often.
+  // Repeated refusals from the known host are still rate-limited.
   let refusals = 0;
   for (let now = 3000; now < 4000; now++) {
     while (admission.admit("a", now)) {
@@ -86,15 +86,15 @@ Deno.test("Admission does not shut out a host that it knows for those that are r
   assertEquals(refusals > 10 && refusals < 40, true, `${refusals} refusals`);
 });
 
-Deno.test("Admission tells once that a host is kept out, and again after it was let in", () => {
+Deno.test("Admission logs a rejected host once, and again after it was admitted in between", () => {
   const admission = new Admission({ acceptsPerSecond: 1 });
   while (admission.admit("a", 0)) admission.settled("a");
-  assertEquals([admission.isNews("a", 0), admission.isNews("a", 0)], [true, false]);
+  assertEquals([admission.shouldLog("a", 0), admission.shouldLog("a", 0)], [true, false]);
   assertEquals(admission.admit("a", 5000), true);
-  assertEquals(admission.isNews("a", 5000), true);
+  assertEquals(admission.shouldLog("a", 5000), true);
 });
 
-Deno.test("Admission keeps strangers out while ever new hosts are refused, and lets those in that it knows", () => {
+Deno.test("Admission rejects unknown hosts during a flood of refusals, and still admits known hosts", () => {
   const admission = new Admission();
   admission.admit("worker", 0);
   admission.proved("worker");
@@ -115,7 +115,7 @@ Deno.test("Admission keeps strangers out while ever new hosts are refused, and l
   assertEquals(admission.admit("stranger", 6000), true);
 });
 
-Deno.test("Admission takes the addresses of one IPv6 network for one host, and mapped IPv4 for IPv4", () => {
+Deno.test("Admission treats an IPv6 network as one host, and IPv4-mapped addresses as IPv4", () => {
   const admission = new Admission({ handshakesPerHost: 2 });
   const admitted = (hosts: string[]) => hosts.map((host) => admission.admit(host, 0));
   assertEquals(admitted(["2001:db8:0:1::1", "2001:db8::1:ffff:0:0:7", "2001:db8:0:1::", "2001:db8:0:2::1"]), [
@@ -154,7 +154,7 @@ Deno.test("Admission forgets hosts rather than growing for ever", () => {
   assertEquals(admission.admit("first", 0), true);
 });
 
-Deno.test("Admission: one host that opens many links, and then is refused on all, keeps no other out", () => {
+Deno.test("Admission: a host whose many connections are all refused does not lock out other hosts", () => {
   const admission = new Admission({ acceptsPerSecond: 500, handshakesPerHost: 256 });
   const costMs = 27;
   let [now, taken] = [0, 0];

@@ -13,7 +13,7 @@ Deno.test("linkLimits: every limit is a setting, every setting is a limit", () =
   assertEquals(NAMES.map(settingOf).sort(), settings.sort());
 });
 
-Deno.test("linkLimits: the program counts more than configuration, and that more than what is built in", () => {
+Deno.test("linkLimits: options override the configuration, which overrides the defaults", () => {
   const config = new Config().with({
     "distributed.comm.limits": {
       handshakes_per_host: 7,
@@ -32,7 +32,7 @@ Deno.test("linkLimits: the program counts more than configuration, and that more
   assertEquals(linkLimits(none).links, 8192);
 });
 
-Deno.test("linkLimits without anything said are those that frames are read with", () => {
+Deno.test("linkLimits defaults to the limits of the frame reader", () => {
   const { messageBytes, messageFrames } = DEFAULT_LINK_LIMITS;
   assertEquals(defaultLimits, { bytes: messageBytes, frames: messageFrames });
 });
@@ -62,7 +62,7 @@ for (const [setting, value, message] of REFUSED) {
   });
 }
 
-Deno.test("linkLimits takes times as all options do", () => {
+Deno.test("linkLimits accepts durations in the same forms as other options", () => {
   const { handshakeTimeout, stallTimeout } = linkLimits(new Config(), {
     handshakeTimeout: "5s",
     stallTimeout: 100,
@@ -70,7 +70,7 @@ Deno.test("linkLimits takes times as all options do", () => {
   assertEquals([handshakeTimeout, stallTimeout], [5000, 100]);
 });
 
-Deno.test("linkLimits refuses what a program can't mean, naming the limit", () => {
+Deno.test("linkLimits rejects invalid options, naming the limit", () => {
   const built = new Config();
   const of = (given: Record<string, unknown>) => () => linkLimits(built, given as LinkLimits);
   assertThrows(

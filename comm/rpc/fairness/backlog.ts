@@ -37,7 +37,7 @@ export class Backlogs {
   /**
    * Whether a backlog of `bytes` behind the current batch is so large that optional data should be left out.
    */
-  isMuch(bytes: number): boolean {
+  isLarge(bytes: number): boolean {
     return bytes > this.#limits.queuedBytes / 4;
   }
 
@@ -50,12 +50,12 @@ export class Backlogs {
     const entry = this.#count(host, stream, bytes);
     if (entry === undefined) return;
     const { queuedBytes, queuedBytesPerHost } = this.#limits;
-    if (behind > queuedBytes) stream.drop(`the peer does not read, and ${behind} bytes wait`);
+    if (behind > queuedBytes) stream.drop(`the peer does not read, and ${behind} bytes are queued`);
     while (entry.sum > queuedBytesPerHost) {
       const { sum } = entry;
       const largest = largestOf(entry.streams);
       this.#count(host, largest, 0);
-      largest.drop(`peers on ${host} do not read, and ${sum} bytes wait for them`);
+      largest.drop(`peers on ${host} do not read, and ${sum} bytes are queued for them`);
     }
   }
 

@@ -25,16 +25,16 @@ class Stream {
   }
 }
 
-Deno.test("Backlogs drops a stream when too much waits behind the batch that is being sent", () => {
+Deno.test("Backlogs drops a stream when too many bytes are queued behind the current batch", () => {
   const stream = new Stream(new Backlogs(limits), "a");
-  stream.holds(2000 * KIB, 0); // one large batch, which it may be reading
+  stream.holds(2000 * KIB, 0); // one large batch, which the peer may be reading
   stream.holds(2000 * KIB, 1000 * KIB);
   assertEquals(stream.reasons, []);
   stream.holds(2001 * KIB, 1001 * KIB);
-  assertEquals(stream.reasons, [`the peer does not read, and ${1001 * KIB} bytes wait`]);
+  assertEquals(stream.reasons, [`the peer does not read, and ${1001 * KIB} bytes are queued`]);
 });
 
-Deno.test("Backlogs drops the streams of a host for which most waits when too much waits for the host", () => {
+Deno.test("Backlogs drops a host's largest backlogs when the host exceeds its limit", () => {
   const backlogs = new Backlogs(limits);
   const streams = Array.from({ length: 40 }, () => new Stream(backlogs, "a"));
   const elsewhere = new Stream(backlogs, "b");
@@ -44,14 +44,14 @@ Deno.test("Backlogs drops the streams of a host for which most waits when too mu
   assertEquals(streams.map(({ reasons }) => reasons.length).filter((count) => count > 0), []);
   streams[7]?.holds(80 * KIB);
   assertEquals([streams[0]?.reasons.length, streams[7]?.reasons.length], [1, 0]);
-  assertEquals(streams[0]?.reasons[0], `peers on a do not read, and ${3010 * KIB} bytes wait for them`);
+  assertEquals(streams[0]?.reasons[0], `peers on a do not read, and ${3010 * KIB} bytes are queued for them`);
   for (const stream of streams) stream.holds(0);
-  streams[1]?.holds(3000 * KIB); // what is gone does not count
+  streams[1]?.holds(3000 * KIB); // dropped streams do not count
   assertEquals([streams[1]?.reasons, elsewhere.reasons], [[], []]);
 });
 
-Deno.test("Backlogs drops the stream that it is told of if most waits for that one", () => {
+Deno.test("Backlogs drops the updated stream itself if it has the largest backlog", () => {
   const stream = new Stream(new Backlogs(limits), "a");
   stream.holds(3001 * KIB);
-  assertEquals(stream.reasons, [`peers on a do not read, and ${3001 * KIB} bytes wait for them`]);
+  assertEquals(stream.reasons, [`peers on a do not read, and ${3001 * KIB} bytes are queued for them`]);
 });

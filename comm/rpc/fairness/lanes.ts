@@ -5,15 +5,15 @@
  * @module
  */
 
-interface Lane {
+interface Slots {
   active: number;
   readonly waiting: (() => void)[];
 }
 
 /** One semaphore per peer. */
-export class Lanes {
+export class PeerSlots {
   readonly #width: number;
-  readonly #lanes = new Map<string, Lane>();
+  readonly #slots = new Map<string, Slots>();
 
   /** @param width Maximum number of concurrent requests of a peer. */
   constructor(width: number) {
@@ -27,7 +27,7 @@ export class Lanes {
   async enter(peer: string, signal?: AbortSignal): Promise<Disposable | undefined> {
     const free = this.tryEnter(peer);
     if (free !== undefined || signal?.aborted === true) return free;
-    const { waiting } = this.#lane(peer);
+    const { waiting } = this.#slot(peer);
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const next = () => resolve(true);
     const onAbort = () => {
@@ -44,36 +44,36 @@ export class Lanes {
 
   /** Whether a request of `peer` would have to wait. */
   isFull(peer: string): boolean { // hot: per request
-    return (this.#lanes.get(peer)?.active ?? 0) >= this.#width;
+    return (this.#slots.get(peer)?.active ?? 0) >= this.#width;
   }
 
   /** Takes a slot for a request of `peer`; returns undefined if none is free. */
   tryEnter(peer: string): Disposable | undefined {
-    const lane = this.#lane(peer);
-    if (lane.active >= this.#width) return undefined;
-    lane.active++;
+    const slot = this.#slot(peer);
+    if (slot.active >= this.#width) return undefined;
+    slot.active++;
     return this.#turn(peer);
   }
 
-  #lane(peer: string): Lane {
-    let lane = this.#lanes.get(peer);
-    if (lane === undefined) this.#lanes.set(peer, lane = { active: 0, waiting: [] });
-    return lane;
+  #slot(peer: string): Slots {
+    let slot = this.#slots.get(peer);
+    if (slot === undefined) this.#slots.set(peer, slot = { active: 0, waiting: [] });
+    return slot;
   }
 
   #turn(peer: string): Disposable {
     let isOver = false;
     return {
       [Symbol.dispose]: () => {
-        if (!isOver) this.#leave(peer, this.#lane(peer));
+        if (!isOver) this.#leave(peer, this.#slot(peer));
         isOver = true;
       },
     };
   }
 
-  #leave(peer: string, lane: Lane): void {
-    const next = lane.waiting.shift();
+  #leave(peer: string, slot: Slots): void {
+    const next = slot.waiting.shift();
     if (next !== undefined) return next(); // hand the slot to the next waiting request
-    if (--lane.active === 0) this.#lanes.delete(peer);
+    if (--slot.active === 0) this.#slots.delete(peer);
   }
 }

@@ -1,11 +1,11 @@
 import { assertEquals } from "@std/assert";
-import { Lanes } from "./lanes.ts";
+import { PeerSlots } from "./lanes.ts";
 
-Deno.test("Lanes let so many requests of a peer through at a time, first come first, and others aside", async () => {
-  const lanes = new Lanes(2);
+Deno.test("PeerSlots limit the concurrent requests of a peer, in FIFO order, without affecting other peers", async () => {
+  const slots = new PeerSlots(2);
   const order: string[] = [];
   const enter = async (peer: string, name: string) => {
-    const turn = await lanes.enter(peer);
+    const turn = await slots.enter(peer);
     order.push(name);
     if (turn === undefined) throw new TypeError("no turn");
     return turn;
@@ -25,18 +25,18 @@ Deno.test("Lanes let so many requests of a peer through at a time, first come fi
   for (const turn of [again, more]) turn[Symbol.dispose]();
 });
 
-Deno.test("Lanes give nobody a turn who no longer waits, and none twice", async () => {
-  const lanes = new Lanes(1);
+Deno.test("PeerSlots give no slot to a cancelled request, and release none twice", async () => {
+  const slots = new PeerSlots(1);
   const controller = new AbortController();
-  const first = lanes.tryEnter("x");
-  const [gone, next] = [lanes.enter("x", controller.signal), lanes.enter("x")];
+  const first = slots.tryEnter("x");
+  const [gone, next] = [slots.enter("x", controller.signal), slots.enter("x")];
   controller.abort();
-  assertEquals([await gone, lanes.tryEnter("x")], [undefined, undefined]);
+  assertEquals([await gone, slots.tryEnter("x")], [undefined, undefined]);
   first?.[Symbol.dispose]();
   first?.[Symbol.dispose]();
   const second = await next;
-  assertEquals(lanes.tryEnter("x"), undefined);
+  assertEquals(slots.tryEnter("x"), undefined);
   second?.[Symbol.dispose]();
-  assertEquals(lanes.tryEnter("x") === undefined, false);
-  assertEquals(await lanes.enter("x", controller.signal), undefined);
+  assertEquals(slots.tryEnter("x") === undefined, false);
+  assertEquals(await slots.enter("x", controller.signal), undefined);
 });

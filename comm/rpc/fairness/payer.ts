@@ -12,7 +12,7 @@ import { hostGroup } from "../../core/limits/admission.ts";
 const names = new WeakMap<Comm, string>();
 
 /** Returns the account name of a peer: host plus certificate, because many peers can share either one. */
-export function payerOf(comm: Comm): string { // hot: per request
+export function accountOf(comm: Comm): string { // hot: per request
   let name = names.get(comm);
   if (name === undefined) {
     name = `${hostGroup(addressHost(comm.peerAddress))} ${comm.tls?.peer.fingerprint256 ?? ""}`;
@@ -23,10 +23,10 @@ export function payerOf(comm: Comm): string { // hot: per request
 
 /** Returns a promise to await before working for this peer, if other peers go first; otherwise undefined. */
 export function turnOf(comm: Comm): Promise<void> | undefined { // hot: per request
-  return comm.turn?.(payerOf(comm));
+  return comm.turn?.(accountOf(comm));
 }
 
 /** Runs `work`, and charges its CPU time to the peer of `comm`. */
 export function charged<T>(comm: Comm, work: () => T): T { // hot: per request
-  return comm.charge === undefined ? work() : comm.charge(payerOf(comm), work);
+  return comm.charge === undefined ? work() : comm.charge(accountOf(comm), work);
 }

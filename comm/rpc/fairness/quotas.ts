@@ -35,7 +35,7 @@ export class Quotas {
     const host = quotaNameOf(comm);
     if (comm.carrier !== undefined) {
       const refusal = this.#channels.refusal(host, channels, Math.floor(channels / 2));
-      return refusal && `of channels, ${refusal} (${settingOf("channels")})`;
+      return refusal && `too many channels: ${refusal} (${settingOf("channels")})`;
     }
     const most = isObserver(comm) ? Math.min(linksPerHost, OBSERVERS_PER_HOST) : linksPerHost;
     const refusal = this.#links.refusal(host, links, most);

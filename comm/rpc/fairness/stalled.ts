@@ -9,12 +9,12 @@ import type { Comm } from "../../core/comm.ts";
 import type { Clock } from "../../../internal/async/clock.ts";
 
 /** Number of checks per time-out. */
-const LOOKS = 4;
+const CHECKS = 4;
 
 /**
  * A comm's last observed progress: the bytes sent so far, and the time (ms) of the first check that saw them.
  */
-interface Still {
+interface Progress {
   readonly sentBytes: number;
   readonly since: number;
 }
@@ -23,7 +23,7 @@ interface Still {
 export class StallWatch {
   readonly #timeoutMs: number;
   readonly #onStalled: (comm: Comm, queuedBytes: number) => void;
-  readonly #comms = new Map<Comm, Still | undefined>();
+  readonly #comms = new Map<Comm, Progress | undefined>();
   readonly #clock: Clock;
   /** Stops the timer. */
   #stop: (() => void) | undefined;
@@ -43,7 +43,7 @@ export class StallWatch {
   add(comm: Comm): void {
     if (comm.queuedBytes === undefined) return; // an in-process comm
     this.#comms.set(comm, undefined);
-    this.#stop ??= this.#clock.every(this.#timeoutMs / LOOKS, () => this.look(this.#clock.now()));
+    this.#stop ??= this.#clock.every(this.#timeoutMs / CHECKS, () => this.check(this.#clock.now()));
   }
 
   /** Stops watching a comm. */
@@ -55,14 +55,14 @@ export class StallWatch {
   }
 
   /** Checks all comms at `now`, in milliseconds. */
-  look(now: number): void {
-    for (const [comm, still] of this.#comms) {
+  check(now: number): void {
+    for (const [comm, progress] of this.#comms) {
       const { queuedBytes = 0, sentBytes = 0 } = comm;
       if (queuedBytes === 0) {
-        if (still !== undefined) this.#comms.set(comm, undefined);
-      } else if (still?.sentBytes !== sentBytes) {
+        if (progress !== undefined) this.#comms.set(comm, undefined);
+      } else if (progress?.sentBytes !== sentBytes) {
         this.#comms.set(comm, { sentBytes, since: now });
-      } else if (now - still.since >= this.#timeoutMs) {
+      } else if (now - progress.since >= this.#timeoutMs) {
         this.delete(comm);
         this.#onStalled(comm, queuedBytes);
       }

@@ -3,7 +3,7 @@ import { orAborted } from "../../../internal/async/deadline.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { dialAny } from "./dial_any.ts";
 
-/** Dials addresses that behave as they are called. */
+/** A fake dial, in which each address's name determines its behaviour. */
 function dialling(...addresses: ("silent" | "busy" | "closed" | "forbidden" | "open")[]) {
   const clock = new ManualClock();
   const caller = new AbortController();
@@ -40,7 +40,7 @@ Deno.test("dialAny does not wait long for a silent address when the others are c
   await assertRejects(() => link, Error, "refused");
 });
 
-Deno.test("dialAny opens no second link to a peer that is only busy", async () => {
+Deno.test("dialAny opens no second connection to a peer that is only busy", async () => {
   const { clock, caller, signals, link } = dialling("busy", "open");
   clock.expire();
   caller.abort(new Error("enough"));
@@ -48,7 +48,7 @@ Deno.test("dialAny opens no second link to a peer that is only busy", async () =
   assertEquals(signals.length, 1);
 });
 
-Deno.test("dialAny blames no permission while an address that is allowed is silent", async () => {
+Deno.test("dialAny reports no permission error while a permitted address is still pending", async () => {
   const { clock, caller, link } = dialling("silent", "forbidden");
   clock.expire();
   await Promise.resolve();

@@ -1,6 +1,6 @@
 /**
- * Chains that X.509 forbids, over TLS that is spoken by hand: as they are, and with a certificate that rustls
- * can't read, so that Deno's client looks at nothing but names (decision 0018).
+ * Tests chains that X.509 forbids, with a hand-written TLS server: both unchanged, and with a certificate
+ * that rustls can't parse, which makes Deno's client compare only names.
  */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
@@ -41,17 +41,17 @@ const host = (name: string): Uint8Array => alternativeNames(generalName(0x82, na
 const bounded = { extensions: [...caExtensions(), nameConstraints([generalName(0x82, "clients.example")])] };
 const foreign = { extensions: [...leafExtensions(), host("scheduler.example")] };
 
-/** A certificate that nobody can do anything with, but that stops rustls. */
+/** A useless certificate that rustls fails to parse. */
 const junk = await root.sign({ ...V1, subject: commonName("junk") }, root.keys);
 
-/** What anybody can do to a chain, so that rustls sees less of it. */
+/** Changes that anybody can make to a chain so that rustls checks less of it. */
 const HIDINGS: Readonly<Record<string, (chain: readonly Uint8Array[]) => readonly Uint8Array[]>> = {
   "by nothing": (chain) => chain,
   "by two bytes behind the leaf": ([leaf = NULL, ...rest]) => [concat(leaf, NULL), ...rest],
   "by an X.509 v1 certificate beside": (chain) => [...chain, junk],
 };
 
-/** Dials a server that shows `chain` and owns its first certificate; what it says, or nothing. */
+/** Dials a server that presents `chain` and has its leaf's key. Returns the refusal, if any. */
 async function refusal(
   chain: readonly Uint8Array[],
   keys: KeyPair | undefined,
@@ -78,7 +78,7 @@ interface Chain {
   readonly keys: KeyPair;
 }
 
-/** A leaf below `ca`, and what stands behind it. */
+/** A leaf signed by `ca`, followed by its intermediates. */
 async function below(ca: OddCa, above: readonly OddPair[], parts: OddParts = {}): Promise<Chain> {
   const { cert, keys } = await ca.issue(parts);
   return { chain: [cert, ...above.map((one) => one.cert)], keys };
@@ -90,7 +90,7 @@ async function two(parts: OddParts, leaf: OddParts = {}): Promise<Chain> {
   return await below(ca, [ca], leaf);
 }
 
-/** A leaf below so many CAs below `top`. */
+/** A leaf with the given number of intermediate CAs below `top`. */
 async function deep(
   top: OddCa,
   count: number,
@@ -102,7 +102,7 @@ async function deep(
   return await below(cas[0] ?? top, [...cas, ...above], leaf);
 }
 
-/** A certificate of `of`, by `by`. */
+/** A certificate for `of`, signed by `by`. */
 async function cross(by: OddCa, { name, keys }: OddCa, parts: OddParts = {}): Promise<OddPair> {
   return { cert: await by.sign({ extensions: caExtensions(), ...parts, subject: name }, keys), keys };
 }
@@ -146,15 +146,19 @@ async function forbidden(): Promise<readonly (readonly [what: string, chain: Cha
       await two({}, { extensions: [...leafExtensions(), unknown] }),
       /critical extension that is not understood \(1\.2\.3\.4\)/,
     ],
-    ["a leaf above another", await two({ extensions: leafExtensions() }), /"CN=sub", which is no CA/],
-    ["a CA that does not say so", await two({ extensions: [keyUsage(0x06, 1)] }), /"CN=sub", which is no CA/],
+    ["a leaf above another", await two({ extensions: leafExtensions() }), /"CN=sub", which is not a CA/],
+    [
+      "a CA that does not say so",
+      await two({ extensions: [keyUsage(0x06, 1)] }),
+      /"CN=sub", which is not a CA/,
+    ],
     ["a CA that has expired", await two({ validity: validity(-30, -1) }), /"CN=sub", which has expired/],
     ["a CA of tomorrow", await two({ validity: validity(1, 30) }), /"CN=sub", which is not valid before/],
     ["a CA of X.509 v1", await two(V1), /"CN=sub", which is X\.509 v1, which does not say that it may sign/],
     [
       "a CA with two words on being one",
       await two({ extensions: [basicConstraints(false), keyUsage(0x06, 1), basicConstraints(true)] }),
-      /"CN=sub", a certificate that it sent, is not written as DER demands: extension 2\.5\.29\.19 occurs twice/,
+      /"CN=sub", a certificate that it sent, is not valid DER: extension 2\.5\.29\.19 occurs twice/,
     ],
     ["a leaf that has expired", await two({}, { validity: validity(-30, -1) }), /"CN=scheduler" has expired/],
     [
@@ -171,7 +175,7 @@ async function forbidden(): Promise<readonly (readonly [what: string, chain: Cha
           alternativeNames(der(0x89), generalName(0x82, "scheduler.example")),
         ],
       }),
-      /extension 2\.5\.29\.17 is not as it should be|has a name that "CN=narrow" above it/,
+      /extension 2\.5\.29\.17 is malformed|has a name that "CN=narrow" above it/,
     ],
     [
       "such a name, below a CA that spells its issuer another way",
@@ -194,14 +198,14 @@ async function forbidden(): Promise<readonly (readonly [what: string, chain: Cha
   ];
 }
 
-/** rustls' own word, and ours for two bytes behind a leaf. */
+/** Matches rustls' own refusal, and ours for two trailing bytes after a leaf. */
 const OTHERS = [
   /refused: its certificate can't be verified/,
-  /not written as DER demands: something stands behind it\./,
+  /not valid DER: there is trailing data after it\./,
 ];
 
 for (const [what, { chain, keys }, words] of await forbidden()) {
-  Deno.test(`nodeTls.dial refuses a chain with this, hidden or not: ${what}`, async () => {
+  Deno.test(`nodeTls.dial refuses a chain with this defect, hidden or not: ${what}`, async () => {
     for (const [how, hide] of Object.entries(HIDINGS)) {
       const said = await refusal(hide(chain), keys) ?? "taken";
       assert(
@@ -212,7 +216,7 @@ for (const [what, { chain, keys }, words] of await forbidden()) {
   });
 }
 
-Deno.test("nodeTls.dial takes a good chain, whatever harmless is sent along", async () => {
+Deno.test("nodeTls.dial accepts a valid chain with harmless extra certificates", async () => {
   const narrow = await root.intermediate("narrow", bounded);
   const within = { extensions: [...leafExtensions(), host("a.clients.example")] };
   const good = [
@@ -227,7 +231,7 @@ Deno.test("nodeTls.dial takes a good chain, whatever harmless is sent along", as
   }
 });
 
-Deno.test("nodeTls.dial refuses a certificate beside a good chain that can't be read, and goes on", async () => {
+Deno.test("nodeTls.dial refuses a valid chain with a malformed extra certificate, and keeps working", async () => {
   const { chain, keys } = await two({});
   const [leaf = NULL] = chain;
   const odd = await root.sign({ serial: der(Tag.octetString) }, root.keys);
@@ -247,15 +251,14 @@ Deno.test("nodeTls.dial refuses a certificate beside a good chain that can't be 
     ) {
       for (const key of [keys, undefined]) {
         const said = await refusal(shown, key) ?? "taken";
-        const reasons =
-          /can't be read|can't be verified|did not prove|as DER demands|does not lead to the CA/;
+        const reasons = /can't be read|can't be verified|did not prove|not valid DER|does not lead to the CA/;
         assertMatch(said, reasons, what);
       }
     }
   }
 });
 
-Deno.test("nodeTls.dial refuses more certificates than a chain has", async () => {
+Deno.test("nodeTls.dial refuses a chain with too many certificates", async () => {
   const { chain, keys } = await two({});
   const strangers = await Promise.all(Array.from({ length: 9 }, (_, at) => OddCa.make(`stranger ${at}`)));
   const others = strangers.map(({ cert }) => cert);
@@ -266,7 +269,7 @@ Deno.test("nodeTls.dial refuses more certificates than a chain has", async () =>
   );
 });
 
-Deno.test("nodeTls.dial takes who is in the bundle itself, with the key alone, and nobody below who is no CA", async () => {
+Deno.test("nodeTls.dial accepts a trusted leaf only with its key, and nothing that such a non-CA signed", async () => {
   const pinned = await root.issue({ subject: commonName("pinned") });
   const bundle = { ...security, tlsCaFile: certificatePem(root.cert) + certificatePem(pinned.cert) };
   const trusting = await loadTlsContext(bundle, "client");
@@ -275,7 +278,7 @@ Deno.test("nodeTls.dial takes who is in the bundle itself, with the key alone, a
     assertMatch(await refusal([cert], undefined, trusting) ?? "taken", KEY_NOT_PROVED);
     assertMatch(
       await refusal([concat(cert, NULL)], undefined, trusting) ?? "taken",
-      IS_TLS_STRICT ? UNVERIFIED_SERVER : /as DER demands/,
+      IS_TLS_STRICT ? UNVERIFIED_SERVER : /not valid DER/,
     );
   }
   const leaf = await below(new OddCa(pinned.cert, pinned.keys, commonName("pinned")), []);
@@ -286,7 +289,7 @@ Deno.test("nodeTls.dial takes who is in the bundle itself, with the key alone, a
   }
 });
 
-Deno.test("nodeTls.dial refuses what a CA of the bundle signed that has expired", async () => {
+Deno.test("nodeTls.dial refuses a certificate from an expired trusted CA", async () => {
   const old = await OddCa.make("old-ca", { validity: validity(-30, -1) });
   const bundle = { ...security, tlsCaFile: certificatePem(root.cert) + certificatePem(old.cert) };
   const trusting = await loadTlsContext(bundle, "client");

@@ -1,6 +1,6 @@
 /**
- * Peers that show somebody else's certificate, or one that its CA should not have signed, over TLS that is
- * spoken by hand (decision 0018). Deno's client takes many of them for verified.
+ * Tests peers that present somebody else's certificate, or one that its CA should not have signed, with a
+ * hand-written TLS implementation. Deno's client alone would accept many of them.
  */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
@@ -23,9 +23,7 @@ const context = await loadTlsContext(security, "client");
 const keys = await makeKeys();
 const leaves = await oddLeaves(ca, keys);
 
-/**
- * rustls' own verdict, which is as good as ours: on the certificate, or on the signature of the handshake.
- */
+/** Matches rustls' own refusal of the certificate or of the handshake signature, which is as good as ours. */
 const UNVERIFIED =
   /refused: its certificate (?:can't be verified|.*did not prove that it has the private key)/;
 
@@ -33,7 +31,7 @@ function dial({ port }: RawServer): Promise<ByteStream> {
   return nodeTls.dial({ hostname: "127.0.0.1", port, context, signal: undefined });
 }
 
-/** Dials `server`, which must be refused for one of `reasons`, and must not have heard a word. */
+/** Dials `server`, and asserts that it is refused for one of `reasons` and receives no application data. */
 async function assertRefused(server: RawServer, ...reasons: readonly RegExp[]): Promise<void> {
   const error = await assertRejects(() => dial(server), TlsRefusedError);
   assert(reasons.some((reason) => reason.test(error.message)), error.message);
@@ -44,7 +42,7 @@ async function assertRefused(server: RawServer, ...reasons: readonly RegExp[]): 
 for (const { what, cert, fault, refused } of leaves) {
   const reasons = [UNVERIFIED, ...[fault, refused].filter((reason) => reason !== undefined)];
 
-  Deno.test(`nodeTls.dial refuses who has no key for a certificate with this: ${what}`, async () => {
+  Deno.test(`nodeTls.dial refuses a peer without the key of a certificate with this defect: ${what}`, async () => {
     for (const version of ["1.2", "1.3"] as const) {
       await using server = new RawServer(claim([cert]), version);
       await assertRefused(server, ...reasons);
@@ -52,7 +50,7 @@ for (const { what, cert, fault, refused } of leaves) {
   });
 
   const isHarmless = fault === undefined && refused === undefined;
-  Deno.test(`nodeTls.dial ${isHarmless ? "takes" : "refuses"} the owner of a certificate with this: ${what}`, async () => {
+  Deno.test(`nodeTls.dial ${isHarmless ? "accepts" : "refuses"} the owner of a certificate with: ${what}`, async () => {
     for (const version of ["1.2", "1.3"] as const) {
       await using server = new RawServer(claim([cert], keys), version);
       if (!isHarmless) {
@@ -67,9 +65,9 @@ for (const { what, cert, fault, refused } of leaves) {
   });
 }
 
-// webpki reads the key only to verify with it, so that `webpki.ts` can't ask about it: `strict_der.ts` stands
-// alone here.
-Deno.test("nodeTls.dial refuses who has no key, however the key in the certificate is written", async () => {
+// webpki parses the key only when verifying with it, so `webpki.ts` can't test it, and only `strict_der.ts`
+// protects against these cases.
+Deno.test("nodeTls.dial refuses a peer without the private key, however the public key is encoded", async () => {
   const seed = Math.floor(Math.random() * 2 ** 32);
   const random = new Random(seed);
   const publicKey = await publicKeyOf(keys);
@@ -86,7 +84,7 @@ Deno.test("nodeTls.dial refuses who has no key, however the key in the certifica
   }
 });
 
-Deno.test("nodeTls.listen refuses each of them without its key, and takes the harmless ones with it", async () => {
+Deno.test("nodeTls.listen refuses each altered certificate without its key, and accepts harmless ones with it", async () => {
   await using listener = await TestListener.start(security);
   for (const { what, cert, fault, refused } of leaves) {
     const [dialled, { reason }] = await Promise.all([

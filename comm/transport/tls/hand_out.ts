@@ -71,7 +71,7 @@ export function hostPort(hostname: string, port: number): string {
 }
 
 /** Returns the stream of an unauthenticated peer, which was not asked for a certificate. */
-export function handOutStranger(
+export function unauthenticatedStream(
   socket: TLSSocket,
   inbox: Inbox,
   context: TlsContext,
@@ -86,7 +86,7 @@ export function handOutStranger(
  *
  * @throws {TlsRefusedError} If the peer is refused.
  */
-export function handOut(
+export function authenticatedStream(
   socket: TLSSocket,
   inbox: Inbox,
   context: TlsContext,
@@ -94,9 +94,9 @@ export function handOut(
   expect: TlsDialOptions["expect"],
 ): NodeStream {
   if (runtime.name !== "Deno") checkCompleted(socket, peer);
-  const shown = shownBy(socket, context);
+  const shown = presentedBy(socket, context);
   checkSocketInternals(socket, shown, peer.way === "accept");
-  const checked = facts(socket, shown, context, peer);
+  const checked = checkedSession(socket, shown, context, peer);
   const { tls, chain } = admit(checked, shown, context, peer, expect);
   const stream = streamOf(socket, inbox, context, tls, peer);
   const forget = context.links.add({
@@ -152,18 +152,21 @@ function checkCompleted(socket: TLSSocket, peer: TlsPeer): void {
  * Returns the certificates that a peer presented. Bun exposes only the leaf, so there our own intermediates
  * are used as a guess for the rest of the chain. A wrong guess is harmless, because the path is verified.
  */
-export function shownBy(socket: TLSSocket, { chain: [, ...behind] }: TlsContext): ShownCertificates {
+export function presentedBy(
+  socket: TLSSocket,
+  { chain: [, ...intermediates] }: TlsContext,
+): ShownCertificates {
   const shown = shownCertificates(socket);
   const { linked } = shown;
   if (runtime.name !== "Bun" || !(linked instanceof Object && "raw" in linked)) return shown;
   if (!(linked.raw instanceof Uint8Array)) return shown;
-  return { sent: [linked.raw, ...behind.map(({ raw }) => raw)], linked, isGuess: true };
+  return { sent: [linked.raw, ...intermediates.map(({ raw }) => raw)], linked, isGuess: true };
 }
 
 /**
  * Returns a refusal that explains what is wrong with the peer's certificate; undefined if that is unknown.
  */
-export function found(
+export function diagnosedRefusal(
   shown: ShownCertificates | undefined,
   cause: Error,
   { trust: { cas } }: TlsContext,
@@ -174,7 +177,7 @@ export function found(
   if (bytes > DIAGNOSED_BYTES) {
     return policyRefusal(
       peer,
-      `its certificates can't be verified, and with ${bytes} bytes they are too large to look for the reason`,
+      `its certificates can't be verified, and with ${bytes} bytes they are too large to diagnose`,
       { cause },
     );
   }
@@ -192,7 +195,7 @@ export function found(
     : asRefusal(cause, { ...peer, shown: certificateName(leaf) }, "handshake");
 }
 
-function facts(
+function checkedSession(
   socket: TLSSocket,
   { sent, linked }: ShownCertificates,
   context: TlsContext,

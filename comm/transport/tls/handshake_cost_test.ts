@@ -4,7 +4,7 @@ import { HandshakeCost } from "./handshake_cost.ts";
 Deno.test("HandshakeCost charges a peer no more than its bytes can have caused", () => {
   const cost = new HandshakeCost();
   const plenty = 10 * 1024;
-  // Work that is being done counts, too: a peer is refused in the middle of it.
+  // Work in progress counts too, because a peer is refused in the middle of it.
   cost.spend(() => {
     while (cost.total(plenty) < 20);
   });

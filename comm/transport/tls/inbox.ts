@@ -80,7 +80,7 @@ export class Inbox {
   /** Next chunk, valid until the next call; `null` at the end. */
   read(): Promise<Uint8Array | null> {
     if (this.#waiting !== undefined) {
-      return Promise.reject(new TypeError("Two reads of a link at the same time"));
+      return Promise.reject(new TypeError("Cannot read from a stream while another read is pending"));
     }
     this.#release();
     const chunk = this.#chunks.shift();

@@ -3,7 +3,7 @@ import { Inbox } from "./inbox.ts";
 
 const bytes = (...values: number[]): Uint8Array => Uint8Array.from(values);
 
-Deno.test("Inbox gives chunks in order, then the end for ever", async () => {
+Deno.test("Inbox returns chunks in order, then null on every read", async () => {
   const inbox = new Inbox();
   inbox.push(bytes(1));
   inbox.push(bytes(2));
@@ -12,7 +12,7 @@ Deno.test("Inbox gives chunks in order, then the end for ever", async () => {
   assertEquals([await inbox.read(), await inbox.read()], [null, null]);
 });
 
-Deno.test("Inbox gives what came before a failure, then fails with its first reason", async () => {
+Deno.test("Inbox returns the chunks from before a failure, then rejects with the first error", async () => {
   const inbox = new Inbox();
   inbox.push(bytes(1));
   inbox.fail(new Error("first"));
@@ -23,14 +23,14 @@ Deno.test("Inbox gives what came before a failure, then fails with its first rea
   await assertRejects(() => inbox.read(), Error, "first");
 });
 
-Deno.test("Inbox stops the socket when two chunks wait, and lets it go on when one was read", async () => {
+Deno.test("Inbox pauses the socket at two unread chunks, and resumes it after a read", async () => {
   const inbox = new Inbox();
   const flow: boolean[] = [];
   inbox.onFlow((on) => flow.push(on));
   inbox.push(bytes(1));
   assertEquals(flow, []);
   inbox.push(bytes(2));
-  // What was under way still comes, and is kept.
+  // Chunks that were in flight still arrive, and are kept.
   inbox.push(bytes(3));
   assertEquals(flow, [false]);
   assertEquals(await inbox.read(), bytes(1));
@@ -70,7 +70,7 @@ Deno.test("Inbox hands no buffer to the socket that the reader or the queue hold
   }
 });
 
-Deno.test("Inbox.discard drops what is there and comes, and lets the socket go on", async () => {
+Deno.test("Inbox.discard drops present and future chunks, and resumes the socket", async () => {
   const inbox = new Inbox();
   const flow: boolean[] = [];
   inbox.onFlow((on) => flow.push(on));
@@ -82,7 +82,7 @@ Deno.test("Inbox.discard drops what is there and comes, and lets the socket go o
   await assertRejects(() => inbox.read(), Error, "over");
 });
 
-Deno.test("Inbox takes no more memory for what still comes after it has begun to discard", () => {
+Deno.test("Inbox allocates no memory for chunks that it discards", () => {
   const inbox = new Inbox();
   inbox.discard(new Error("closed"));
   const buffers = new Set<ArrayBufferLike>();

@@ -16,7 +16,14 @@ import { asRefusal, TlsRefusedError, wrongKey } from "../../../security/verdict.
 import type { TlsPeer } from "../../../security/verdict.ts";
 import type { ShownCertificates } from "../../../security/x509/peer_chain.ts";
 import type { SocketAddress } from "../byte_stream.ts";
-import { found, handOut, handOutStranger, hostPort, own, tlsOptions } from "./hand_out.ts";
+import {
+  authenticatedStream,
+  diagnosedRefusal,
+  hostPort,
+  own,
+  tlsOptions,
+  unauthenticatedStream,
+} from "./hand_out.ts";
 import { HandshakeCost } from "./handshake_cost.ts";
 import { Inbox } from "./inbox.ts";
 import { checkServerInternals } from "./missing_internals.ts";
@@ -27,7 +34,7 @@ import {
   guardCertificates,
   lacksKey,
   rawOf,
-  saidNothing,
+  sentNothing,
   shownCertificates,
   tlsAbove,
 } from "./node_internals.ts";
@@ -93,7 +100,7 @@ class Handshake {
 class NodeListener implements TlsListener {
   readonly #options: TlsListenOptions;
   /** Whether peers need no certificate. */
-  readonly #isForStrangers: boolean;
+  readonly #isUnauthenticated: boolean;
   readonly #handshakes = new Map<unknown, Handshake>();
   readonly #tls: TlsServer;
   /**
@@ -106,12 +113,12 @@ class NodeListener implements TlsListener {
   #stopWaking: (() => void) | undefined;
   #closing = false;
 
-  constructor(options: TlsListenOptions, isForStrangers: boolean) {
+  constructor(options: TlsListenOptions, isUnauthenticated: boolean) {
     this.#options = options;
-    this.#isForStrangers = isForStrangers;
+    this.#isUnauthenticated = isUnauthenticated;
     this.#tls = createServer({
       ...tlsOptions(options.context),
-      requestCert: !isForStrangers,
+      requestCert: !isUnauthenticated,
       handshakeTimeout: options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS,
     });
     this.#tls.on("secureConnection", (socket: TLSSocket) => this.#secured(socket));
@@ -178,9 +185,9 @@ class NodeListener implements TlsListener {
     const { context, onConnection } = this.#options;
     const peer = this.#peerOf(address);
     const make = (): NodeStream =>
-      this.#isForStrangers
-        ? handOutStranger(socket, inbox, context, peer)
-        : handOut(socket, inbox, context, peer, undefined);
+      this.#isUnauthenticated
+        ? unauthenticatedStream(socket, inbox, context, peer)
+        : authenticatedStream(socket, inbox, context, peer, undefined);
     let stream: NodeStream;
     try {
       stream = handshake === undefined ? make() : handshake.cost.spend(make);
@@ -204,7 +211,7 @@ class NodeListener implements TlsListener {
     socket.on("error", () => {});
     socket.destroy(); // a handshake time-out leaves it open
     const { onLeft } = this.#options;
-    if (onLeft !== undefined && codeOf(error) === "ECONNRESET" && saidNothing(raw)) {
+    if (onLeft !== undefined && codeOf(error) === "ECONNRESET" && sentNothing(raw)) {
       if (!this.#closing) onLeft(address);
       return;
     }
@@ -225,7 +232,7 @@ class NodeListener implements TlsListener {
    */
   #reason(error: Error, refused: Error | undefined, handshake: Handshake | undefined, peer: TlsPeer): Error {
     if (refused !== undefined) {
-      return found(handshake?.shown, refused, this.#options.context, peer) ?? refused;
+      return diagnosedRefusal(handshake?.shown, refused, this.#options.context, peer) ?? refused;
     }
     return handshake?.isKeyWrong(error) === true ? wrongKey(peer, error) : error;
   }

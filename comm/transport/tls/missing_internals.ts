@@ -73,7 +73,7 @@ function warnOnce(name: PrivateName): void {
   logger.warning(
     `Deno ${
       process.versions["deno"]
-    } lacks "${name}", a private name of its sockets that @dask/distributed uses: ` +
+    } lacks "${name}", a private API of its sockets that @dask/distributed uses: ` +
       `${
         CONSEQUENCES[name]
       }. Upgrade @dask/distributed, or run it on a version of Deno that it was tested with`,

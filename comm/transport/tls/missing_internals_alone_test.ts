@@ -1,4 +1,4 @@
-/** These tests hide private names of Deno from the whole process, and each warning comes only once in it. */
+/** These tests hide private APIs of Deno from the whole process, and each warning is logged only once. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { Server, Socket } from "node:net";

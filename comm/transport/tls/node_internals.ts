@@ -24,7 +24,7 @@ export function rawOf(socket: TLSSocket): unknown {
 /**
  * Whether the socket received no bytes. False if unknown, so that a mere port check then counts as refused.
  */
-export function saidNothing(raw: unknown): boolean {
+export function sentNothing(raw: unknown): boolean {
   return field(raw, "bytesRead") === 0;
 }
 

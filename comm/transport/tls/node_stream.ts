@@ -67,7 +67,7 @@ export class NodeStream implements ByteStream {
     socket.on("close", () => {
       clearTimeout(this.#linger);
       inbox.end();
-      this.#fail(new Error(`Link with "${peer.address}" is closed`));
+      this.#fail(new Error(`Connection to "${peer.address}" is closed`));
       resolve();
     });
   }
@@ -120,7 +120,7 @@ export class NodeStream implements ByteStream {
 
   close(): Promise<void> {
     if (this.#error === undefined) {
-      this.#error = new Error("Link was closed by this side");
+      this.#error = new Error("Connection was closed by this side");
       // Keep reading and discarding incoming data, so that we notice when the peer closes.
       this.#inbox.discard(this.#error);
       if (this.#sending === undefined) this.#end();
@@ -129,7 +129,7 @@ export class NodeStream implements ByteStream {
     return this.#closed;
   }
 
-  abort(reason: Error = new Error("Link was aborted by this side")): void {
+  abort(reason: Error = new Error("Connection was aborted by this side")): void {
     this.#fail(reason);
     this.#socket.destroy();
   }

@@ -83,7 +83,7 @@ Deno.test("NodeStream.write waits for the reader: back-pressure", async () => {
     let written = false;
     const write = from.write([big]).then(() => written = true);
     let length = (await to.read())?.length ?? 0;
-    // The clock of this test: so many round trips elsewhere take longer than the write would without
+    // A measure of time: these round trips on another connection take longer than the write would without
     // back-pressure.
     const byte = Uint8Array.of(1);
     for (let i = 0; i < 3000; i++) {
@@ -96,7 +96,7 @@ Deno.test("NodeStream.write waits for the reader: back-pressure", async () => {
   }
 });
 
-Deno.test("NodeStream.close sends what was written before it ends", async () => {
+Deno.test("NodeStream.close flushes pending writes", async () => {
   for (const side of ["dialled", "accepted"] as const) {
     await using pair = await StreamPair.make(security);
     const from = pair[side];
@@ -111,8 +111,8 @@ Deno.test("NodeStream.close sends what was written before it ends", async () => 
   }
 });
 
-Deno.test("NodeStream.close ends although a peer sends on and never reads", async () => {
-  // Sockets that are being closed keep no program running; what waits for them must be told all the same.
+Deno.test("NodeStream.close completes although the peer keeps sending and never reads", async () => {
+  // Closing sockets do not keep the process alive, but `close` must still resolve.
   using stack = new DisposableStack();
   stack.defer(systemClock.every(1000, () => {}));
   await using pair = await StreamPair.make(security);
@@ -123,7 +123,7 @@ Deno.test("NodeStream.close ends although a peer sends on and never reads", asyn
   await flood;
 });
 
-Deno.test("NodeStream.abort rejects what waits here and ends the peer's link", async () => {
+Deno.test("NodeStream.abort rejects pending operations, and closes the peer's end", async () => {
   for (const side of ["dialled", "accepted"] as const) {
     await using pair = await StreamPair.make(security);
     const from = pair[side];
@@ -173,7 +173,7 @@ Deno.test("NodeStream rejects all writes that wait, and later ones, when the pee
   }
 });
 
-Deno.test("NodeStream ends the link, and not the process, if the memory of a waiting write is transferred", async () => {
+Deno.test("NodeStream aborts the connection, without crashing, if the buffer of a queued write is transferred", async () => {
   await using pair = await StreamPair.make(security);
   const moved = new Uint8Array(100);
   const [first, second] = [pair.dialled.write([pattern(100)]), pair.dialled.write([moved])];
@@ -184,7 +184,7 @@ Deno.test("NodeStream ends the link, and not the process, if the memory of a wai
 Deno.test("NodeStream refuses a second reader", async () => {
   await using pair = await StreamPair.make(security);
   const first = pair.dialled.read();
-  await assertRejects(() => pair.dialled.read(), TypeError, "Two reads");
+  await assertRejects(() => pair.dialled.read(), TypeError, "another read is pending");
   await pair.accepted.write([encoder.encode("x")]);
   assertEquals(decoder.decode(await first ?? undefined), "x");
 });
@@ -197,7 +197,7 @@ Deno.test("NodeStream writes nothing for no chunks", async () => {
   assertEquals(decoder.decode(await pair.accepted.read() ?? undefined), "x");
 });
 
-Deno.test("NodeStream tells who is at the other end", async () => {
+Deno.test("NodeStream describes its peer", async () => {
   await using pair = await StreamPair.make(security);
   const { dialled, accepted } = pair;
   assertEquals(dialled.remoteAddr, accepted.localAddr);
@@ -208,7 +208,7 @@ Deno.test("NodeStream tells who is at the other end", async () => {
   assertEquals([dialled.tls?.protocol, dialled.tls?.cipher], ["TLSv1.3", "TLS_AES_256_GCM_SHA384"]);
 });
 
-Deno.test("nodeTls.dial gives up by its signal, before, during and not after", async () => {
+Deno.test("nodeTls.dial is cancelled by its signal before and during the dial, but not after", async () => {
   const reason = new Error("changed my mind");
   await using listener = await TestListener.start(security);
   await assertRejects(() => listener.dial(security, AbortSignal.abort(reason)), Error, "changed my mind");
@@ -225,7 +225,7 @@ Deno.test("nodeTls.dial gives up by its signal, before, during and not after", a
   controller.abort(reason);
   assertEquals(await dialled.catch((error: unknown) => error), reason);
   link.close();
-  // After: the link stays.
+  // Aborting after the dial leaves the connection open.
   const late = new AbortController();
   const stream = await listener.dial(security, late.signal);
   late.abort(reason);
@@ -235,7 +235,7 @@ Deno.test("nodeTls.dial gives up by its signal, before, during and not after", a
   await Promise.all([stream.close(), peer.close()]);
 });
 
-Deno.test("nodeTls.dial finds a listener by name, and tells when nobody listens", async () => {
+Deno.test("nodeTls.dial finds a listener by name, and reports a closed port", async () => {
   const { loadTlsContext } = await import("../../../security/live/context.ts");
   const { nodeTls } = await import("./node_tls.ts");
   const context = await loadTlsContext(security, "client");
@@ -265,7 +265,7 @@ Deno.test({
   },
 });
 
-Deno.test("nodeTls.listen tells when the port is taken", async () => {
+Deno.test("nodeTls.listen reports a port that is in use", async () => {
   await using listener = await TestListener.start(security);
   const { loadTlsContext } = await import("../../../security/live/context.ts");
   const { nodeTls } = await import("./node_tls.ts");
@@ -280,14 +280,14 @@ Deno.test("nodeTls.listen tells when the port is taken", async () => {
   await assertRejects(() => nodeTls.listen(taken), Error, `Cannot listen on "127.0.0.1:${listener.port}"`);
 });
 
-Deno.test("TlsListener.close leaves accepted links alone", async () => {
+Deno.test("TlsListener.close leaves accepted connections open", async () => {
   // `StreamPair.make` closes the listener before the pair is used.
   await using pair = await StreamPair.make(security);
   await pair.dialled.write([encoder.encode("x")]);
   assertEquals(decoder.decode(await pair.accepted.read() ?? undefined), "x");
 });
 
-Deno.test("NodeStream sends the whole of a large write that is under way when it is closed, and what came after", async () => {
+Deno.test("NodeStream.close flushes a large write in progress, and the writes queued behind it", async () => {
   await using pair = await StreamPair.make(security);
   for (const [way, from, to] of directions(pair).slice(0, 1)) {
     const large = pattern(5 * 1024 * 1024);
@@ -303,7 +303,7 @@ Deno.test("NodeStream sends the whole of a large write that is under way when it
   }
 });
 
-Deno.test("NodeStream keeps the bytes of links apart that are read at the same time", async () => {
+Deno.test("NodeStream does not mix up the bytes of connections that are read concurrently", async () => {
   await using stack = new AsyncDisposableStack();
   const all = pattern(3 * 1024 * 1024);
   const ways = [];

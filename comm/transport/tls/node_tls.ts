@@ -16,7 +16,7 @@ import { asRefusal, hungUp, TlsRefusedError, wrongKey } from "../../../security/
 import type { TlsPeer } from "../../../security/verdict.ts";
 import type { ShownCertificates } from "../../../security/x509/peer_chain.ts";
 import { dialAny } from "./dial_any.ts";
-import { found, handOut, hostPort, own, shownBy, tlsOptions } from "./hand_out.ts";
+import { authenticatedStream, diagnosedRefusal, hostPort, own, presentedBy, tlsOptions } from "./hand_out.ts";
 import { Inbox, type OnRead } from "./inbox.ts";
 import { isLinkLocal, NO_LINK_LOCAL } from "./link_local.ts";
 import { listenTls, listenToStrangers } from "./listener.ts";
@@ -81,24 +81,24 @@ async function dialAddress(
   let shown: ShownCertificates | undefined;
   // Node and Bun expose the peer's certificates before verifying them; capture them to explain a refusal.
   if (runtime.name !== "Deno") {
-    socket.prependOnceListener("secure", () => shown = shownBy(socket, context));
+    socket.prependOnceListener("secure", () => shown = presentedBy(socket, context));
   }
   let received: (() => unknown) | undefined;
   // A peer that disconnects before sending anything has not seen our certificate: it is busy, or has no TLS.
-  const isUnheard = () => received?.() === 0;
+  const isSilent = () => received?.() === 0;
   const abort = () => {
     reject(signal?.reason);
-    if (isUnheard()) cancelHandshake(socket); // a busy peer reads the alert later
+    if (isSilent()) cancelHandshake(socket); // a busy peer reads the alert later
     socket.destroy();
   };
   const failed = (error: Error) => {
     const isOfTls = error.message.includes("SSL routines"); // how Bun rejects our own certificate
     if (received === undefined && !isOfTls) reject(connectError(peer, error));
-    else if (isUnheard() && codeOf(error) === "ECONNRESET") reject(connectError(peer, unheard(error)));
+    else if (isSilent() && codeOf(error) === "ECONNRESET") reject(connectError(peer, closedSilently(error)));
     else if (isKeyWrong(error)) reject(wrongKey(peer, error));
-    else reject(found(shown, error, context, peer) ?? asRefusal(error, peer, "handshake"));
+    else reject(diagnosedRefusal(shown, error, context, peer) ?? asRefusal(error, peer, "handshake"));
   };
-  const closed = () => reject(isUnheard() ? connectError(peer, unheard()) : hungUp(peer));
+  const closed = () => reject(isSilent() ? connectError(peer, closedSilently()) : hungUp(peer));
   socket.once("connect", () => {
     received = bytesFrom(socket);
     onConnect?.();
@@ -107,7 +107,7 @@ async function dialAddress(
   socket.on("close", closed);
   socket.once("secureConnect", () => {
     try {
-      const stream = handOut(socket, inbox, context, peer, options.expect);
+      const stream = authenticatedStream(socket, inbox, context, peer, options.expect);
       socket.off("error", failed);
       socket.off("close", closed);
       resolve(stream);
@@ -137,12 +137,12 @@ function dialOptions(host: string, { port, context, sni }: TlsDialOptions, inbox
   return options;
 }
 
-function unheard(cause?: Error): Error {
-  const told = new Error(
-    "it closed the link before it said anything: it lets nobody in for now, is going down, or is no peer",
+function closedSilently(cause?: Error): Error {
+  const error = new Error(
+    "it closed the connection without responding: it is rate-limiting, is shutting down, or is not a Dask peer",
     { cause },
   );
-  return Object.assign(told, { code: "ECONNRESET" });
+  return Object.assign(error, { code: "ECONNRESET" });
 }
 
 /**

@@ -20,7 +20,7 @@ const CERTIFICATE = 11;
 const MOST_BYTES = 128 * 1024;
 
 /** Returns the DER certificates that a server presents, leaf first; none if it does not support TLS 1.2. */
-export async function lookPlainly(
+export async function fetchPlainCertificates(
   hostname: string,
   port: number,
   signal: AbortSignal,
@@ -31,12 +31,12 @@ export async function lookPlainly(
   try {
     stream = await dialTcp({ hostname, port, signal });
     await stream.write([clientHello()]);
-    let heard = new Uint8Array();
-    while (heard.length < MOST_BYTES) {
+    let received = new Uint8Array();
+    while (received.length < MOST_BYTES) {
       const chunk = await stream.read();
       if (chunk === null) return [];
-      heard = joined(heard, chunk);
-      const found = certificatesIn(messagesIn(heard));
+      received = joined(received, chunk);
+      const found = certificatesIn(messagesIn(received));
       if (found !== undefined) return found;
     }
     return [];

@@ -9,7 +9,7 @@
 import { connect } from "node:tls";
 import { TlsContext } from "../../../security/live/context.ts";
 import { freeIfNeverConnected, guardCertificates, shownCertificates } from "./node_internals.ts";
-import { lookPlainly } from "./plain_look.ts";
+import { fetchPlainCertificates } from "./plain_look.ts";
 import { peerChain } from "../../../security/x509/peer_chain.ts";
 import type { Certificate } from "../../../security/x509/certificate.ts";
 
@@ -33,7 +33,7 @@ export async function probe(
 ): Promise<Probe> {
   const probed = await handshake(hostname, port, context, signal);
   if (probed.failure === undefined) return probed;
-  const sent = await lookPlainly(hostname, port, signal);
+  const sent = await fetchPlainCertificates(hostname, port, signal);
   try {
     return { ...probed, chain: peerChain({ sent, linked: undefined }) };
   } catch {
@@ -63,7 +63,7 @@ async function handshake(
   const onAbort = () => failed("it did not answer in time");
   signal.addEventListener("abort", onAbort, { once: true });
   socket.on("error", (error) => failed(error.message));
-  socket.on("close", () => failed("it closed the link"));
+  socket.on("close", () => failed("it closed the connection"));
   socket.once("secureConnect", () => {
     try {
       resolve({ chain: peerChain(shownCertificates(socket)) });

@@ -1,4 +1,4 @@
-/** Who is refused, by which side, and what each side says. All links are real. */
+/** Tests which peers are refused, by which side, and with which messages, over real connections. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import {
@@ -74,7 +74,7 @@ const badClients: readonly (readonly [what: string, pair: () => Promise<Partial<
       const intermediate = await ca.intermediate("no-ca", { ca: false });
       const { cert, key } = await intermediate.issue("client");
       return { cert: cert + intermediate.pem, key };
-    }, /"CN=client,O=test" is signed by "CN=no-ca", which is no CA \(CA:FALSE\)/],
+    }, /"CN=client,O=test" is signed by "CN=no-ca", which is not a CA \(CA:FALSE\)/],
     [
       "whose intermediate CA is missing",
       async () => await (await ca.intermediate("middle")).issue("client"),
@@ -134,7 +134,10 @@ for (const [what, pair, said] of badServers) {
       await using stranger = await Stranger.start({ ...await pair(), maxVersion });
       const error = await refusalOf(dialAs(security, stranger.port));
       assertMatch(error.message, said);
-      assertMatch(error.message, new RegExp(`^TLS link with "127\\.0\\.0\\.1:${stranger.port}" refused`));
+      assertMatch(
+        error.message,
+        new RegExp(`^TLS connection with "127\\.0\\.0\\.1:${stranger.port}" refused`),
+      );
       assertEquals([error.side, error.final], ["here", true]);
       assertEquals(stranger.heard, []);
     }
@@ -155,7 +158,7 @@ Deno.test("nodeTls.dial refuses a server that shows a v1 certificate whose key i
   }
 });
 
-Deno.test("nodeTls links through an intermediate CA whose certificate is sent along", async () => {
+Deno.test("nodeTls connects through an intermediate CA that the peer sends", async () => {
   const intermediate = await ca.intermediate("middle");
   const { cert, key } = await intermediate.issue("role");
   const chained = await ca.security({ cert: cert + intermediate.pem, key });
@@ -166,14 +169,14 @@ Deno.test("nodeTls links through an intermediate CA whose certificate is sent al
   await Promise.all([stream.close(), accepted.close()]);
 });
 
-Deno.test("nodeTls.dial tells that the peer refuses our certificate, with TLS 1.2 at once", async () => {
+Deno.test("nodeTls.dial rejects immediately if the peer refuses our certificate, with TLS 1.2", async () => {
   const pair = await ca.issue("scheduler");
   const trustsOthers = { ...pair, ca: [other.pem], requestCert: true, rejectUnauthorized: true };
   await using stranger = await Stranger.start({ ...trustsOthers, maxVersion: "TLSv1.2" });
   const error = await refusalOf(dialAs(security, stranger.port));
   assertMatch(
     error.message,
-    /^TLS link was refused by .*it closed the link during the TLS handshake: .* "CN=client,O=test"/,
+    /^TLS connection was refused by .*it closed the connection during the TLS handshake: .* "CN=client,O=test"/,
   );
   assertEquals([error.side, error.final], ["peer", false]);
 });
@@ -183,12 +186,12 @@ Deno.test("nodeTls.dial's stream ends if the peer refuses our certificate, with 
   const trustsOthers = { ...pair, ca: [other.pem], requestCert: true, rejectUnauthorized: true };
   await using stranger = await Stranger.start(trustsOthers);
   const stream = await dialAs(security, stranger.port);
-  // Deno's server says no more than that; OpenSSL's sends an alert (tests/tls/).
+  // Deno's server just disconnects; OpenSSL's sends an alert (tests/tls/).
   assertEquals(await stream.read(), null);
   await stream.close();
 });
 
-Deno.test("nodeTls says of a peer without the key of its certificate that it has not, at both ends", async () => {
+Deno.test("nodeTls reports a peer that lacks its certificate's key, at both ends", async () => {
   const ours = await OddCa.make("our-ca");
   const trusting = await ours.security();
   const said =
@@ -201,13 +204,13 @@ Deno.test("nodeTls says of a peer without the key of its certificate that it has
     await using server = new RawServer(stolen, version);
     assertMatch((await refusalOf(dialAs(trusting, server.port))).message, said);
   }
-  // Who has no key for a certificate of another CA is refused for its CA.
+  // A peer with a foreign CA's certificate and no key is refused because of its CA.
   const foreign = claim([(await (await OddCa.make("other-ca")).issue()).cert]);
   await rawDial(listener.port, foreign);
   assertMatch((await listener.refusals.next()).reason.message, UNVERIFIED);
 });
 
-Deno.test("nodeTls.listen does not read a stranger's certificate of 57 KB, and says what the peer cost", async () => {
+Deno.test("nodeTls.listen does not parse an untrusted certificate of 57 KB, and reports the peer's cost", async () => {
   const keys = await makeKeys();
   const own = new OddCa(new Uint8Array(), keys, commonName("stranger"));
   const names = Array.from({ length: 19_000 }, () => generalName(0x82, "a"));
@@ -219,13 +222,13 @@ Deno.test("nodeTls.listen does not read a stranger's certificate of 57 KB, and s
     const { reason, costMs } = await listener.refusals.next();
     assertMatch(
       reason.message,
-      /its certificates can't be verified, and with 57\d+ bytes they are too large to look/,
+      /its certificates can't be verified, and with 57\d+ bytes they are too large to diagnose/,
     );
     assert(costMs > 1, `${costMs} ms`);
   }
 });
 
-Deno.test("nodeTls.listen counts the time in which TLS looks for a way through a stranger's CAs", async () => {
+Deno.test("nodeTls.listen charges the time that TLS spends on path building for an untrusted chain", async () => {
   // Each seems to be the signer of all others, so TLS checks a hundred signatures.
   const maze = await Promise.all(Array.from({ length: 6 }, () => OddCa.make("maze")));
   const { cert, keys } = await (maze[0] as OddCa).issue();
@@ -241,7 +244,7 @@ Deno.test("nodeTls.listen counts the time in which TLS looks for a way through a
   }
 });
 
-/** What two records with other TLS options agree on, or the dialler's refusal. */
+/** Returns what two records with different TLS options negotiate, or the dialler's refusal. */
 async function between(server: Partial<Security>, client: Partial<Security>): Promise<string> {
   await using listener = await TestListener.start({ ...security, ...server });
   const stream = await listener.dial({ ...security, ...client });
@@ -259,7 +262,10 @@ Deno.test("nodeTls enforces tlsMinVersion and tlsMaxVersion on both sides", asyn
   assertEquals(await between({ tlsMaxVersion: "1.2" }, {}), "TLSv1.2 ECDHE-ECDSA-AES256-GCM-SHA384");
   assertEquals(await between({ tlsMinVersion: "1.3" }, {}), "TLSv1.3 TLS_AES_256_GCM_SHA384");
   const low = await refusalOf(between({ tlsMinVersion: "1.3" }, { tlsMaxVersion: "1.2" }));
-  assertMatch(low.message, /^TLS link was refused by .*: no TLS version suits both: compare "tlsMinVersion"/);
+  assertMatch(
+    low.message,
+    /^TLS connection was refused by .*: no TLS version suits both: compare "tlsMinVersion"/,
+  );
   assertEquals(low.final, true);
   const high = await refusalOf(between({ tlsMaxVersion: "1.2" }, { tlsMinVersion: "1.3" }));
   assertMatch(high.message, /compare "tlsMinVersion" and "tlsMaxVersion"/);
@@ -296,7 +302,7 @@ Deno.test("nodeTls.listen refuses to start with suites that no peer would negoti
 });
 
 Deno.test("nodeTls.listen refuses a suite that tlsCiphers does not name", async () => {
-  // Peers with TLS 1.2 alone could link, so that it starts.
+  // Peers that only have TLS 1.2 could connect, so the listener starts.
   await using listener = await TestListener.start({
     ...security,
     tlsCiphers: "TLS_AES_128_GCM_SHA256:AES256",
@@ -344,12 +350,12 @@ Deno.test("nodeTls.dial may be tried again if the port closes in the middle of t
     conn.close();
   });
   const error = await refusalOf(dialAs(security, server.addr.port));
-  assertMatch(error.message, /it closed the link during the TLS handshake/);
+  assertMatch(error.message, /it closed the connection during the TLS handshake/);
   assertEquals([error.side, error.final], ["peer", false]);
   await serving;
 });
 
-Deno.test("nodeTls.dial takes a port that closes without a word for no refusal", async () => {
+Deno.test("nodeTls.dial does not treat a port that closes without sending anything as a refusal", async () => {
   using server = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   for (const isHeard of [false, true]) {
     const serving = server.accept().then(async (conn) => {
@@ -359,7 +365,7 @@ Deno.test("nodeTls.dial takes a port that closes without a word for no refusal",
     const error = await assertRejects(
       () => dialAs(security, server.addr.port),
       Error,
-      "before it said anything",
+      "without responding",
     );
     assertEquals(error instanceof TlsRefusedError, false);
     await serving;
@@ -375,7 +381,7 @@ Deno.test("nodeTls.listen drops a silent peer after the handshake time-out, and 
   assertMatch(reason.message, /refused: it did not complete the TLS handshake in time$/);
   assertEquals(await silent.read(new Uint8Array(1)), null);
   silent.close();
-  // The time-out was the handshake's: a link that is up may be silent.
+  // The timeout applies only to the handshake: an established connection may be silent.
   await accepted.write([Uint8Array.of(1)]);
   assertEquals(await stream.read(), Uint8Array.of(1));
   await Promise.all([stream.close(), accepted.close()]);

@@ -11,7 +11,7 @@ export const LINKS: Faults = {
       ["tests/failures/silent_links_test.ts", "A client that waits for a result is told"],
       ["tests/failures/silent_links_test.ts", "A worker and its scheduler notice"],
       ["tests/failures/silent_links_test.ts", "A worker that waits for a result of another one"],
-      ["comm/rpc/liveness_test.ts", "LivenessMonitor gives a peer up within the limit"],
+      ["comm/rpc/liveness_test.ts", "LivenessMonitor drops a silent peer within the timeout"],
     ],
   },
   L2: {
@@ -36,7 +36,7 @@ export const LINKS: Faults = {
       ["tests/failures/exit_codes_test.ts", "finds the next scheduler by the same file"],
       ["comm/core/scheduler_search_test.ts", "leaves a stale scheduler file's address"],
       ["comm/core/scheduler_search_test.ts", "says what is wrong with a scheduler file that ${what}"],
-      ["comm/core/retry_test.ts", "keeps the cause that it met in place of a last try without time"],
+      ["comm/core/retry_test.ts", "reports an earlier cause if the last attempt had too little time"],
     ],
   },
   L5: {

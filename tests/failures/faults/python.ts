@@ -6,7 +6,7 @@ export const PYTHON: Faults = {
     what:
       "Operations that a role lacks were answered nil, which Python takes for success: locks did not lock.",
     tests: [
-      ["comm/rpc/server_test.ts", "Server tells Python's peers in words that it lacks an operation of Dask"],
+      ["comm/rpc/server_test.ts", "Server replies to an unimplemented Dask operation with an error"],
       ["tests/interop/peers.ts", "a Python program runs on our scheduler and a Python worker with its nanny"],
     ],
   },

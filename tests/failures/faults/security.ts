@@ -21,7 +21,7 @@ export const SECURITY: Faults = {
   S2: {
     what: "An observer could fill a scheduler's memory by what it wrote beside a request, and keep it busy.",
     tests: [
-      ["comm/core/message_limits_test.ts", "messageLimitsFor lets observers say little"],
+      ["comm/core/message_limits_test.ts", "messageLimitsFor gives observers small limits"],
       [
         "protocol/messages/types/metrics_test.ts",
         "Registrations limit the size of a peer's description",
@@ -30,8 +30,8 @@ export const SECURITY: Faults = {
       ["protocol/messages/types/common_test.ts", "checkNames removes duplicate workers"],
       ["scheduler/state/scenarios/readers_test.ts", "SchedulerState lists what a worker has once"],
       ["scheduler/state/scenarios/readers_test.ts", "keeps names that a peer chose to collide as others"],
-      ["comm/rpc/turns_test.ts", "handleStream lets others have their turn in the middle of a large message"],
-      ["comm/rpc/turns_test.ts", "answers others while it writes an answer about very many things"],
+      ["comm/rpc/turns_test.ts", "handleStream yields to the event loop in the middle of a large message"],
+      ["comm/rpc/turns_test.ts", "answers other peers while it encodes a very long reply"],
       ["tests/fuzz/fairness_test.ts", "a modest peer between the expensive questions of another one"],
     ],
   },
@@ -48,11 +48,11 @@ export const SECURITY: Faults = {
     tests: [
       [
         "comm/transport/tls/refusal_test.ts",
-        "nodeTls.listen does not read a stranger's certificate of 57 KB",
+        "nodeTls.listen does not parse an untrusted certificate of 57 KB",
       ],
-      ["comm/transport/tls/refusal_test.ts", "nodeTls.listen counts the time in which TLS looks for a way"],
-      ["comm/core/limits/admission_test.ts", "Admission gives a host whose refusals take long no more time"],
-      ["security/x509/diagnosis_test.ts", "diagnose checks few signatures for a stranger"],
+      ["comm/transport/tls/refusal_test.ts", "nodeTls.listen charges the time that TLS spends on path"],
+      ["comm/core/limits/admission_test.ts", "Admission charges slow refused handshakes in proportion"],
+      ["security/x509/diagnosis_test.ts", "diagnose checks few signatures for a chain"],
     ],
   },
   S5: {
@@ -106,7 +106,7 @@ export const SECURITY: Faults = {
     tests: [
       [
         "comm/transport/tls/refusal_test.ts",
-        "nodeTls says of a peer without the key of its certificate that it has not",
+        "nodeTls reports a peer that lacks its certificate's key",
       ],
       [
         "tests/cli/check_test.ts",
@@ -122,7 +122,7 @@ export const SECURITY: Faults = {
       ["tests/cli/plain_text_test.ts", "scheduler.ts without certificates serves this machine only"],
       ["tests/cli/plain_text_test.ts", "ends with 2, and says both ways"],
       ["tests/cli/plain_text_test.ts", "refuse it with the code PLAIN_TEXT"],
-      ["comm/core/plain_text_test.ts", "plain text that nobody asked for is for this machine only"],
+      ["comm/core/plain_text_test.ts", "plain text by default listens on loopback only"],
     ],
   },
   S12: {

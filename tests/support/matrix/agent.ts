@@ -91,7 +91,7 @@ async function dialPatiently(dial: () => Promise<DiallingRole>): Promise<Diallin
     try {
       return await dial();
     } catch (error) {
-      if (tries === 5 || !/(no answer|said nothing) within/.test(String(error))) throw error;
+      if (tries === 5 || !/(no answer|sent nothing) within/.test(String(error))) throw error;
     }
   }
 }

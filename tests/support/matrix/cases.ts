@@ -79,7 +79,7 @@ function isForPrograms({ kind, odd, roles, version, key }: Case): boolean {
 
 /** Bun does not show the CAs that a server sends along. */
 const UNSEEN =
-  /which is not in "tlsCaFile" and was not sent along: .* \(this runtime does not tell what the peer sent/;
+  /which is not in "tlsCaFile" and was not sent along: .* \(this runtime does not expose the peer's intermediate/;
 
 /** What must happen, by the table of facts. */
 export function expectedOf({ kind, odd, parties, version }: Case): Readonly<Record<End, Expected>> {
@@ -122,7 +122,7 @@ function wordsOf({ refused }: Kind, verifier: Party, odd: End): RegExp {
 
 /** A dialler on Node or Bun sees the certificate, as a listener does, and says the same of it. */
 function seenByDialler({ source }: RegExp): RegExp {
-  return new RegExp(source.replace("^TLS link with the peer at", "TLS link with"));
+  return new RegExp(source.replace("^TLS connection with the peer at", "TLS connection with"));
 }
 
 /** What the odd end holds. */

@@ -19,24 +19,24 @@ const NOT_OUR_CA = new RegExp(
 
 /** What is said of a dialler: a listener sees its certificate. */
 function shown(words: string): RegExp {
-  return new RegExp(`^TLS link with the peer at ".*" refused: its certificate "O=matrix,CN=${words}`);
+  return new RegExp(`^TLS connection with the peer at ".*" refused: its certificate "O=matrix,CN=${words}`);
 }
 
 const TOLD = [
   'it does not trust the issuer of our certificate "O=matrix,CN=[\\w-]+"$',
   '(?:it refused )?our certificate "O=matrix,CN=[\\w-]+"(?:: its log has the reason| has expired or is not valid yet, by its clock)$',
   'it found a signature wrong: the one that proves our private key of certificate "O=matrix,CN=[\\w-]+", or the',
-  'it closed the link during the TLS handshake: it is going down, or refuses our certificate "O=matrix,CN=[\\w-]+"; its log has the reason',
-  "it closed the link during the TLS handshake: it went away, or refuses our certificate; its log has the reason$",
+  'it closed the connection during the TLS handshake: it is going down, or refuses our certificate "O=matrix,CN=[\\w-]+"; its log has the reason',
+  "it closed the connection during the TLS handshake: it went away, or refuses our certificate; its log has the reason$",
 ].join("|");
 /**
  * What our end says where the other refused its certificate: by an alert, or by hanging up during TLS or
  * behind it.
  */
 const UNTRUSTED = new RegExp(
-  `TLS link was refused by (?:the peer at )?"127\\.0\\.0\\.1:\\d+": (?:${TOLD})|` +
-    "the peer ended the link (?:3 times )?between TLS and its first message .* refuses the certificate of this side|" +
-    'after TLS, before it said anything: it went away, or refuses our certificate "O=matrix,CN=[\\w-]+"; its log has|' +
+  `TLS connection was refused by (?:the peer at )?"127\\.0\\.0\\.1:\\d+": (?:${TOLD})|` +
+    "the peer closed the connection (?:3 times )?between TLS and its first message .* refuses the certificate of this side|" +
+    'after TLS, before its first message: it went away, or refuses our certificate "O=matrix,CN=[\\w-]+"; its log has|' +
     "the TLS handshake failed, and Bun does not say why: the peer .* refused ours,",
 );
 
@@ -204,7 +204,7 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
     name: "expired",
     holds: { cert: "expired", key: "leaf" },
     trusts: "root",
-    start: /"tls\w+Cert" file ".*" is not valid now: it holds from .* to .*, and now is /,
+    start: /"tls\w+Cert" file ".*" is not valid now: it is valid from .* to .*, and now is /,
     refused: {
       ours: { dialler: shown(`expired" has expired on .*Z, and now is .*Z$`), listener: UNVERIFIED },
       openssl: /certificate has expired/,
@@ -216,7 +216,7 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
     name: "not yet valid",
     holds: { cert: "not-yet", key: "leaf" },
     trusts: "root",
-    start: /"tls\w+Cert" file ".*" is not valid now: it holds from .* to .*, and now is /,
+    start: /"tls\w+Cert" file ".*" is not valid now: it is valid from .* to .*, and now is /,
     refused: {
       ours: {
         dialler: shown(`not-yet" is not valid before .*Z, and now is .*Z: compare the clocks$`),
@@ -282,7 +282,7 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
     holds: { cert: "v1-intermediate", key: "leaf" },
     trusts: "root",
     start:
-      /^"tls\w+Cert" file ".*" has "O=matrix,CN=v1-middle" behind the role's own certificate, which is X\.509 v1/,
+      /^"tls\w+Cert" file ".*" has "O=matrix,CN=v1-middle" after the role's own certificate, which is X\.509 v1/,
     refused: {
       ours: {
         dialler: shown(
@@ -321,7 +321,7 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
     trusts: "root",
     refused: {
       ours: {
-        dialler: shown(`by-no-ca" is signed by "O=matrix,CN=no-ca", which is no CA`),
+        dialler: shown(`by-no-ca" is signed by "O=matrix,CN=no-ca", which is not a CA`),
         listener: UNVERIFIED,
       },
       openssl: /invalid CA certificate|key usage does not include certificate signing/,

@@ -56,17 +56,17 @@ export const FILE_KINDS: readonly Kind[] = [
   fails(
     "DER certificate",
     { cert: "der" },
-    /^"tls\w+Cert" file ".*" is DER, and PEM is wanted: .*"openssl x509 -inform/,
+    /^"tls\w+Cert" file ".*" is DER, but PEM is required: .*"openssl x509 -inform/,
   ),
   fails(
     "DER key",
     { key: "der" },
-    /^"tls\w+Key" file ".*" is DER, and PEM is wanted: convert it with "openssl pkey -inform/,
+    /^"tls\w+Key" file ".*" is DER, but PEM is required: convert it with "openssl pkey -inform/,
   ),
   fails(
     "DER CA",
     { ca: "der-ca" },
-    /^"tlsCaFile" file ".*" is DER, and PEM is wanted: convert it with "openssl x509/,
+    /^"tlsCaFile" file ".*" is DER, but PEM is required: convert it with "openssl x509/,
   ),
   fails("passphrase", { key: "passphrase" }, ENCRYPTED),
   fails("passphrase, PKCS#1 or SEC 1", { key: "old-passphrase" }, ENCRYPTED, NO_ED25519),
@@ -133,24 +133,24 @@ export const FILE_KINDS: readonly Kind[] = [
     name: "CA has ended",
     holds: { ...GOOD, ca: "expired" },
     trusts: "root",
-    start: /^"tlsCaFile" file ".*" holds no CA that is still valid: it holds from .* to .*, and now is /,
+    start: /^"tlsCaFile" file ".*" holds no CA that is still valid: it is valid from .* to .*, and now is /,
     not: OURS,
   },
   links("revocation list, DER", { crl: "der" }),
   fails(
     "revocation list has ended",
     { crl: "old" },
-    /^The revocation list of "O=matrix,CN=root" in "tlsCrlFile" has expired .*: fetch the present one$/,
+    /^The revocation list of "O=matrix,CN=root" in "tlsCrlFile" has expired .*: fetch the current one$/,
   ),
   fails(
     "revocation list begins later",
     { crl: "not-yet" },
-    /^The revocation list of "O=matrix,CN=root" in "tlsCrlFile" begins .*, which is not yet: compare the clocks$/,
+    /^The revocation list of "O=matrix,CN=root" in "tlsCrlFile" is not valid before .*: compare the clocks$/,
   ),
   fails(
     "revocation list of another CA",
     { crl: "other" },
-    /^The revocation list of "O=matrix,CN=other-ca" in "tlsCrlFile" is of no CA in "tlsCaFile": take it out, or replace it in the same step as the CA$/,
+    /^The revocation list of "O=matrix,CN=other-ca" in "tlsCrlFile" is not from any CA in "tlsCaFile": remove it, or replace it in the same step as the CA$/,
   ),
   fails(
     "empty revocation list",
@@ -168,7 +168,9 @@ export const FILE_KINDS: readonly Kind[] = [
     trusts: "root",
     denied,
     start: new RegExp(
-      `^Cannot read "tls${TITLES[denied]}" file "(.*)": Deno may not; run it with --allow-read="\\1"$`,
+      `^Cannot read "tls${
+        TITLES[denied]
+      }" file "(.*)": Deno lacks the permission; run it with --allow-read="\\1"$`,
     ),
     not: PROGRAM,
   })),

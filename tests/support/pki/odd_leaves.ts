@@ -115,7 +115,7 @@ function signed(publicKey: Uint8Array): readonly Group<OddParts>[] {
       "version 01 02": version(integer(1, 2)),
       "version ff 02": version(integer(0xff, 2)),
     }],
-    [{ fault: /a length in it is longer than it need be/ }, {
+    [{ fault: /a length in it is not minimally encoded/ }, {
       "long length of the version": { version: U(Tag.context, 0x81, 3, 2, 1, 2) },
       "long length of the key": { publicKey: U(Tag.sequence, 0x81, ...publicKey.subarray(1)) },
     }],
@@ -127,14 +127,14 @@ function signed(publicKey: Uint8Array): readonly Group<OddParts>[] {
         extensions: null,
       },
     }],
-    [{ fault: /something stands behind its extensions/ }, {
+    [{ fault: /there is trailing data after its extensions/ }, {
       "NULL behind the extensions": { behindExtensions: NULL },
       "[4] behind the extensions": { behindExtensions: der(0xa4, NULL) },
       "two lists of extensions": {
         extensionsField: der(Tag.context | 3, der(Tag.sequence, ...leafExtensions()), der(Tag.sequence)),
       },
     }],
-    [{ fault: /something stands behind extension 1\.2\.3\.4/ }, {
+    [{ fault: /there is trailing data after extension 1\.2\.3\.4/ }, {
       "something behind an extension": leaf(
         der(Tag.sequence, derOid("1.2.3.4"), der(Tag.octetString, NULL), NULL),
       ),
@@ -145,16 +145,16 @@ function signed(publicKey: Uint8Array): readonly Group<OddParts>[] {
     [{ fault: /extension 2\.5\.29\.37 occurs twice/ }, {
       "extended key usage twice": leaf(extendedKeyUsage(SERVER_AUTH)),
     }],
-    [{ fault: /extension 2\.5\.29\.15 is not as it should be/ }, {
+    [{ fault: /extension 2\.5\.29\.15 is malformed/ }, {
       "key usage with nine unused bits": only(keyUsage(0x80, 9), usages),
       "key usage of no bits": only(derExtension("2.5.29.15", true, derBitString(0, U())), usages),
     }],
-    [{ fault: /extension 2\.5\.29\.17 is not as it should be/ }, {
+    [{ fault: /extension 2\.5\.29\.17 is malformed/ }, {
       "no alternative name in its list": leaf(alternativeNames()),
       "an alternative name of no kind": leaf(alternativeNames(der(0x89, U(1)))),
       "an alternative name that is text": leaf(alternativeNames(der(Tag.utf8String, U(0x61)))),
     }],
-    [{ fault: /extension 2\.5\.29\.19 is not as it should be/ }, {
+    [{ fault: /extension 2\.5\.29\.19 is malformed/ }, {
       "CA:01": constraints(der(Tag.boolean, U(1))),
       "a path length of two bytes": constraints(der(Tag.boolean, U(0xff)), integer(1, 0)),
       "something behind a path length": constraints(der(Tag.boolean, U(0)), integer(1), NULL),
@@ -168,19 +168,19 @@ function signed(publicKey: Uint8Array): readonly Group<OddParts>[] {
         usages,
       ),
     }],
-    [{ fault: /extension 2\.5\.29\.37 is not as it should be|expected tag 6/ }, {
+    [{ fault: /extension 2\.5\.29\.37 is malformed|expected tag 6/ }, {
       "no extended key usage in its list": only(basicConstraints(false), extendedKeyUsage()),
       "extended key usage that is text": only(
         derExtension("2.5.29.37", false, der(Tag.sequence, der(Tag.utf8String))),
       ),
     }],
-    [{ fault: /something stands behind its times/ }, {
+    [{ fault: /there is trailing data after its validity period/ }, {
       "a third time": { validity: der(Tag.sequence, validity().subarray(2), NULL) },
     }],
     [{ fault: /it names two signature algorithms/ }, {
       "another algorithm outside": { outerAlgorithm: der(Tag.sequence, derOid("1.2.840.10045.4.3.3")) },
     }],
-    [{ fault: /its public key is not as it should be|expected tag 3|unexpected end/ }, {
+    [{ fault: /its public key is malformed|expected tag 3|unexpected end/ }, {
       "a key with a NULL behind it": key(publicKey.subarray(2), NULL),
       "a key with an unused bit": key(P256, derBitString(1, point)),
       "a key that is bytes": key(P256, der(Tag.octetString, point)),
@@ -209,21 +209,21 @@ function retouched(cert: Uint8Array): readonly Group<Uint8Array>[] {
   const whole = (...parts: readonly Uint8Array[]): Uint8Array => der(Tag.sequence, body, ...parts);
   const content = cert.subarray(4);
   return [
-    [{ fault: /something stands behind it/ }, {
+    [{ fault: /there is trailing data after it/ }, {
       "NULL behind it": concat(cert, NULL),
       "itself behind it": concat(cert, cert),
     }],
-    [{ fault: /something stands behind its signature/ }, {
+    [{ fault: /there is trailing data after its signature/ }, {
       "an element more": der(Tag.sequence, content, NULL),
     }],
-    [{ fault: /a length in it is longer than it need be/ }, {
+    [{ fault: /a length in it is not minimally encoded/ }, {
       "a length of three bytes": concat(U(Tag.sequence, 0x83, 0), cert.subarray(2)),
       "a long length of its signature": whole(
         ECDSA_SHA256,
         U(Tag.bitString, 0x81, signature.length + 1, 0, ...signature),
       ),
     }],
-    [{ fault: /a length in it is not as it should be/ }, {
+    [{ fault: /a length in it is malformed/ }, {
       "a length without end": concat(U(Tag.sequence, 0x80), content, U(0, 0)),
     }],
     [{ fault: /it names two signature algorithms/ }, {
