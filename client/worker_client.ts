@@ -159,7 +159,7 @@ class WorkerNetwork {
     return Promise.reject(new TypeError("A task's client does not listen"));
   }
 
-  async knock(address: Address, signal: AbortSignal): Promise<void> {
+  async probePort(address: Address, signal: AbortSignal): Promise<void> {
     await orAborted(this.#place.open(address, "machine").then((link) => link.abort()), signal);
   }
 

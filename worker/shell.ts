@@ -31,7 +31,7 @@ import { getDataInParts } from "../comm/rpc/gather_from_workers.ts";
 import { sayGoodbye } from "../comm/rpc/goodbye.ts";
 import { linksOf } from "../comm/rpc/links.ts";
 import { ConnectionPool } from "../comm/rpc/pool.ts";
-import { SCHEDULER_PATIENCE } from "../comm/rpc/liveness.ts";
+import { SCHEDULER_TIMEOUT_FACTOR } from "../comm/rpc/liveness.ts";
 import type { Server } from "../comm/rpc/server.ts";
 import type { Credentials } from "../security/live/credentials.ts";
 import type { WorkerCredentials } from "./driver/credentials.ts";
@@ -428,7 +428,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       // The scheduler answers a registration immediately, so silence counts only until then. If the stream
       // dies later, a heartbeat reply reveals it.
       isRegular: () => !this.#isRegistered,
-      patience: () => SCHEDULER_PATIENCE,
+      timeoutFactor: () => SCHEDULER_TIMEOUT_FACTOR,
       signs: () => this.#heartbeats.answers + (comm.receivedBytes ?? 0),
     });
   }

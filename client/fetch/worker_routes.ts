@@ -10,7 +10,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
-import type { Distance } from "../../comm/rpc/distance.ts";
+import type { Latency } from "../../comm/rpc/distance.ts";
 import { UnansweredError } from "../../comm/rpc/pace.ts";
 import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
 
@@ -44,7 +44,7 @@ export interface RouteParts {
   /** Whether the scheduler can relay requests to workers. Default: false. */
   readonly relays?: boolean | undefined;
   /** The latency class of the scheduler. Default: low latency. */
-  readonly distance?: Pick<Distance, "isFar"> | undefined;
+  readonly distance?: Pick<Latency, "isFar"> | undefined;
 }
 
 /** A client's knowledge of which workers it can reach directly. */

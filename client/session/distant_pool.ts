@@ -13,7 +13,7 @@ import type { Platform } from "../../comm/core/platform.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
 import { COORDINATION } from "../../protocol/messages/requests/coordination.ts";
 import { mayUse } from "../../protocol/messages/types/operations.ts";
-import type { Distance } from "../../comm/rpc/distance.ts";
+import type { Latency } from "../../comm/rpc/distance.ts";
 import { ConnectionPool, type ConnectionPoolOptions } from "../../comm/rpc/pool.ts";
 import { SharedLinks } from "../../comm/rpc/shared_links.ts";
 
@@ -45,11 +45,11 @@ export function clientPool(comm: Comm, options: Options): ConnectionPool {
 /** Hands requests that would wait for a connection to a second pool, whose comms are multiplexed channels. */
 class HighLatencyPool extends ConnectionPool {
   readonly #scheduler: Address;
-  readonly #distance: Distance;
+  readonly #distance: Latency;
   readonly #shared: SharedLinks;
   readonly #channels: ConnectionPool;
 
-  constructor(scheduler: Address, distance: Distance, options: Options) {
+  constructor(scheduler: Address, distance: Latency, options: Options) {
     super(options);
     this.#scheduler = scheduler;
     this.#distance = distance;

@@ -3,7 +3,7 @@ import { connect } from "../../comm/core/connect.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { systemPlatform } from "../../comm/core/platform.ts";
 import { untyped } from "../../protocol/messages/types/operations.ts";
-import { Distance } from "../../comm/rpc/distance.ts";
+import { Latency } from "../../comm/rpc/distance.ts";
 import { Server, type ServerOptions } from "../../comm/rpc/server.ts";
 import { SCHEMES, sidesOf } from "../../tests/support/links.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
@@ -13,7 +13,7 @@ import { clientPool } from "./distant_pool.ts";
 const BURST = 100;
 
 /** A peer that always counts as high-latency, however fast it replies. */
-class Far extends Distance {
+class Far extends Latency {
   override note(): void {}
 }
 

@@ -21,7 +21,7 @@ import {
 import type { StreamStart } from "../../protocol/messages/requests/membership.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../../comm/rpc/call.ts";
-import { Distance } from "../../comm/rpc/distance.ts";
+import { Latency } from "../../comm/rpc/distance.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { sharesMemory } from "../submit/isolate.ts";
 
@@ -69,7 +69,7 @@ export interface RegisteredConnection {
 /** The connection of a first registration. */
 export interface FirstConnection extends RegisteredConnection {
   /** The latency to the scheduler; undefined on the same machine, where only load slows round trips. */
-  readonly distance: Distance | undefined;
+  readonly distance: Latency | undefined;
 }
 
 /**
@@ -91,7 +91,7 @@ export function firstAttempt(
       const began = clock.now();
       const link = await register(comm, { ...who, client: clientId(name, ids) }, search.signal);
       const isHere = sharesMemory(comm.peerAddress) || sameHost(comm.localAddress, comm.peerAddress);
-      const distance = isHere ? undefined : new Distance(clock.now() - began);
+      const distance = isHere ? undefined : new Latency(clock.now() - began);
       return { ...link, distance };
     } catch (error) {
       comm.abort();

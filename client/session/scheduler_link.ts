@@ -17,9 +17,9 @@ import { splitMap } from "../../protocol/messages/streams/split.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import { BatchedSend } from "../../comm/rpc/batched.ts";
 import { sayGoodbye } from "../../comm/rpc/goodbye.ts";
-import { SCHEDULER_PATIENCE } from "../../comm/rpc/liveness.ts";
+import { SCHEDULER_TIMEOUT_FACTOR } from "../../comm/rpc/liveness.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { patienceWith } from "../../comm/rpc/patience.ts";
+import { lingerPolicyFor } from "../../comm/rpc/patience.ts";
 import { splitting } from "../../comm/rpc/splitting.ts";
 import { handleStream, type OnMessages } from "../../comm/rpc/stream.ts";
 import type { TlsContext } from "../../security/live/context.ts";
@@ -64,13 +64,13 @@ export class SchedulerConnection {
     this.#stream = new BatchedSend(comm, {
       replace: splitting(CLIENT_STREAM, onUnsendable),
       partsOf: this.isPython ? undefined : splitMap,
-      patience: patienceWith(CLIENT_STREAM, clock),
+      linger: lingerPolicyFor(CLIENT_STREAM, clock),
     });
     pool.liveness.watch({
       comm,
       address: this.address,
       isRegular: () => !this.isPython, // not every version of Dask answers heartbeats
-      patience: () => this.isPython ? Infinity : SCHEDULER_PATIENCE,
+      timeoutFactor: () => this.isPython ? Infinity : SCHEDULER_TIMEOUT_FACTOR,
       onGone,
     });
   }

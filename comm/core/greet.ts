@@ -29,7 +29,7 @@ export function onLeft(peerAddress: string): void {
 }
 
 /** Exchanges handshakes and passes the comm to `options.onComm`. Returns false if the handshake failed. */
-export async function greet(
+export async function acceptComm(
   stream: ByteStream,
   scheme: Scheme,
   options: AcceptOptions & { readonly limits: FullLinkLimits },

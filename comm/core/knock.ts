@@ -39,7 +39,7 @@ export class NotAskedError extends Error {
  * @throws The reason of `signal`, when it is aborted.
  * @throws {NotAskedError} If this machine can't open connections.
  */
-export function knock(address: Address, signal: AbortSignal, route?: SchedulerRoute): Promise<void> {
+export function probePort(address: Address, signal: AbortSignal, route?: SchedulerRoute): Promise<void> {
   return tryUntil(address, signal, () => false, route);
 }
 

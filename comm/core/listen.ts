@@ -17,7 +17,7 @@ import type { ByteStream, SocketAddress } from "../transport/byte_stream.ts";
 import type { Listener } from "./comm.ts";
 import { AddressError } from "./errors.ts";
 import { marked, messageOf } from "../../internal/errors.ts";
-import { type AcceptOptions, greet, handOver, onLeft } from "./greet.ts";
+import { acceptComm, type AcceptOptions, handOver, onLeft } from "./greet.ts";
 import { isLoopback } from "./host.ts";
 import { contactHost } from "./network_interfaces.ts";
 import { listenInproc } from "./inproc.ts";
@@ -79,7 +79,7 @@ export async function listen(address: string, options: ListenOptions): Promise<L
 
 function bind(parsed: ParsedAddress, options: ListenOptions): Promise<Listener> {
   return listenForStreams(parsed, options, (stream, { limits, ended, refuse }) => {
-    return greet(stream, parsed.scheme, { ...options, limits }, ended, refuse);
+    return acceptComm(stream, parsed.scheme, { ...options, limits }, ended, refuse);
   });
 }
 

@@ -9,7 +9,7 @@ import { type Ids, systemIds } from "../../internal/ids.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
 import type { Comm, Listener } from "./comm.ts";
 import { connect, type ConnectOptions } from "./connect.ts";
-import { findMachine, knock } from "./knock.ts";
+import { findMachine, probePort } from "./knock.ts";
 import { listen, type ListenOptions } from "./listen.ts";
 import type { SchedulerRoute } from "./scheduler_route.ts";
 
@@ -19,8 +19,8 @@ export interface Network {
   connect(address: string, options?: ConnectOptions): Promise<Comm>;
   /** Starts a listener; see {@linkcode listen}. */
   listen(address: string, options: ListenOptions): Promise<Listener>;
-  /** Probes a peer's port; see {@linkcode knock}. */
-  knock(address: Address, signal: AbortSignal, route?: SchedulerRoute): Promise<void>;
+  /** Probes a peer's port; see {@linkcode probePort}. */
+  probePort(address: Address, signal: AbortSignal, route?: SchedulerRoute): Promise<void>;
   /** Probes a peer's machine; see {@linkcode findMachine}. */
   findMachine(address: Address, signal: AbortSignal): Promise<void>;
 }
@@ -41,5 +41,5 @@ export interface Platform {
 export const systemPlatform: Platform = {
   clock: systemClock,
   ids: systemIds,
-  network: { connect, listen, knock, findMachine },
+  network: { connect, listen, probePort, findMachine },
 };

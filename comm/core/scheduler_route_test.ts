@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { Address } from "../../protocol/messages/types/common.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
-import { knock } from "./knock.ts";
+import { probePort } from "./knock.ts";
 import { dialKnownFirst, SchedulerRoute } from "./scheduler_route.ts";
 
 const NAMED = "tls://scheduler.invalid:8786" as Address;
@@ -49,8 +49,8 @@ Deno.test("dialKnownFirst falls back to the host name if the IP address is silen
   }
 });
 
-Deno.test("knock finds a scheduler by its route", async () => {
+Deno.test("probePort finds a scheduler by its route", async () => {
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const address = `tls://scheduler.invalid:${listener.addr.port}` as Address;
-  await knock(address, AbortSignal.timeout(30_000), routeTo(address, "127.0.0.1"));
+  await probePort(address, AbortSignal.timeout(30_000), routeTo(address, "127.0.0.1"));
 });

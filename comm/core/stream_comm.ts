@@ -23,7 +23,7 @@ import {
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import { TlsRefusedError } from "../../security/verdict.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
-import { Carrier } from "../transport/carrier.ts";
+import { Multiplexer } from "../transport/carrier.ts";
 import type { Channels, Comm, HandshakeInfo } from "./comm.ts";
 import type { TlsInfo } from "../../security/peer.ts";
 import { CommClosed } from "./errors.ts";
@@ -240,7 +240,7 @@ class StreamComm implements Comm {
   #writtenBytes: number;
   #receivedBytes = 0;
   /** The multiplexer, which takes over reading and writing after `becomeCarrier`. */
-  #channels: Carrier | undefined = undefined;
+  #channels: Multiplexer | undefined = undefined;
   #ended: CommClosed | undefined = undefined;
   #closing: Promise<void> | undefined = undefined;
 
@@ -305,7 +305,7 @@ class StreamComm implements Comm {
     const { options: { memory, isAccepted }, ours } = this.#terms;
     const commOf = (channel: ByteStream) =>
       new StreamComm(channel, new FrameReader(ours.request, memory, !isAccepted), this.#terms, this);
-    const carrier = this.#channels = new Carrier(
+    const carrier = this.#channels = new Multiplexer(
       this.#stream,
       accept && ((channel) => accept(commOf(channel))),
     );

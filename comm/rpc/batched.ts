@@ -32,14 +32,14 @@ const QUEUED_BYTES_MAX = 2 ** 30;
  */
 const BATCH_MESSAGES = 256;
 /** Maximum milliseconds that non-urgent messages linger before they are sent. Most of them release keys. */
-export const PATIENCE_MS = 25;
+export const LINGER_MS = 25;
 /** Maximum linger in ms for messages sent with `mayWait`. In Dask all messages wait 2 to 10 ms. */
 const SHORT_LINGER_MS = 5;
 /** Maximum number of messages in one batch, so that the receiver can do other work between batches. */
 const BATCH_MESSAGES_MAX = 2000;
 
 /** Decides which messages may linger in order to share a batch with later ones. */
-export interface Patience<Message> {
+export interface LingerPolicy<Message> {
   /** Provides the linger timer. */
   readonly clock: Pick<Clock, "timer">;
   /** Whether a message may linger. After an urgent message, this is not called for the rest of the batch. */
@@ -70,7 +70,7 @@ export interface BatchedSendOptions<Message = unknown> {
    */
   readonly partsOf?: ((message: Message) => readonly Message[] | undefined) | undefined;
   /** Which messages may linger. Default: none. */
-  readonly patience?: Patience<Message> | undefined;
+  readonly linger?: LingerPolicy<Message> | undefined;
   /** Called once if a batch could not be sent and the comm was aborted. Must not throw. */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
@@ -85,12 +85,12 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
   readonly #host: string;
   readonly #replace: ((message: Message, error: Error) => readonly Message[]) | undefined;
   readonly #partsOf: BatchedSendOptions<Message>["partsOf"];
-  readonly #patience: Patience<Message> | undefined;
+  readonly #linger: LingerPolicy<Message> | undefined;
   readonly #onError: ((error: unknown) => void) | undefined;
   #queue: Message[] = [];
   #scheduled = false;
   /** Milliseconds that the queue may linger: the minimum over its messages. */
-  #wait = PATIENCE_MS;
+  #wait = LINGER_MS;
   /** Cancels the linger timer. An early flush leaves the timer running, because more messages may follow. */
   #cancelTimer: (() => void) | undefined = undefined;
   /** Duration of the running linger timer, in milliseconds. */
@@ -114,7 +114,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
     this.#host = hostGroup(addressHost(comm.peerAddress));
     this.#replace = options.replace;
     this.#partsOf = options.partsOf;
-    this.#patience = options.patience;
+    this.#linger = options.linger;
     this.#onError = options.onError;
   }
 
@@ -167,8 +167,8 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
   }
 
   #waitOf(message: Message, mayWait: boolean): number { // hot: per message
-    if (this.#patience === undefined) return 0;
-    if (this.#patience.isPatient(message)) return PATIENCE_MS;
+    if (this.#linger === undefined) return 0;
+    if (this.#linger.isPatient(message)) return LINGER_MS;
     return mayWait ? SHORT_LINGER_MS : 0;
   }
 
@@ -178,7 +178,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
       this.#cancelTimer();
     }
     this.#timed = this.#wait;
-    this.#cancelTimer = this.#patience?.clock.timer(this.#wait, () => {
+    this.#cancelTimer = this.#linger?.clock.timer(this.#wait, () => {
       this.#cancelTimer = undefined;
       this.hurry();
     });
@@ -249,7 +249,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
   #takeQueue(): Message[] {
     const queue = this.#queue;
     this.#queue = [];
-    this.#wait = PATIENCE_MS;
+    this.#wait = LINGER_MS;
     return queue;
   }
 

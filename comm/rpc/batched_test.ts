@@ -72,7 +72,7 @@ Deno.test("BatchedSend sends a lone message at once", async () => {
 });
 
 /** Messages with the op "patient" linger until the returned function is called. */
-function patience() {
+function linger() {
   let end: (() => void) | undefined;
   const begun = Promise.withResolvers<void>();
   let time = 0;
@@ -101,9 +101,9 @@ function patience() {
 
 Deno.test("BatchedSend lets non-urgent messages linger for others, in order", async () => {
   await using pair = await LinkPair.make("inproc");
-  const { option, isTimed, end } = patience();
+  const { option, isTimed, end } = linger();
   const batches = countBatches(pair.client);
-  const stream = new BatchedSend(pair.client, { patience: option });
+  const stream = new BatchedSend(pair.client, { linger: option });
   stream.send({ op: "patient" });
   stream.send({ op: "patient" });
   await Promise.resolve();
@@ -126,9 +126,9 @@ Deno.test("BatchedSend lets non-urgent messages linger for others, in order", as
 
 Deno.test("BatchedSend sends lingering messages together with one that has a shorter delay", async () => {
   await using pair = await LinkPair.make("inproc");
-  const { option, time, end } = patience();
+  const { option, time, end } = linger();
   const batches = countBatches(pair.client);
-  await using stream = new BatchedSend(pair.client, { patience: option });
+  await using stream = new BatchedSend(pair.client, { linger: option });
   stream.send({ op: "patient" });
   const longest = time();
   stream.send({ op: "soon" }, true);
@@ -142,9 +142,9 @@ Deno.test("BatchedSend sends lingering messages together with one that has a sho
 
 Deno.test("BatchedSend lets non-urgent messages linger also behind a batch that is being written", async () => {
   await using pair = await LinkPair.make("tcp");
-  const { option, isTimed, begun, end } = patience();
+  const { option, isTimed, begun, end } = linger();
   const batches = countBatches(pair.client);
-  const stream = new BatchedSend<{ op: string; data?: Uint8Array }>(pair.client, { patience: option });
+  const stream = new BatchedSend<{ op: string; data?: Uint8Array }>(pair.client, { linger: option });
   stream.send({ op: "big", data: new Uint8Array(32 * 2 ** 20) }); // more than the sockets hold
   await Promise.resolve();
   stream.send({ op: "patient" });

@@ -12,7 +12,7 @@
 const FAR_MS = 10;
 
 /** Tracks the minimum round-trip time to a peer; longer samples include processing or queueing time. */
-export class Distance {
+export class Latency {
   #roundTripMs: number;
 
   /** @param roundTripMs Duration of the first request, in milliseconds. */

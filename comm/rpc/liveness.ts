@@ -44,7 +44,7 @@ const IDLE_STEPS = 5;
  * Multiple of the silence timeout for which a scheduler may be silent while its machine is reachable, if it
  * shares its event loop with user code: that code may be busy, or a proxy may have lost the connection.
  */
-export const SCHEDULER_PATIENCE = 3;
+export const SCHEDULER_TIMEOUT_FACTOR = 3;
 
 /** How far the probe of a silent peer got. */
 const Reached = { nobody: 0, machine: 1, process: 2 } as const;
@@ -65,7 +65,7 @@ export interface WatchedLink {
    * reachable, or has never answered probes. Ignored for a peer that shares our event loop, or has its event
    * loop to itself.
    */
-  patience(): number;
+  timeoutFactor(): number;
   /**
    * Whether we expect data from the peer. Default: always. Polled at each step, so requests need not report.
    */
@@ -174,7 +174,7 @@ export class LivenessMonitor {
     this.#probes.add(async (ended) => {
       const given = AbortSignal.any([signal, ended]);
       try {
-        await this.#options.platform.network.knock(address, given, this.#options.route);
+        await this.#options.platform.network.probePort(address, given, this.#options.route);
         watched.reached = Reached.machine;
         const comm = await this.#options.connect(address, given);
         watched.reached = Reached.process;
@@ -222,10 +222,10 @@ export class LivenessMonitor {
     } else if (reached === Reached.nobody && (address !== undefined || watched.hasAnsweringMachine)) {
       const how = address === undefined ? "its machine does not answer" : "new connections to it fail";
       this.#giveUpPeer(watched, `, and ${how}`, () => true);
-    } else if (isPatienceOver(watched, watched.rounds)) {
+    } else if (isBusyTooLong(watched, watched.rounds)) {
       const how = address === undefined ? "" : ", though its machine accepts connections";
       // Also drop the peer's other connections that would time out at the end of their current round.
-      this.#giveUpPeer(watched, how, (other) => isPatienceOver(other, other.rounds + 1));
+      this.#giveUpPeer(watched, how, (other) => isBusyTooLong(other, other.rounds + 1));
     }
   }
 
@@ -265,8 +265,8 @@ export class LivenessMonitor {
 }
 
 /** Whether a peer that may be busy has been silent for too many rounds. */
-function isPatienceOver({ link: { comm, patience } }: Watched, rounds: number): boolean {
-  return !mayBeBusy(comm.peerInfo) || rounds >= patience();
+function isBusyTooLong({ link: { comm, timeoutFactor } }: Watched, rounds: number): boolean {
+  return !mayBeBusy(comm.peerInfo) || rounds >= timeoutFactor();
 }
 
 /** Monitoring state of one connection. A round is one silence timeout's worth of steps. */

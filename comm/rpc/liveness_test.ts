@@ -60,7 +60,7 @@ class Fixture {
         return () => this.#step = undefined;
       },
     };
-    const knock = () => {
+    const probePort = () => {
       this.asked++;
       return this.reach === "nobody" ? never : Promise.resolve();
     };
@@ -73,7 +73,7 @@ class Fixture {
     };
     this.monitor = new LivenessMonitor({
       silenceTimeout: 10_000,
-      platform: { ...systemPlatform, clock, network: { ...systemPlatform.network, knock, findMachine } },
+      platform: { ...systemPlatform, clock, network: { ...systemPlatform.network, probePort, findMachine } },
       connect: () => this.reach === "process" ? this.answer.then(() => new FakeComm(undefined).as()) : never,
     });
   }
@@ -87,7 +87,7 @@ class Fixture {
     return this.monitor.watch({
       comm: comm.as(),
       address: PEER,
-      patience: () => 3,
+      timeoutFactor: () => 3,
       onGone: (reason: CommClosed) => {
         this.gone.push(reason.message);
         comm.abort();
@@ -135,7 +135,7 @@ Deno.test("LivenessMonitor tolerates a busy peer for a multiple of the timeout",
   const fixture = new Fixture();
   fixture.reach = "machine";
   fixture.watch(new FakeComm(OTHER_LOOP));
-  fixture.watch(new FakeComm(OTHER_LOOP), { patience: () => Infinity });
+  fixture.watch(new FakeComm(OTHER_LOOP), { timeoutFactor: () => Infinity });
   await fixture.pass(26);
   assertEquals(fixture.gone, []);
   await fixture.pass(1);
@@ -151,7 +151,7 @@ Deno.test("LivenessMonitor tolerates a busy peer for a multiple of the timeout",
 Deno.test("LivenessMonitor gives no extra time to a peer that shares its event loop", async () => {
   const fixture = new Fixture();
   fixture.reach = "machine";
-  const link = { address: undefined, patience: () => Infinity };
+  const link = { address: undefined, timeoutFactor: () => Infinity };
   fixture.watch(new FakeComm({ protocol: 1, wire: WIRE_VERSION, loop: EVENT_LOOP }), link);
   fixture.watch(new FakeComm(OTHER_LOOP), link);
   fixture.watch(new FakeComm(undefined), link);
@@ -164,7 +164,7 @@ Deno.test("LivenessMonitor drops a peer without a listening port when its machin
   const fixture = new Fixture();
   fixture.reach = "machine";
   const comm = new FakeComm(undefined);
-  fixture.watch(comm, { address: undefined, patience: () => Infinity });
+  fixture.watch(comm, { address: undefined, timeoutFactor: () => Infinity });
   await fixture.pass(50); // it is busy
   assertEquals(fixture.gone, []);
   comm.receivedBytes++;
@@ -182,7 +182,7 @@ Deno.test("LivenessMonitor drops a peer without a listening port when its machin
 Deno.test("LivenessMonitor drops a peer within the timeout that vanishes right after its machine answered", async () => {
   const fixture = new Fixture();
   fixture.reach = "machine";
-  fixture.watch(new FakeComm(undefined), { address: undefined, patience: () => Infinity });
+  fixture.watch(new FakeComm(undefined), { address: undefined, timeoutFactor: () => Infinity });
   await fixture.pass(0);
   await new Promise((resolve) => setTimeout(resolve, 0)); // it has answered
   fixture.reach = "nobody";
@@ -194,7 +194,7 @@ Deno.test("LivenessMonitor drops a peer within the timeout that vanishes right a
 Deno.test("LivenessMonitor assumes that a peer is alive while it cannot be probed", async () => {
   const fixture = new Fixture();
   fixture.reach = "machine";
-  fixture.watch(new FakeComm(undefined), { address: undefined, patience: () => Infinity });
+  fixture.watch(new FakeComm(undefined), { address: undefined, timeoutFactor: () => Infinity });
   await fixture.pass(1);
   fixture.isOutOfSockets = true;
   await fixture.pass(50);
@@ -203,7 +203,7 @@ Deno.test("LivenessMonitor assumes that a peer is alive while it cannot be probe
 
 Deno.test("LivenessMonitor tolerates a machine that never answered probes, because a firewall may block them", async () => {
   const fixture = new Fixture();
-  fixture.watch(new FakeComm(undefined), { address: undefined, patience: () => Infinity });
+  fixture.watch(new FakeComm(undefined), { address: undefined, timeoutFactor: () => Infinity });
   await fixture.pass(50);
   assertEquals([fixture.gone, fixture.machineAsked, fixture.machineWaits], [[], 1, 0]);
   await fixture.monitor.close();
@@ -212,7 +212,7 @@ Deno.test("LivenessMonitor tolerates a machine that never answered probes, becau
 Deno.test("LivenessMonitor stops probing a machine after a while, and when the connection closes", async () => {
   const fixture = new Fixture();
   const comm = new FakeComm(undefined);
-  const link = { address: undefined, patience: () => Infinity };
+  const link = { address: undefined, timeoutFactor: () => Infinity };
   fixture.watch(comm, link);
   for (let i = 0; i < 9; i++) {
     assertEquals(fixture.machineWaits, 1);

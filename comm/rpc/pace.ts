@@ -27,7 +27,7 @@ export class UnansweredError extends CommTimeoutError {
    */
   readonly isConnectionSilent: boolean;
 
-  /** Created by {@linkcode Pace}. */
+  /** Created by {@linkcode MinRateMonitor}. */
   constructor(comm: Comm, milliseconds: number, isConnectionSilent: boolean) {
     const seconds = Math.round(milliseconds) / 1000;
     super(
@@ -40,10 +40,10 @@ export class UnansweredError extends CommTimeoutError {
 }
 
 /** Monitors the transfer rate of one request. */
-export class Pace implements Disposable {
+export class MinRateMonitor implements Disposable {
   readonly #tooSlow = new AbortController();
   readonly #stop: () => void;
-  readonly #open: Set<Pace>;
+  readonly #open: Set<MinRateMonitor>;
 
   /**
    * Starts monitoring.
@@ -52,7 +52,7 @@ export class Pace implements Disposable {
    * reply at the minimum rate does not count.
    * @param open All monitored requests of this role. This request is in the set until it is disposed of.
    */
-  constructor(comm: Comm, limit: number, clock: Clock, open: Set<Pace>) {
+  constructor(comm: Comm, limit: number, clock: Clock, open: Set<MinRateMonitor>) {
     this.#open = open.add(this);
     const step = limit / CHECKS;
     const received = comm.receivedBytes ?? 0;

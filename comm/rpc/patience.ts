@@ -6,15 +6,15 @@
 
 import type { Clock } from "../../internal/async/clock.ts";
 import type { StreamTable } from "../../protocol/messages/types/operations.ts";
-import type { Patience } from "./batched.ts";
+import type { LingerPolicy } from "./batched.ts";
 
 /**
- * Returns the `patience` option of a `BatchedSend`: messages may linger if `table` marks them `isPatient`.
+ * Returns the `linger` option of a `BatchedSend`: messages may linger if `table` marks them `isPatient`.
  */
-export function patienceWith<Message extends { readonly op: string }>(
+export function lingerPolicyFor<Message extends { readonly op: string }>(
   table: StreamTable,
   clock: Clock,
-): Patience<Message> {
+): LingerPolicy<Message> {
   const rows = Object.values(table).filter((row) => "isPatient" in row && row.isPatient === true);
   const patient = new Set(rows.map(({ op }) => op));
   return { clock, isPatient: ({ op }) => patient.has(op) }; // hot: per message

@@ -19,11 +19,11 @@ import { type Platform, systemPlatform } from "../core/platform.ts";
 import { CommClosed } from "../core/errors.ts";
 import { type Throttle, Throttles } from "./throttle.ts";
 import { LivenessMonitor } from "./liveness.ts";
-import { Pace, UnansweredError } from "./pace.ts";
+import { MinRateMonitor, UnansweredError } from "./pace.ts";
 import { RpcError } from "./errors.ts";
 import { callWith, type OnPart } from "./call.ts";
 import { Dials } from "./dials.ts";
-import type { Distance } from "./distance.ts";
+import type { Latency } from "./distance.ts";
 import { withRequestRetries } from "./retries.ts";
 
 /** Default maximum number of connections; Dask's limit for clients and workers. */
@@ -52,7 +52,7 @@ export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
   /**
    * Latency to the scheduler, which the pool updates with its own samples. Default: low latency is assumed.
    */
-  readonly distance?: Distance | undefined;
+  readonly distance?: Latency | undefined;
   /** Whether new comms are cheap, so that requests wait for one only at `limit`. Default: false. */
   readonly opensFreely?: boolean | undefined;
   /** Network and clock. Default: the real ones. */
@@ -78,7 +78,7 @@ export class ConnectionPool implements AsyncDisposable {
   readonly #throttles: Throttles;
   /** Number of blocking requests (`mayWait`) in progress. */
   #waits = 0;
-  readonly #paces = new Set<Pace>();
+  readonly #rateMonitors = new Set<MinRateMonitor>();
   readonly #dials: Dials;
   /**
    * Requests that wait because the pool is full, in FIFO order. A spurious wake-up keeps a request's place.
@@ -275,7 +275,7 @@ export class ConnectionPool implements AsyncDisposable {
     onPart: OnPart<Reply> | undefined,
     mayRenew = true,
   ): Promise<Reply> { // hot: per request
-    const pace = this.#paceOf(connection.comm, operation);
+    const pace = this.#rateMonitorFor(connection.comm, operation);
     const { distance, scheduler } = this.#options;
     const { clock } = this.#platform;
     const began = distance?.isFar === true && connection.comm.peerAddress === scheduler
@@ -301,10 +301,10 @@ export class ConnectionPool implements AsyncDisposable {
   }
 
   /** Enforces a minimum rate on requests for results, because other workers can provide them instead. */
-  #paceOf(comm: Comm, { isPaced }: Operation): Pace | undefined { // hot: per request
+  #rateMonitorFor(comm: Comm, { isPaced }: Operation): MinRateMonitor | undefined { // hot: per request
     const { silenceTimeout = Infinity } = this.#options;
     if (isPaced !== true || silenceTimeout === Infinity || comm.receivedBytes === undefined) return undefined;
-    return new Pace(comm, silenceTimeout, this.#platform.clock, this.#paces);
+    return new MinRateMonitor(comm, silenceTimeout, this.#platform.clock, this.#rateMonitors);
   }
 
   /** Drops all connections to `address`, and cancels its dials; their requests reject with `reason`. */
@@ -385,7 +385,7 @@ export class ConnectionPool implements AsyncDisposable {
         comm,
         address: comm.peerAddress,
         isAwaited: () => !connection.isIdle,
-        patience: () => BUSY_TIMEOUT_FACTOR,
+        timeoutFactor: () => BUSY_TIMEOUT_FACTOR,
         onGone: (reason, isPeerGone) => isPeerGone ? this.remove(address, reason) : comm.abort(reason),
       });
       return connection;

@@ -33,8 +33,8 @@ const MORE_MS_PER_MB = 100_000;
  * Starts the deadline for a replaceable worker to store `values`. The deadline is extended while `pool` is
  * still sending bytes to the worker: on a slow shared network, another worker would be no faster.
  *
- * `Pace` is unsuitable because it lets a peer accumulate credit: one that hangs after 100 MB would get half
- * an hour.
+ * `MinRateMonitor` is unsuitable because it lets a peer accumulate credit: one that hangs after 100 MB would
+ * get half an hour.
  */
 export function timeToTake(
   worker: Address,

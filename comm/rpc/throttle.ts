@@ -13,7 +13,7 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { ConcurrencyLimiter } from "../../internal/async/gate.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
 import type { Dials } from "./dials.ts";
-import type { Distance } from "./distance.ts";
+import type { Latency } from "./distance.ts";
 
 /** Number of concurrent requests that a new throttle allows. */
 const INITIAL_WIDTH = 8;
@@ -51,7 +51,7 @@ export interface ThrottleParts {
   /** Whether throttles start at the maximum width. */
   readonly opensFreely: boolean;
   /** Latency to the peers; undefined if it is low. */
-  readonly distance: Distance | undefined;
+  readonly distance: Latency | undefined;
   /** The pool's dials in progress. */
   readonly dials: Pick<Dials, "beside">;
 }

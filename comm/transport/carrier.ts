@@ -30,7 +30,7 @@ const RECORDS_IN_A_ROW = 64;
 const NO_BYTES = new Uint8Array(0);
 
 /** Multiplexes channels over a connection. Only the side that dialled the connection opens channels. */
-export class Carrier {
+export class Multiplexer {
   /** Resolves when the connection has closed: to the error, or to undefined after a graceful close. */
   readonly ended: Promise<Error | undefined>;
   /** Number of bytes written to the connection. */

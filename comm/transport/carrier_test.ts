@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { FrameError } from "../../protocol/framing/frames.ts";
 import type { ByteStream } from "./byte_stream.ts";
-import { Carrier } from "./carrier.ts";
+import { Multiplexer } from "./carrier.ts";
 import { Kind, WINDOW_BYTES } from "./channel.ts";
 import { SLICE_BYTES } from "./slices.ts";
 
@@ -73,7 +73,10 @@ function link(sizes: readonly number[] = []): [End, End] {
 function carriers(sizes?: readonly number[]) {
   const [near, far] = link(sizes);
   const waiting: ((channel: ByteStream) => void)[] = [];
-  const [dialling, accepting] = [new Carrier(near), new Carrier(far, (one) => waiting.shift()?.(one))];
+  const [dialling, accepting] = [
+    new Multiplexer(near),
+    new Multiplexer(far, (one) => waiting.shift()?.(one)),
+  ];
   const pair = async (): Promise<[ByteStream, ByteStream]> => {
     const own = dialling.open();
     assert(own !== undefined);
@@ -110,7 +113,7 @@ function record(id: number, kind: number, count = 0, data: Uint8Array = new Uint
   return bytes;
 }
 
-Deno.test("Carrier delivers each channel's bytes in order, both ways, however the connection fragments them", async () => {
+Deno.test("Multiplexer delivers each channel's bytes in order, both ways, however the connection fragments them", async () => {
   const length = fc.oneof(fc.nat(20), fc.nat(3 * SLICE_BYTES), fc.constant(WINDOW_BYTES + SLICE_BYTES));
   const channel = fc.record({ lengths: fc.array(length, { maxLength: 3 }), hasRoom: fc.boolean() });
   const sizes = fc.array(fc.integer({ min: 1, max: 9 }), { maxLength: 5 }).chain((small) =>
@@ -140,7 +143,7 @@ Deno.test("Carrier delivers each channel's bytes in order, both ways, however th
   );
 });
 
-Deno.test("Carrier is not blocked by an unread channel, and buffers at most one window for it", async () => {
+Deno.test("Multiplexer is not blocked by an unread channel, and buffers at most one window for it", async () => {
   const { near, pair } = carriers();
   const [[stuck, stuckEnd], [own, other]] = await Promise.all([pair(), pair()]);
   const much = pattern(3 * WINDOW_BYTES, 0);
@@ -155,7 +158,7 @@ Deno.test("Carrier is not blocked by an unread channel, and buffers at most one 
   near.abort();
 });
 
-Deno.test("Carrier batches the writes of many channels in one event-loop turn", async () => {
+Deno.test("Multiplexer batches the writes of many channels in one event-loop turn", async () => {
   const { near, dialling } = carriers();
   await Promise.all(Array.from({ length: 500 }, () => dialling.open()?.write([pattern(50, 0)])));
   assertEquals([near.writes, dialling.writtenBytes], [1, 500 * (8 + 8 + 50)]);
@@ -200,7 +203,7 @@ Deno.test("Aborting a channel closes it immediately, and no other channel", asyn
   near.abort();
 });
 
-Deno.test("Carrier reports a broken connection to all channels, after their buffered data", async () => {
+Deno.test("Multiplexer reports a broken connection to all channels, after their buffered data", async () => {
   const { near, dialling, pair } = carriers();
   const [[own, other], [second]] = await Promise.all([pair(), pair()]);
   await other.write([pattern(3, 0)]);
@@ -215,7 +218,7 @@ Deno.test("Carrier reports a broken connection to all channels, after their buff
   await own.close();
 });
 
-Deno.test("A retired Carrier opens no channels, and closes its connection after the last channel", async () => {
+Deno.test("A retired Multiplexer opens no channels, and closes its connection after the last channel", async () => {
   const { dialling, accepting, pair } = carriers();
   const [own, other] = await pair();
   dialling.retire();
@@ -225,7 +228,7 @@ Deno.test("A retired Carrier opens no channels, and closes its connection after 
   assertEquals([await other.read(), await other.read()], [pattern(3, 0), null]);
 });
 
-Deno.test("Carrier drops the connection of a peer that violates the protocol", async () => {
+Deno.test("Multiplexer drops the connection of a peer that violates the protocol", async () => {
   const open = record(1, Kind.open);
   const slice = record(1, Kind.data, SLICE_BYTES, new Uint8Array(SLICE_BYTES));
   const cases: [boolean, Uint8Array[], RegExp][] = [
@@ -243,7 +246,7 @@ Deno.test("Carrier drops the connection of a peer that violates the protocol", a
   ];
   for (const [accepts, records, reason] of cases) {
     const [near, far] = link();
-    const carrier = new Carrier(far, accepts ? () => {} : undefined);
+    const carrier = new Multiplexer(far, accepts ? () => {} : undefined);
     await near.write(records);
     const error = await carrier.ended;
     assertInstanceOf(error, FrameError);
@@ -252,18 +255,18 @@ Deno.test("Carrier drops the connection of a peer that violates the protocol", a
   }
 });
 
-Deno.test("Carrier drops a peer that opens channels without end, and reads nothing", async () => {
+Deno.test("Multiplexer drops a peer that opens channels without end, and reads nothing", async () => {
   const [near, far] = link();
   far.open = new Promise(() => {});
   const reason = new Error("too many");
-  const carrier = new Carrier(far, (channel) => (channel as End).abort(reason));
+  const carrier = new Multiplexer(far, (channel) => (channel as End).abort(reason));
   const records = new Uint8Array(8 * 2 ** 19);
   for (let id = 1; id <= 2 ** 19; id++) records.set(record(id, Kind.open), 8 * (id - 1));
   await near.write([records]);
   assertMatch(String(await carrier.ended), /reads nothing/);
 });
 
-Deno.test("Carrier closes cleanly after arbitrary records", async () => {
+Deno.test("Multiplexer closes cleanly after arbitrary records", async () => {
   const one = fc.tuple(fc.nat(3), fc.nat(4), fc.oneof(fc.nat(20), fc.nat(2 ** 24 - 1)), fc.uint8Array());
   await fc.assert(
     fc.asyncProperty(fc.array(one), async (rows) => {
@@ -272,7 +275,7 @@ Deno.test("Carrier closes cleanly after arbitrary records", async () => {
       const echo = async (channel: ByteStream) => {
         for (let chunk; (chunk = await channel.read()) !== null;) await channel.write([chunk]);
       };
-      const carrier = new Carrier(far, (channel) => echoes.push(echo(channel).catch((error) => error)));
+      const carrier = new Multiplexer(far, (channel) => echoes.push(echo(channel).catch((error) => error)));
       const records = rows.map(([id, kind, count, data]) =>
         record(id, kind, count, kind === Kind.data ? data.subarray(0, count) : undefined)
       );

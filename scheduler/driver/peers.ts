@@ -20,9 +20,9 @@ import {
   type SchedulerCommand,
   WORKER_COMMANDS,
 } from "../../protocol/messages/streams/scheduler_worker.ts";
-import { BatchedSend, type Patience } from "../../comm/rpc/batched.ts";
+import { BatchedSend, type LingerPolicy } from "../../comm/rpc/batched.ts";
 import type { Backlogs } from "../../comm/rpc/fairness/backlog.ts";
-import { patienceWith } from "../../comm/rpc/patience.ts";
+import { lingerPolicyFor } from "../../comm/rpc/patience.ts";
 import { splitting } from "../../comm/rpc/splitting.ts";
 import { reportForPython, runtimeOfPeer } from "../python/peer_adapter.ts";
 import { ReportPatience } from "../python/report_patience.ts";
@@ -56,7 +56,7 @@ export interface ClientPeer extends Peer<ClientReport | StreamStart> {
   /** Whether the client may reconnect and resume its session if the connection breaks. */
   readonly mayReconnect: boolean;
   /** Decides which reports are delayed for batching; only for Python clients. */
-  readonly patience: ReportPatience | undefined;
+  readonly linger: ReportPatience | undefined;
 }
 
 /** Creates the record of a client that registers on `comm`. Large reports to it are split. */
@@ -68,9 +68,9 @@ export function clientPeer(
   mayReconnect: boolean,
 ): ClientPeer {
   const replace = splitting<ClientReport | StreamStart>(CLIENT_REPORTS, logLost);
-  const patience = isPython(comm.peerInfo) ? new ReportPatience(clock) : undefined;
-  const stream = new BatchedSend<ClientReport | StreamStart>(comm, { backlogs, replace, patience });
-  return { comm, stream, secret, pulse: undefined, threadHeartbeats: 0, mayReconnect, patience };
+  const linger = isPython(comm.peerInfo) ? new ReportPatience(clock) : undefined;
+  const stream = new BatchedSend<ClientReport | StreamStart>(comm, { backlogs, replace, linger });
+  return { comm, stream, secret, pulse: undefined, threadHeartbeats: 0, mayReconnect, linger };
 }
 
 /**
@@ -87,8 +87,8 @@ export function workerPeer(
     if (command.op === "compute-task") onLostTask(command, error.message);
     else logLost(command, error);
   });
-  const patience = workerPatience(runtimeOfPeer(comm), clock);
-  return { comm, stream: new BatchedSend(comm, { replace, patience }), heartbeats: 0 };
+  const linger = workerPatience(runtimeOfPeer(comm), clock);
+  return { comm, stream: new BatchedSend(comm, { replace, linger }), heartbeats: 0 };
 }
 
 /**
@@ -97,8 +97,8 @@ export function workerPeer(
  * can't be scattered again until then. Commands to Python workers lack that field, so they use the default
  * policy.
  */
-export function workerPatience(runtime: Runtime, clock: Clock): Patience<SchedulerCommand> {
-  const usual = patienceWith<SchedulerCommand>(WORKER_COMMANDS, clock);
+export function workerPatience(runtime: Runtime, clock: Clock): LingerPolicy<SchedulerCommand> {
+  const usual = lingerPolicyFor<SchedulerCommand>(WORKER_COMMANDS, clock);
   if (runtime === "python") return usual;
   return {
     clock,

@@ -7,7 +7,7 @@
 
 import type { Clock } from "../../internal/async/clock.ts";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
-import { type Patience, PATIENCE_MS } from "../../comm/rpc/batched.ts";
+import { LINGER_MS, type LingerPolicy } from "../../comm/rpc/batched.ts";
 
 /**
  * Number of batches in a burst that are sent without delay, so that a small graph's results are never late.
@@ -15,8 +15,8 @@ import { type Patience, PATIENCE_MS } from "../../comm/rpc/batched.ts";
 export const PROMPT_BATCHES = 64;
 
 /** Delays `key-in-memory` reports during a long burst, as long as the client submits nothing new. */
-export class ReportPatience implements Patience<{ readonly op: string }> {
-  /** See {@linkcode Patience.clock}. */
+export class ReportPatience implements LingerPolicy<{ readonly op: string }> {
+  /** See {@linkcode LingerPolicy.clock}. */
   readonly clock: Clock;
   /** Number of batches in the current burst that were sent without delay. */
   #batches = 0;
@@ -26,11 +26,11 @@ export class ReportPatience implements Patience<{ readonly op: string }> {
     this.clock = clock;
   }
 
-  /** Counts a report; see {@linkcode Patience.isPatient}. */
+  /** Counts a report; see {@linkcode LingerPolicy.isPatient}. */
   isPatient({ op }: { readonly op: string }): boolean { // hot: per message
     if (op !== "key-in-memory") return false;
     const now = this.clock.now();
-    if (now - this.#lastReport > PATIENCE_MS) this.#batches = 0;
+    if (now - this.#lastReport > LINGER_MS) this.#batches = 0;
     this.#lastReport = now;
     if (this.#batches === PROMPT_BATCHES) return true;
     this.#batches++;

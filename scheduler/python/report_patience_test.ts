@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { PATIENCE_MS } from "../../comm/rpc/batched.ts";
+import { LINGER_MS } from "../../comm/rpc/batched.ts";
 import { systemClock } from "../../internal/async/clock.ts";
 import { PROMPT_BATCHES, ReportPatience } from "./report_patience.ts";
 
@@ -21,7 +21,7 @@ Deno.test("ReportPatience delays results during a burst, but not errors", () => 
 
 Deno.test("ReportPatience stops delaying after a pause between results", () => {
   const { patience, time } = flooded();
-  time.ms += PATIENCE_MS;
+  time.ms += LINGER_MS;
   assertEquals(patience.isPatient(RESULT), false);
 });
 

@@ -59,7 +59,7 @@ export function clientInbox(
     const messages = permitted(parsed, peer, host);
     checkFunctions(messages);
     if (host.peers.clients.get(client) !== peer) return undefined;
-    peer.patience?.onClientMessages(messages);
+    peer.linger?.onClientMessages(messages);
     const closeIndex = messages.findIndex(({ op }) => op === "close-client");
     host.graphs.receive(client, closeIndex < 0 ? messages : messages.slice(0, closeIndex));
     return closeIndex < 0 ? undefined : onClose();

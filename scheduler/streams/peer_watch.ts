@@ -54,7 +54,7 @@ export class PeerWatch {
       comm,
       address: isReachable ? address : undefined,
       isRegular: () => isDeno,
-      patience: () => Infinity,
+      timeoutFactor: () => Infinity,
       // Python workers send little on their stream, so count their heartbeats, too.
       signs: () => (comm.receivedBytes ?? 0) + (isDeno ? 0 : peer.heartbeats),
       onGone: (reason) => {
@@ -103,7 +103,7 @@ export class PeerWatch {
     this.#liveness.watch({
       comm,
       isRegular: () => true,
-      patience: () => this.#allowedSilence(peer),
+      timeoutFactor: () => this.#allowedSilence(peer),
       signs: () => peer.threadHeartbeats + (comm.receivedBytes ?? 0),
       onGone: (reason) => this.#dropClient(client, peer, reason),
     });
@@ -119,7 +119,7 @@ export class PeerWatch {
     this.#liveness.watch({
       comm,
       isRegular: () => true,
-      patience: () => Infinity,
+      timeoutFactor: () => Infinity,
       onGone: (reason) => {
         logger.warning(`${reason.message}. The clients of its tasks are removed`);
         comm.abort(reason);

@@ -65,7 +65,10 @@ Deno.test("PeerWatch watches a multiplexed connection once for all its clients, 
   for (const [i, comm] of comms.entries()) {
     assertEquals(watch.addClient(`Client-${i}` as ClientId, { comm } as ClientPeer), {}, "it gets no pulse");
   }
-  assertEquals(links.map(({ comm, patience }) => [comm === pair.client, patience()]), [[true, Infinity]]);
+  assertEquals(links.map(({ comm, timeoutFactor }) => [comm === pair.client, timeoutFactor()]), [[
+    true,
+    Infinity,
+  ]]);
   links[0]?.onGone?.(new CommClosed(pair.client.peerAddress, "silent"), true);
   for (const comm of comms) await assertRejects(async () => await comm?.read(), CommClosed);
   await log.line(/silent\. The clients of its tasks are removed/);

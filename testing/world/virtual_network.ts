@@ -57,7 +57,7 @@ export class VirtualNetwork {
     return {
       connect: (address, options) => this.#connect(role, address, options),
       listen: (address, options) => this.#listen(role, address, options),
-      knock: (address, signal) => this.#askUntil(role, signal, () => this.#listeners.get(address)?.role),
+      probePort: (address, signal) => this.#askUntil(role, signal, () => this.#listeners.get(address)?.role),
       findMachine: (address, signal) =>
         this.#askUntil(role, signal, () => this.#machines.get(parseAddress(address).host)),
     };

@@ -7,7 +7,7 @@
 
 import { addressHostPort, formatHostPort } from "../../comm/core/address.ts";
 import { dialBytes } from "../../comm/core/dial.ts";
-import { knock } from "../../comm/core/knock.ts";
+import { probePort } from "../../comm/core/knock.ts";
 import type { LinkOptions } from "../../comm/core/link_options.ts";
 import { messageOf } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/common.ts";
@@ -89,7 +89,7 @@ export class TaskLinkServer implements LinkServer {
       if (expect === "machine") {
         // Probe with plain TCP: a busy peer would not answer a TLS handshake, and an idle one would mistake
         // our disconnect for a rejection.
-        await knock(address as Address, signal, (await this.#links()).route);
+        await probePort(address as Address, signal, (await this.#links()).route);
         return this.#answer({ kind: "opened", id, local: NOWHERE, remote: NOWHERE });
       }
       const stream = connection.stream = await dialBytes(address, { ...await this.#links(), expect }, signal);

@@ -20,7 +20,7 @@ import { WORKER_STREAM, type WorkerStreamMessage } from "../../protocol/messages
 import { BatchedSend } from "../../comm/rpc/batched.ts";
 import { call } from "../../comm/rpc/call.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
-import { patienceWith } from "../../comm/rpc/patience.ts";
+import { lingerPolicyFor } from "../../comm/rpc/patience.ts";
 import { splitting } from "../../comm/rpc/splitting.ts";
 import { handleStream, type OnMessages, type StreamEnd } from "../../comm/rpc/stream.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
@@ -50,7 +50,7 @@ export class SchedulerStream {
       replace: splitting(WORKER_STREAM, logLost),
       // Never delay messages to Dask's Python scheduler: it would mistake a late "value freed" report for the
       // loss of an equal value that was scattered since.
-      patience: this.#dask ? { clock, isPatient: () => false } : patienceWith(WORKER_STREAM, clock),
+      linger: this.#dask ? { clock, isPatient: () => false } : lingerPolicyFor(WORKER_STREAM, clock),
     });
     this.#clock = clock;
     this.#keepAliveMs = Math.min(KEEP_ALIVE_MS, beatMs);

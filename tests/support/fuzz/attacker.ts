@@ -7,7 +7,7 @@
  */
 
 import type { ByteStream } from "../../../comm/transport/byte_stream.ts";
-import { Carrier } from "../../../comm/transport/carrier.ts";
+import { Multiplexer } from "../../../comm/transport/carrier.ts";
 import { Kind } from "../../../comm/transport/channel.ts";
 import { handshakeInfo } from "../../../comm/core/handshake.ts";
 import { dialTcp } from "../../../comm/transport/tcp.ts";
@@ -253,7 +253,7 @@ async function channelOn(stream: ByteStream): Promise<ByteStream> {
     reader.push(chunk);
     while (reader.next() !== undefined) answers++;
   }
-  return new Carrier(stream).open() as ByteStream;
+  return new Multiplexer(stream).open() as ByteStream;
 }
 
 /** Records that open a second channel, give credit to the first, and end it; with damage. */
