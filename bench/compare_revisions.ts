@@ -12,7 +12,7 @@
 
 import { choiceFrom, UsageError, wholeNumber } from "../cli/flags.ts";
 import { toolFlags } from "../tools/flags.ts";
-import { say } from "../tools/run.ts";
+import { printLine } from "../tools/run.ts";
 import { makeCertificates } from "./clusters.ts";
 import { machine, today } from "./report.ts";
 import { copyRevision, prepare, type Revision } from "./revisions.ts";
@@ -41,7 +41,7 @@ async function measure(
   const names = new Map(subjects.map((subject) => [subject, new Set<string>()]));
   for (let round = 1; round <= count; round++) {
     for (const [subject, given] of names) {
-      say(`${what} ${round} of ${count}: ${subject.title}`);
+      printLine(`${what} ${round} of ${count}: ${subject.title}`);
       for (const { side, samples } of await subject.measure(ORDERS[round % 2] ?? [])) {
         into.add(side, samples);
         for (const { name } of samples) given.add(name);
@@ -69,13 +69,13 @@ async function compare(subjects: readonly Subject[], count: number): Promise<Res
 
 /** Prints the result. */
 function show(facts: string, { rows, onlyBefore, onlyNow }: Result): void {
-  say(`\n${facts}\n\n${verdictTable(rows, "median")}\n\n${verdictTable(rows, "p99")}`);
-  if (onlyBefore.length > 0) say(`\nonly before: ${onlyBefore.join("; ")}`);
-  if (onlyNow.length > 0) say(`\nonly now: ${onlyNow.join("; ")}`);
+  printLine(`\n${facts}\n\n${verdictTable(rows, "median")}\n\n${verdictTable(rows, "p99")}`);
+  if (onlyBefore.length > 0) printLine(`\nonly before: ${onlyBefore.join("; ")}`);
+  if (onlyNow.length > 0) printLine(`\nonly now: ${onlyNow.join("; ")}`);
   const medians = rows.filter(({ statistic }) => statistic === "median");
   const noisy = medians.filter(({ quartileDistance }) => quartileDistance > NOISE_MAX);
   if (noisy.length > 0) {
-    say(
+    printLine(
       `\nThe quartile distance of ${noisy.length} of ${medians.length} medians is above ${
         100 * NOISE_MAX
       } %: ` +
@@ -83,7 +83,9 @@ function show(facts: string, { rows, onlyBefore, onlyNow }: Result): void {
     );
   }
   const slower = rows.filter(isSlower).map(({ name }) => name);
-  say(slower.length === 0 ? "\nNo median is slower." : `\n${slower.length} slower: ${slower.join("; ")}`);
+  printLine(
+    slower.length === 0 ? "\nNo median is slower." : `\n${slower.length} slower: ${slower.join("; ")}`,
+  );
 }
 
 const { text, positional } = toolFlags(Deno.args, {

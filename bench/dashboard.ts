@@ -12,7 +12,7 @@ import { setLogLevel } from "../runtime/config/logging.ts";
 import { wait } from "../mod.ts";
 import { cpuSeconds } from "../tests/support/cpu.ts";
 import { toolFlags } from "../tools/flags.ts";
-import { say } from "../tools/run.ts";
+import { printLine } from "../tools/run.ts";
 import { makeCertificates } from "./clusters.ts";
 import { machine, quantile, replaceSection, today } from "./report.ts";
 import { startSimulated } from "./simulated_cluster.ts";
@@ -116,7 +116,7 @@ for (let round = 0; round < rounds; round++) {
   for (const readers of round % 2 === 0 ? READERS : READERS.toReversed()) {
     const one = await measure(readers);
     seen.get(readers)?.push(one);
-    say(`${readers} readers: ${one.cost.toFixed(1)} µs a task, ${one.rate.toFixed(0)} tasks/s`);
+    printLine(`${readers} readers: ${one.cost.toFixed(1)} µs a task, ${one.rate.toFixed(0)} tasks/s`);
   }
 }
 const costs = (readers: number) => (seen.get(readers) ?? []).map(({ cost }) => cost);
@@ -135,7 +135,7 @@ const result = [
   "|--:|--:|--:|--:|--:|",
   ...rows,
 ].join("\n");
-say(`\n${result}`);
+printLine(`\n${result}`);
 if (on["write"] === true) {
   await replaceSection(new URL("../docs/performance.md", import.meta.url), "dashboard", result);
 }

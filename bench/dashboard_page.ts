@@ -13,7 +13,7 @@ import { Scheduler } from "../mod.ts";
 import { TestBrowser } from "../tests/support/browser.ts";
 import { findChromium } from "../tools/chromium.ts";
 import { toolFlags } from "../tools/flags.ts";
-import { say } from "../tools/run.ts";
+import { printLine } from "../tools/run.ts";
 import { quantile } from "./report.ts";
 
 /** Number of page loads over which the median is taken. */
@@ -63,7 +63,7 @@ for (let i = 0; i < LOADS; i++) {
   loads.push(await page.evaluate("performance.now()") as number); // ms since navigation
   await page.context().close();
 }
-say(`live after ${quantile(loads).toFixed(0)} ms`);
+printLine(`live after ${quantile(loads).toFixed(0)} ms`);
 
 const { page } = await browser.open(scheduler.dashboardLink ?? "", undefined);
 const tools = await page.context().newCDPSession(page);
@@ -74,5 +74,5 @@ for (let minute = 1; minute <= minutes; minute++) {
   await tools.send("HeapProfiler.collectGarbage");
   const { usedSize } = await tools.send("Runtime.getHeapUsage");
   const each = (performance.now() - begin) / minute / 60;
-  say(`${minute} minutes: ${(usedSize / 1e6).toFixed(1)} MB, ${each.toFixed(0)} ms for each picture`);
+  printLine(`${minute} minutes: ${(usedSize / 1e6).toFixed(1)} MB, ${each.toFixed(0)} ms for each picture`);
 }

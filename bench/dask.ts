@@ -13,7 +13,7 @@ import { builtIn } from "../runtime/config/defaults.ts";
 import { TestProcess } from "../tests/support/processes.ts";
 import { pythonWithDask } from "../tools/interop.ts";
 import { toolFlags } from "../tools/flags.ts";
-import { say } from "../tools/run.ts";
+import { printLine } from "../tools/run.ts";
 import {
   type Certificates,
   filesOf,
@@ -114,7 +114,7 @@ async function compare(comparison: Comparison): Promise<Runs> {
     }
     for (const kind of ["deno", "python"] as const) {
       for (const protocol of PROTOCOLS) {
-        say(`repeat ${repeat} of ${repeats}: ${kind === "deno" ? "here" : "Python"}, ${protocol}`);
+        printLine(`repeat ${repeat} of ${repeats}: ${kind === "deno" ? "here" : "Python"}, ${protocol}`);
         runs[kind][protocol].push(await measure(kind, protocol, comparison));
       }
     }
@@ -154,10 +154,10 @@ async function main(): Promise<void> {
   };
   const [loadBefore = 0] = Deno.loadavg();
   const runs = await compare(comparison);
-  say(`\n${table(runs, comparison.sizes.deno, comparison.sizes.python)}`);
+  printLine(`\n${table(runs, comparison.sizes.deno, comparison.sizes.python)}`);
   if (!isQuick && on["write"] !== false) {
     await writeComparison(runs, comparison, loadBefore);
-    say("\nwritten to docs/performance.md");
+    printLine("\nwritten to docs/performance.md");
   }
 }
 

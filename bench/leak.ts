@@ -10,7 +10,7 @@
 
 import { TestProcess } from "../tests/support/processes.ts";
 import { toolFlags } from "../tools/flags.ts";
-import { say } from "../tools/run.ts";
+import { printLine } from "../tools/run.ts";
 import { makeCertificates, startCluster } from "./clusters.ts";
 import { Inspector } from "./inspector.ts";
 
@@ -90,7 +90,7 @@ async function checkThatHeldTasksAreSeen(subjects: readonly Subject[], inClient:
   if (unseen.length > 0) {
     throw new Error(`Of ${HELD} tasks that are held, too few are seen as ${unseen.join(", ")}`);
   }
-  say(`${HELD} held tasks are seen in every process`);
+  printLine(`${HELD} held tasks are seen in every process`);
 }
 
 /** Prints what is left in a process. Returns true if there is no leak. */
@@ -98,7 +98,7 @@ async function report(one: Subject): Promise<boolean> {
   const growth = await one.inspector.heapBytes() - one.before;
   const counts = await leftovers(one);
   const mb = (bytes: number) => (bytes / 1e6).toFixed(1);
-  say(
+  printLine(
     `${one.name.padEnd(10)} ${mb(one.before)} MB before, ${mb(growth)} MB more now; ` +
       counts.map(([className, count]) => `${count} ${className}`).join(", "),
   );
@@ -125,7 +125,7 @@ const inClient = await inspect(client);
 const runHalf = async (from: number): Promise<void> => {
   for (let done = 0; done < tasks / 2; done += BATCH) {
     await inClient.evaluate(`bench.mixed(${BATCH})`);
-    if ((done / BATCH) % 10 === 9) say(`${from + done + BATCH} tasks`);
+    if ((done / BATCH) % 10 === 9) printLine(`${from + done + BATCH} tasks`);
   }
 };
 const start = performance.now();
@@ -152,11 +152,11 @@ const subjects = [
 await checkThatHeldTasksAreSeen(subjects, inClient);
 await runHalf(tasks / 2);
 const seconds = (performance.now() - start) / 1000;
-say(`${tasks} tasks over ${protocol}, one of ${BATCH} failing, in ${seconds.toFixed(0)} s`);
+printLine(`${tasks} tasks over ${protocol}, one of ${BATCH} failing, in ${seconds.toFixed(0)} s`);
 await settled(subjects);
 let isClean = true;
 for (const one of subjects) isClean = await report(one) && isClean;
-say(
+printLine(
   isClean
     ? "nothing is left"
     : `too much is left (at most ${

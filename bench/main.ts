@@ -5,7 +5,7 @@
  * @module
  */
 
-import { say } from "../tools/run.ts";
+import { printLine } from "../tools/run.ts";
 import { dispatch, program, runSubcommand, USAGE_ERROR } from "../tools/subcommands.ts";
 
 /** The benchmarks, by name. */
@@ -43,7 +43,9 @@ export const BENCHMARKS = {
 async function compareWithPeers(args: readonly string[]): Promise<number> {
   const other = args.find((arg) => arg !== "--quick" && arg !== "--no-write");
   if (other !== undefined) {
-    say(`${other} needs the name of a benchmark before it, as in: deno task bench dask ${args.join(" ")}`);
+    printLine(
+      `${other} needs the name of a benchmark before it, as in: deno task bench dask ${args.join(" ")}`,
+    );
     return USAGE_ERROR;
   }
   const code = await runSubcommand(BENCHMARKS.dask, args);

@@ -17,7 +17,7 @@ import { TestProcess } from "../tests/support/processes.ts";
 import { installPackage } from "../tools/debian.ts";
 import { cacheFolder, pythonWithDask } from "../tools/interop.ts";
 import { toolFlags } from "../tools/flags.ts";
-import { run, say } from "../tools/run.ts";
+import { printLine, run } from "../tools/run.ts";
 import { type ClusterOptions, makeCertificates, startCluster } from "./clusters.ts";
 import { appendHistory, describeEnvironment, quantile, replaceSection } from "./report.ts";
 
@@ -147,7 +147,7 @@ async function main(): Promise<void> {
   for (let round = 1; round <= rounds; round++) {
     for (const [name, measure] of Object.entries(peers)) {
       if (only !== undefined && !name.includes(only)) continue;
-      say(`round ${round} of ${rounds}: ${name}`);
+      printLine(`round ${round} of ${rounds}: ${name}`);
       (results[name] ??= []).push(await measure());
     }
   }
@@ -166,7 +166,7 @@ async function main(): Promise<void> {
       return `| ${name} | ${ms(median)} | ${ms(worst)} | ${rate} tasks/s |`;
     }),
   ];
-  say(`\n${lines.join("\n")}`);
+  printLine(`\n${lines.join("\n")}`);
   if (only === undefined && on["write"] !== false) {
     const starts = rounds === 1 ? "once" : `${rounds} times`;
     const facts = `${await describeEnvironment(python)} Each was started ${starts}, in turn.`;
@@ -179,7 +179,7 @@ async function main(): Promise<void> {
       }];
     });
     await appendHistory("peers", facts, Object.fromEntries(medians));
-    say("\nwritten to docs/performance.md");
+    printLine("\nwritten to docs/performance.md");
   }
 }
 

@@ -9,7 +9,7 @@
 
 import { TestProcess } from "../tests/support/processes.ts";
 import { toolFlags } from "../tools/flags.ts";
-import { say } from "../tools/run.ts";
+import { printLine } from "../tools/run.ts";
 import { makeCertificates, startCluster } from "./clusters.ts";
 import { Inspector } from "./inspector.ts";
 import { quantile } from "./report.ts";
@@ -51,16 +51,20 @@ for (const [, inspector] of inspectors) {
   await (ofMemory ? inspector.startAllocations() : inspector.startProfile());
 }
 const ms = await repeat();
-say(`${workload} over ${protocol}: ${quantile(ms).toFixed(1)} ms (median of ${rounds}, while profiled)`);
+printLine(
+  `${workload} over ${protocol}: ${quantile(ms).toFixed(1)} ms (median of ${rounds}, while profiled)`,
+);
 for (const [name, inspector] of inspectors) {
-  say(`\n${name}`);
+  printLine(`\n${name}`);
   const rows = ofMemory
     ? (await inspector.stopAllocations()).map(({ where, bytes }) =>
       [bytes / rounds / 1e3, "kB", where] as const
     )
     : (await inspector.stopProfile(on["inclusive"])).map(({ where, ms }) => [ms, "ms", where] as const);
-  if (ofMemory) say(`${rows.reduce((sum, [kB]) => sum + kB, 0).toFixed(1).padStart(9)} kB a round, of which`);
+  if (ofMemory) {
+    printLine(`${rows.reduce((sum, [kB]) => sum + kB, 0).toFixed(1).padStart(9)} kB a round, of which`);
+  }
   for (const [amount, unit, where] of rows.slice(0, top)) {
-    say(`${amount.toFixed(1).padStart(9)} ${unit}  ${where}`);
+    printLine(`${amount.toFixed(1).padStart(9)} ${unit}  ${where}`);
   }
 }

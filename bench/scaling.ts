@@ -10,7 +10,7 @@
 import { wholeNumber } from "../cli/flags.ts";
 import { pythonWithDask } from "../tools/interop.ts";
 import { toolFlags } from "../tools/flags.ts";
-import { say } from "../tools/run.ts";
+import { printLine } from "../tools/run.ts";
 import { type Kind, makeCertificates } from "./clusters.ts";
 import { bytes, empty, type Graph } from "./graphs/graph.ts";
 import { GraphRunner, writeGraph } from "./graphs/runner.ts";
@@ -72,7 +72,7 @@ for (const kind of ["python", "deno"] as const) {
   }
   for (const [what, these] of Object.entries(points) as [keyof typeof lines, [number, number][]][]) {
     lines[what].push({ name, points: these });
-    say(`${name}, ${what}: ${these.map(([x, y]) => `${x}: ${y.toFixed(0)}`).join(", ")}`);
+    printLine(`${name}, ${what}: ${these.map(([x, y]) => `${x}: ${y.toFixed(0)}`).join(", ")}`);
   }
 }
 
@@ -88,4 +88,4 @@ for (const [what, plot] of Object.entries(plots) as [keyof typeof lines, Omit<Pl
     plotted({ ...plot, lines: lines[what] }),
   );
 }
-say("written to docs/pictures/");
+printLine("written to docs/pictures/");

@@ -23,7 +23,7 @@ import { standardState } from "../scheduler/driver/standard_state.ts";
 import type { SchedulerState } from "../scheduler/state/scheduler_state.ts";
 import type { ClientMessage, SchedulerStimulus, WorkerMessages } from "../scheduler/state/model/stimulus.ts";
 import { toolFlags } from "../tools/flags.ts";
-import { say } from "../tools/run.ts";
+import { printLine } from "../tools/run.ts";
 
 const CLIENT = "client" as ClientId;
 /**
@@ -229,7 +229,7 @@ function main(): void {
       // Run the same number of tasks in both cases, so that both pay their share of garbage collection.
       const small = scheduler.small(Math.max(Math.round(most / 10_000), 20));
       const large = scheduler.graph(most);
-      say(
+      printLine(
         `${workers} workers, ${kind}: ${Math.round(1 / small)} tasks/s in graphs of 10000, ` +
           `${Math.round(1 / large.task)} in one of ${most}; a task costs ${
             (large.task / small).toFixed(2)
@@ -241,7 +241,7 @@ function main(): void {
     }
   }
   const { gc } = globalThis as { gc?: () => void };
-  if (gc !== undefined) say(`A queued task takes ${Math.round(bytesOfTask(gc))} bytes`);
+  if (gc !== undefined) printLine(`A queued task takes ${Math.round(bytesOfTask(gc))} bytes`);
 }
 
 if (import.meta.main) main();

@@ -10,7 +10,7 @@
 import { wholeNumber } from "../cli/flags.ts";
 import { pythonWithDask } from "../tools/interop.ts";
 import { toolFlags } from "../tools/flags.ts";
-import { say } from "../tools/run.ts";
+import { printLine } from "../tools/run.ts";
 import {
   type Certificates,
   filesOf,
@@ -92,10 +92,10 @@ async function main(): Promise<void> {
   const [loadBefore = 0] = Deno.loadavg();
   const trial = { names: WORKLOADS, tasks, rounds, protocol: "tls", certificates, python } as const;
   const result = await schedulersTable(await onBothSchedulers(trial), trial, loadBefore);
-  say(`\n${result}`);
+  printLine(`\n${result}`);
   if (on["write"] !== false) {
     await replaceSection(PAGE, "schedulers", result);
-    say("\nwritten to docs/performance.md");
+    printLine("\nwritten to docs/performance.md");
   }
 }
 

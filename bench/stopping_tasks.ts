@@ -12,7 +12,7 @@ import type { Client, Future } from "../mod.ts";
 import { ProcessCluster, startWorkerProcess } from "../tests/support/clusters/process_cluster.ts";
 import { startRole } from "../tests/support/processes.ts";
 import { toolFlags } from "../tools/flags.ts";
-import { say } from "../tools/run.ts";
+import { printLine } from "../tools/run.ts";
 import { machine, quantile, replaceSection, today } from "./report.ts";
 
 /** Interval in milliseconds at which the CPU time is sampled. */
@@ -223,15 +223,15 @@ const rows = [
 ];
 for (const one of CASES) {
   rows.push(await measure(cluster, one, seconds));
-  say(rows.at(-1) ?? "");
+  printLine(rows.at(-1) ?? "");
 }
 const facts = `${await machine()}; ${today()}. ${seconds} s each; load before: ${loadBefore.toFixed(2)}.`;
 const rate = (calls: number) => Math.round(calls).toLocaleString("en");
 const calls = `An actor answers ${rate(single)} calls/s over \`tls\` if each waits for the one before,\n` +
   `and ${rate(many)} calls/s if a hundred are under way.`;
 const result = `${facts}\n\n${rows.join("\n")}\n\n${calls}`;
-say(`\n${result}`);
+printLine(`\n${result}`);
 if (on["write"] !== false) {
   await replaceSection(new URL("../docs/performance.md", import.meta.url), "stops", result);
-  say("\nwritten to docs/performance.md");
+  printLine("\nwritten to docs/performance.md");
 }

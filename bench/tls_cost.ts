@@ -10,7 +10,7 @@
 
 import { wholeNumber } from "../cli/flags.ts";
 import { toolFlags } from "../tools/flags.ts";
-import { say } from "../tools/run.ts";
+import { printLine } from "../tools/run.ts";
 import { makeCertificates, type Protocol } from "./clusters.ts";
 import { machine, PAGE, quantile, replaceSection, today } from "./report.ts";
 import { WorkloadRunner } from "./workload_runner.ts";
@@ -79,13 +79,13 @@ async function main(): Promise<void> {
         seconds[first].push(await round(first === "tls" ? tls : tcp));
       }
     }
-    say(`pair ${pair} of ${clusters}`);
+    printLine(`pair ${pair} of ${clusters}`);
   }
   const result = await tlsTable(seconds, tasks, clusters, loadBefore);
-  say(`\n${result}`);
+  printLine(`\n${result}`);
   if (on["write"] !== false) {
     await replaceSection(PAGE, "tls", result);
-    say("\nwritten to docs/performance.md");
+    printLine("\nwritten to docs/performance.md");
   }
 }
 

@@ -9,7 +9,7 @@
  */
 
 import { findings, misdescribed, type Rules, type SourceFile, wideText } from "./arch_rules.ts";
-import { say } from "./run.ts";
+import { printLine } from "./run.ts";
 
 const root = new URL("../", import.meta.url);
 
@@ -109,7 +109,7 @@ export async function checkCheckout(): Promise<{ files: number; problems: string
 
 if (import.meta.main) {
   const { files, problems } = await checkCheckout();
-  for (const problem of problems) say(problem);
-  say(`${files} files, ${problems.length} findings`);
+  for (const problem of problems) printLine(problem);
+  printLine(`${files} files, ${problems.length} findings`);
   Deno.exit(problems.length === 0 ? 0 : 1);
 }

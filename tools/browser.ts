@@ -8,13 +8,13 @@
  */
 
 import { CHROMIUM, findChromium } from "./chromium.ts";
-import { say } from "./run.ts";
+import { printLine } from "./run.ts";
 import { exitWithCounts, runSuiteModules } from "./suite_runner.ts";
 import { none, skipLine } from "./summary.ts";
 
 await exitWithCounts(async () => {
   const chromium = await findChromium();
   if (chromium !== undefined) return await runSuiteModules("browser", Deno.args, { [CHROMIUM]: chromium });
-  say(skipLine("browser tests", "Chromium is not installed"));
+  printLine(skipLine("browser tests", "Chromium is not installed"));
   return { ...none, skipped: 1 };
 });

@@ -5,7 +5,7 @@
  */
 
 import { installPackage } from "./debian.ts";
-import { run, say } from "./run.ts";
+import { printLine, run } from "./run.ts";
 
 /** Environment variable with the path of the browser to use. */
 export const CHROMIUM = "DASK_CHROMIUM";
@@ -32,7 +32,7 @@ export async function findChromium(): Promise<string | undefined> {
   await installPackage("chromium");
   const installed = await find();
   if (installed === undefined) {
-    say(`The browser tests need Chromium: install it, or set ${CHROMIUM} to its path`);
+    printLine(`The browser tests need Chromium: install it, or set ${CHROMIUM} to its path`);
   }
   return installed;
 }

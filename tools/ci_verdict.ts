@@ -7,7 +7,7 @@
 
 import { gateReport, parseAllowedSkips, type StepLog } from "./ci_report.ts";
 import { root } from "./package.ts";
-import { say } from "./run.ts";
+import { printLine } from "./run.ts";
 
 const [folder = "."] = Deno.args;
 const files = Array.from(Deno.readDirSync(folder), ({ name }) => name).sort();
@@ -21,5 +21,5 @@ const steps = files.filter((file) => file.endsWith(".log")).map((file): StepLog 
 });
 const allowed = parseAllowedSkips(Deno.readTextFileSync(new URL(".ci/skips.tsv", root)));
 const { passes, lines } = gateReport(steps, allowed);
-for (const line of lines) say(line);
+for (const line of lines) printLine(line);
 Deno.exit(passes ? 0 : 1);

@@ -16,7 +16,7 @@ import { TestCa } from "../tests/support/pki/pki.ts";
 import { pythonWithDask, QUICK_PYTHON } from "./interop.ts";
 import { root } from "./package.ts";
 import { toolFlags } from "./flags.ts";
-import { run, say } from "./run.ts";
+import { printLine, run } from "./run.ts";
 import { wrapped } from "./wrap_text.ts";
 import { judge, type Result, type Results, RETRY_BUDGET, runWithRetries } from "./conformance_results.ts";
 import { download } from "./download.ts";
@@ -229,7 +229,7 @@ async function main(args: readonly string[]): Promise<Counts> {
     const known = await knownFailures();
     const ran = await runAll(suite, await pythonWithDask(), known, text["only"] ?? "");
     const { counts, lines } = judge(ran, known);
-    for (const line of lines) say(line);
+    for (const line of lines) printLine(line);
     if (on["write"] === true) {
       await Deno.writeTextFile(new URL("docs/conformance.md", root), report(ran.results, suite, known));
     }

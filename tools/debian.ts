@@ -4,18 +4,18 @@
  * @module
  */
 
-import { run, say } from "./run.ts";
+import { printLine, run } from "./run.ts";
 
 /** Installs a package with `apt-get`. If that fails, it prints a message and does not throw. */
 export async function installPackage(name: string): Promise<void> {
   const install = ["apt-get", "install", "--yes", "--no-install-recommends", name] as const;
   const env = { DEBIAN_FRONTEND: "noninteractive" };
   for (const command of [install, ["apt-get", "update"], install] as const) {
-    say(`no ${name}; trying ${command.join(" ")}`);
+    printLine(`no ${name}; trying ${command.join(" ")}`);
     const { code } = await run([...command], { quiet: true, env, limit: 5 }).catch(() => ({ code: 1 }));
     if (code === 0 && command === install) return;
   }
-  say(`${name} could not be installed`);
+  printLine(`${name} could not be installed`);
 }
 
 /**
@@ -38,7 +38,7 @@ export async function extractProgram(
         if ((await run(command, { quiet: true, limit: 5 })).code === 0) return;
       }
     }
-    say(`${program} could not be downloaded`);
+    printLine(`${program} could not be downloaded`);
   } finally {
     await Deno.remove(work, { recursive: true });
   }

@@ -18,7 +18,7 @@ import uplotLicense from "uplot/license" with { type: "text" };
 import uplotScript from "uplot/script" with { type: "text" };
 import uplotStyle from "uplot/style" with { type: "text" };
 import { checkoutFiles, root } from "./package.ts";
-import { say } from "./run.ts";
+import { printLine } from "./run.ts";
 
 const GENERATED = "embedded.generated.ts";
 const DASHBOARD = "comm/http/dashboard";
@@ -70,6 +70,6 @@ if (import.meta.main) {
   for (const [path, content] of await staleModules()) {
     if (content === undefined) await Deno.remove(new URL(path, root));
     else await Deno.writeTextFile(new URL(path, root), content);
-    say(`${content === undefined ? "Removed" : "Wrote"} ${path}`);
+    printLine(`${content === undefined ? "Removed" : "Wrote"} ${path}`);
   }
 }

@@ -6,7 +6,7 @@
 
 import { fileURLToPath } from "node:url";
 import { type Flags, helpText, type ParsedFlags, parseFlags, UsageError } from "../cli/flags.ts";
-import { say } from "./run.ts";
+import { printLine } from "./run.ts";
 
 const ABOUT = "The comment at the top of that file describes it.";
 
@@ -29,9 +29,9 @@ export function toolFlags(args: readonly string[], flags: Flags, takesOthers = f
     if (parsed.on["help"] !== true) return parsed;
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    say(error.message);
+    printLine(error.message);
     Deno.exit(2);
   }
-  say(helpText(`deno run -A ${fileURLToPath(Deno.mainModule)} [OPTIONS]`, ABOUT, all).trimEnd());
+  printLine(helpText(`deno run -A ${fileURLToPath(Deno.mainModule)} [OPTIONS]`, ABOUT, all).trimEnd());
   Deno.exit(0);
 }

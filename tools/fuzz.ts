@@ -14,7 +14,7 @@ import { coverageOf, describeCoverage } from "../tests/support/fuzz/coverage.ts"
 import { describeReport, FuzzFinding, type FuzzReport, pastFraming } from "../tests/support/fuzz/fuzz.ts";
 import { describeLive, fuzzLive, type LiveReport } from "../tests/support/fuzz/live.ts";
 import { toolFlags } from "./flags.ts";
-import { say } from "./run.ts";
+import { printLine } from "./run.ts";
 
 const { text, on } = toolFlags(Deno.args, {
   seed: { type: "string", value: "N", help: "Random seed [1]" },
@@ -52,8 +52,8 @@ async function main(): Promise<void> {
     let started = performance.now();
     const seconds = () => ((performance.now() - started) / 1000).toFixed(0);
     const report = await offline(coverage);
-    say(describeReport(report));
-    say(
+    printLine(describeReport(report));
+    printLine(
       `${inputs} inputs of ${report.messages} messages in ${seconds()} s, ` +
         `${(100 * pastFraming(report)).toFixed(0)} % past framing, ${
           (report.rss / 2 ** 20).toFixed(0)
@@ -63,15 +63,17 @@ async function main(): Promise<void> {
     const reports: LiveReport[] = [];
     for (const scheme of live > 0 ? ["tcp", "tls"] as const : []) {
       const attacks = await fuzzLive({ scheme, seed, inputs: Math.ceil(live / 4), coverage });
-      say(describeLive(attacks));
+      printLine(describeLive(attacks));
       reports.push(...attacks);
     }
     const sum = (of: (report: LiveReport) => number) => reports.reduce((all, one) => all + of(one), 0);
     const heard = sum((one) => one.inputs);
-    if (live > 0) say(`${heard} live inputs in ${seconds()} s`);
+    if (live > 0) printLine(`${heard} live inputs in ${seconds()} s`);
     const framed = sum((one) => one.framed) + pastFraming(report) * inputs;
-    say(`${inputs + heard} inputs in all, ${(100 * framed / (inputs + heard)).toFixed(0)} % past framing\n`);
-    say(describeCoverage(await coverageOf(coverage), on["files"] === true));
+    printLine(
+      `${inputs + heard} inputs in all, ${(100 * framed / (inputs + heard)).toFixed(0)} % past framing\n`,
+    );
+    printLine(describeCoverage(await coverageOf(coverage), on["files"] === true));
   } finally {
     await Deno.remove(coverage, { recursive: true });
   }
@@ -81,7 +83,7 @@ try {
   await main();
 } catch (error) {
   if (!(error instanceof FuzzFinding)) throw error;
-  say(error.message);
-  if (error.cause !== undefined) say(String(error.cause));
+  printLine(error.message);
+  if (error.cause !== undefined) printLine(String(error.cause));
   Deno.exitCode = 1;
 }

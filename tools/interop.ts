@@ -10,7 +10,7 @@
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { root } from "./package.ts";
-import { run, say } from "./run.ts";
+import { printLine, run } from "./run.ts";
 import { exitWithCounts, runSuiteModules } from "./suite_runner.ts";
 
 const folder = new URL("tests/interop/", root);
@@ -50,7 +50,7 @@ export async function pythonWithDask(file = "requirements.txt"): Promise<string>
   await lock.lock(true);
   const ready = await run([python, "-c", "import distributed"], { quiet: true }).catch(() => undefined);
   if (ready?.code === 0) return python;
-  say(`making ${home}`);
+  printLine(`making ${home}`);
   await must([base, "-m", "venv", "--clear", home]);
   const install = ["install", "--quiet", "--no-compile", "--requirement", fileURLToPath(requirements)];
   await must([python, "-m", "pip", ...install, "--constraint", fileURLToPath(pinned)]);

@@ -8,10 +8,10 @@
 
 import { root } from "./package.ts";
 import { pipProgram } from "./pip.ts";
-import { run, say } from "./run.ts";
+import { printLine, run } from "./run.ts";
 import { closingLine, none } from "./summary.ts";
 
 const ruff = await pipProgram("ruff", "0.17.8");
 const { code } = await run([ruff, "check", "--no-cache", ...Deno.args], { cwd: root });
-say(`\n${closingLine({ ...none, [code === 0 ? "passed" : "failed"]: 1 })}`);
+printLine(`\n${closingLine({ ...none, [code === 0 ? "passed" : "failed"]: 1 })}`);
 Deno.exit(code === 0 ? 0 : 1);

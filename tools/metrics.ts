@@ -13,7 +13,7 @@ import { fileURLToPath } from "node:url";
 import { Client, Scheduler, Worker } from "../mod.ts";
 import { pythonWithDask } from "./interop.ts";
 import { root } from "./package.ts";
-import { run, say } from "./run.ts";
+import { printLine, run } from "./run.ts";
 
 const PAGE = new URL("docs/metrics.md", root);
 
@@ -128,7 +128,7 @@ async function promtool(text: string): Promise<string[]> {
   try {
     await Deno.writeTextFile(file, text);
     const { code, output } = await run(["sh", "-c", `promtool check metrics < ${file}`], { quiet: true });
-    if (code === 127) say("promtool is not installed, so its check is skipped");
+    if (code === 127) printLine("promtool is not installed, so its check is skipped");
     return code === 0 || code === 127 ? [] : output.trim().split("\n");
   } finally {
     await Deno.remove(file);
@@ -158,7 +158,7 @@ if (import.meta.main) {
   else if (await Deno.readTextFile(PAGE) !== page) {
     problems.push("docs/metrics.md is out of date: run deno task docs metrics");
   }
-  for (const problem of problems) say(problem);
-  say(`${problems.length} findings`);
+  for (const problem of problems) printLine(problem);
+  printLine(`${problems.length} findings`);
   Deno.exitCode = problems.length === 0 ? 0 : 1;
 }

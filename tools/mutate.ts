@@ -13,7 +13,7 @@ import { runCampaign } from "./mutate/campaign.ts";
 import { score, survivors, table } from "./mutate/report.ts";
 import { root } from "./package.ts";
 import { toolFlags } from "./flags.ts";
-import { say } from "./run.ts";
+import { printLine } from "./run.ts";
 
 /** The folders that are mutated by default: state machines, and code that parses input from peers. */
 const FOLDERS = ["protocol", "security/x509", "scheduler/state", "worker/state", "client/state"];
@@ -36,10 +36,10 @@ const judged = await runCampaign({
   seed: wholeNumber("seed", text["seed"] ?? "1", 0, 2 ** 31),
   jobs: wholeNumber("jobs", text["jobs"] ?? "2", 1, 64),
   longest: wholeNumber("longest", text["longest"] ?? "5000", 1, 2 ** 31),
-  log: say,
+  log: printLine,
 });
 const left = survivors(judged);
-say(
+printLine(
   `\n${left.length} that no test notices:\n${left.join("\n")}\n\n${table(judged, folders)}`,
 );
 if (100 * score(judged) < least) Deno.exitCode = 1;

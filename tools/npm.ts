@@ -16,7 +16,7 @@ import {
   type RegistryPackage,
   replaceSpecifiers,
 } from "../tests/support/registry/registry.ts";
-import { say } from "./run.ts";
+import { printLine } from "./run.ts";
 
 /** A package for npm. */
 export interface NpmPackage {
@@ -160,6 +160,6 @@ if (import.meta.main) {
   for (const { name, version, tarball } of await npmPackages()) {
     const file = `${name.slice(1).replace("/", "-")}-${version}.tgz`;
     await Deno.writeFile(new URL(file, pathToFileURL(`${Deno.realPathSync(folder)}/`)), tarball);
-    say(file);
+    printLine(file);
   }
 }

@@ -22,7 +22,7 @@ import {
   WORKER_DIFFERENCES,
   WORKER_SCENARIOS,
 } from "./parity/scenarios.ts";
-import { run, say } from "./run.ts";
+import { printLine, run } from "./run.ts";
 
 const PAGE = new URL("docs/parity.md", root);
 
@@ -171,11 +171,11 @@ if (import.meta.main) {
     : await namesOf(await pythonWithDask());
   const page = parityPage(names);
   for (const [section, counts] of Object.entries(countRows(page))) {
-    say(`${section.padEnd(16)} ${countsText(counts)}`);
+    printLine(`${section.padEnd(16)} ${countsText(counts)}`);
   }
   if (!Deno.args.includes("--check")) await Deno.writeTextFile(PAGE, page);
   else if (await Deno.readTextFile(PAGE) !== page) {
-    say("docs/parity.md is out of date: run deno task docs parity");
+    printLine("docs/parity.md is out of date: run deno task docs parity");
     Deno.exitCode = 1;
   }
 }

@@ -17,7 +17,7 @@ import { SimulatedWorkers } from "../tests/support/simulated_workers.ts";
 import { findChromium } from "./chromium.ts";
 import { root } from "./package.ts";
 import { toolFlags } from "./flags.ts";
-import { say } from "./run.ts";
+import { printLine } from "./run.ts";
 
 /** Options of {@linkcode takePictures}. */
 interface PictureOptions {
@@ -123,7 +123,7 @@ async function takePictures({ workers, seconds, folder }: PictureOptions): Promi
     const png = await page?.screenshot();
     const webp = await page?.evaluate(`(${smaller})("${png?.toString("base64")}")`) as string;
     await Deno.writeFile(`${folder}/${name}.webp`, Uint8Array.fromBase64(webp));
-    say(`${folder}/${name}.webp`);
+    printLine(`${folder}/${name}.webp`);
   };
 
   const large = submit(client, 240 * workers);

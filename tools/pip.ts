@@ -7,7 +7,7 @@
  */
 
 import { cacheFolder } from "./interop.ts";
-import { run, say } from "./run.ts";
+import { printLine, run } from "./run.ts";
 
 /**
  * Returns the path of the native program `name` of the package `name`; installs the package if necessary.
@@ -28,5 +28,5 @@ export async function pipProgram(name: string, version: string): Promise<string>
 if (import.meta.main) {
   const [name, version] = Deno.args;
   if (name === undefined || version === undefined) throw new Error("Usage: tools/pip.ts NAME VERSION");
-  say(await pipProgram(name, version));
+  printLine(await pipProgram(name, version));
 }

@@ -10,7 +10,7 @@ import { SSHD } from "../tests/support/ssh_server.ts";
 import { findChromium } from "./chromium.ts";
 import { extractProgram, installPackage } from "./debian.ts";
 import { cacheFolder, pythonWithDask } from "./interop.ts";
-import { run, say } from "./run.ts";
+import { printLine, run } from "./run.ts";
 import { closingLine, none } from "./summary.ts";
 
 function works(...command: [string, ...string[]]): Promise<boolean> {
@@ -32,4 +32,4 @@ async function systemPrograms(): Promise<void> {
 }
 
 await Promise.all([systemPrograms(), pythonWithDask(), pythonWithDask("requirements-oldest.txt")]);
-say(closingLine({ ...none, passed: 1 }));
+printLine(closingLine({ ...none, passed: 1 }));

@@ -10,7 +10,7 @@
 
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { root, stage } from "./package.ts";
-import { say } from "./run.ts";
+import { printLine } from "./run.ts";
 
 /** Result of a dry run. */
 export interface PublishResult {
@@ -89,9 +89,9 @@ if (import.meta.main) {
   const { files, problems: found, output, downloadFailure } = await checkPublish(publishes);
   // This command is run before a release, so a dry run that did not happen is a problem.
   const problems = downloadFailure === undefined ? found : [...found, `No dry run: ${downloadFailure}`];
-  if (problems.length > 0 || publishes) say(output.trimEnd());
-  for (const problem of problems) say(problem);
-  say(
+  if (problems.length > 0 || publishes) printLine(output.trimEnd());
+  for (const problem of problems) printLine(problem);
+  printLine(
     `${files.length} files of ${fileURLToPath(root)} ${
       publishes ? "were" : "would be"
     } published, ${problems.length} problems`,

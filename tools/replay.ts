@@ -6,7 +6,7 @@
 
 import { VERSION } from "../internal/versions.ts";
 import { replay, ReplayError } from "./replay/replay.ts";
-import { say } from "./run.ts";
+import { printLine } from "./run.ts";
 
 /** Yields the lines of a file. */
 async function* linesOf(path: string): AsyncIterableIterator<string> {
@@ -18,13 +18,13 @@ async function* linesOf(path: string): AsyncIterableIterator<string> {
     yield* lines;
   }
   // An incomplete last line was cut off when the scheduler died.
-  if (rest !== "") say(`The last line is incomplete and left out: ${rest.slice(0, 60)}…`);
+  if (rest !== "") printLine(`The last line is incomplete and left out: ${rest.slice(0, 60)}…`);
 }
 
 async function main(args: readonly string[]): Promise<number> {
   const [path] = args;
   if (path === undefined || args.length > 1 || path.startsWith("-")) {
-    say("usage: deno task replay FILE");
+    printLine("usage: deno task replay FILE");
     return 2;
   }
   try {
@@ -32,17 +32,21 @@ async function main(args: readonly string[]): Promise<number> {
       [Symbol.asyncIterator]: () => linesOf(path),
     });
     if (otherVersion === undefined) {
-      say(`${stimuli} stimuli, ${transitions} transitions, ${digests} digests equal: every invariant held`);
+      printLine(
+        `${stimuli} stimuli, ${transitions} transitions, ${digests} digests equal: every invariant held`,
+      );
     } else {
-      say(`Read ${stimuli} stimuli and replayed none: ${otherVersion} wrote them, and this is ${VERSION}.`);
-      say(
+      printLine(
+        `Read ${stimuli} stimuli and replayed none: ${otherVersion} wrote them, and this is ${VERSION}.`,
+      );
+      printLine(
         "Only the version that wrote a recording can repeat its decisions. Run replay in a checkout of it.",
       );
     }
     return 0;
   } catch (error) {
     if (!(error instanceof ReplayError) && !(error instanceof Deno.errors.NotFound)) throw error;
-    say(error.message);
+    printLine(error.message);
     return 1;
   }
 }

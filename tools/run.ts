@@ -28,7 +28,7 @@ export interface RunOptions {
 export const TIME_LIMIT = ["--preload", "tests/support/time_limit.ts"] as const;
 
 /** Prints a line to stdout. */
-export function say(line: string): void {
+export function printLine(line: string): void {
   Deno.stdout.writeSync(new TextEncoder().encode(`${line}\n`));
 }
 
@@ -52,12 +52,12 @@ export async function run(command: readonly [string, ...string[]], options: RunO
       if (options.quiet === true) continue;
       const lines = (rest + text).split("\n");
       rest = lines.pop() ?? "";
-      for (const line of lines) say(line);
+      for (const line of lines) printLine(line);
     }
-    if (rest !== "") say(rest);
+    if (rest !== "") printLine(rest);
   };
   const kill = (): void => {
-    say(`"${command.join(" ")}" did not end within ${options.limit} minutes`);
+    printLine(`"${command.join(" ")}" did not end within ${options.limit} minutes`);
     child.kill("SIGKILL");
   };
   const timer = options.limit === undefined ? undefined : setTimeout(kill, options.limit * 60_000);

@@ -13,7 +13,7 @@ import { SERIES, type Series, USUAL } from "../tests/support/simulation/seeds.ts
 import { repeatCommand, runSimulation } from "../tests/support/simulation/simulation.ts";
 import { toolFlags } from "./flags.ts";
 import { root } from "./package.ts";
-import { run, say } from "./run.ts";
+import { printLine, run } from "./run.ts";
 import { closingLine, type Counts, none, skipLine } from "./summary.ts";
 
 /** Number of seeds of each series that are derived from the commit. */
@@ -69,7 +69,7 @@ if (import.meta.main) {
   const counts = { ...none };
   const failures: string[] = [];
   const report = (name: string, result: keyof Counts, why: string): void => {
-    say(result === "skipped" ? skipLine(name, why) : `${name} ... ${result}: ${why}`);
+    printLine(result === "skipped" ? skipLine(name, why) : `${name} ... ${result}: ${why}`);
     counts[result]++;
     if (result === "failed") failures.push(...why.split("\nLast events:", 1));
   };
@@ -90,7 +90,7 @@ if (import.meta.main) {
       ...await runRest(series, () => performance.now() < minutes * 60_000),
     );
   }
-  for (const failure of failures) say(failure); // repeated, because CI shows the last lines
-  say(`\n${closingLine(counts)}`);
+  for (const failure of failures) printLine(failure); // repeated, because CI shows the last lines
+  printLine(`\n${closingLine(counts)}`);
   Deno.exitCode = counts.failed === 0 ? 0 : 1;
 }

@@ -9,7 +9,7 @@ import { parseProfile } from "../tests/support/simulation/profile.ts";
 import { runSimulation, Simulation } from "../tests/support/simulation/simulation.ts";
 import { SimulationFailure } from "../testing/world/world.ts";
 import { toolFlags } from "./flags.ts";
-import { say } from "./run.ts";
+import { printLine } from "./run.ts";
 
 const { text, on } = toolFlags(Deno.args, {
   seed: { type: "string", value: "N", help: "First seed [1]" },
@@ -43,7 +43,7 @@ if (on["log"] === true || journal !== undefined) {
   try {
     await simulation.run();
   } finally {
-    if (on["log"] === true) { for (const line of simulation.lines) say(line); }
+    if (on["log"] === true) { for (const line of simulation.lines) printLine(line); }
     if (journal !== undefined) await Deno.writeTextFile(journal, `${lines.join("\n")}\n`);
   }
 }
@@ -60,14 +60,14 @@ try {
     digest = report.digest;
   }
   const seconds = (performance.now() - started) / 1000;
-  say(
+  printLine(
     `${runs} schedules from seed ${seed} in ${seconds.toFixed(1)} s, ${(runs / seconds).toPrecision(3)}/s: ` +
       `${events} events, ${transitions} transitions, nothing wrong; record of the last: ${digest}`,
   );
 } catch (error) {
   if (!(error instanceof SimulationFailure)) throw error;
-  say(error.message);
+  printLine(error.message);
   const { cause } = error;
-  if (cause instanceof Error && !(cause instanceof SimulationFailure)) say(cause.stack ?? "");
+  if (cause instanceof Error && !(cause instanceof SimulationFailure)) printLine(cause.stack ?? "");
   Deno.exitCode = 1;
 }

@@ -12,7 +12,7 @@ import { runOnCluster } from "../tests/support/programs/clients.ts";
 import { runOnMachines } from "../tests/support/programs/machines.ts";
 import { makeProgram, type Program } from "../tests/support/programs/program.ts";
 import { toolFlags } from "./flags.ts";
-import { say } from "./run.ts";
+import { printLine } from "./run.ts";
 
 /** Maximum number of failures that are printed. */
 const SHOWN = 5;
@@ -27,7 +27,7 @@ const seed = wholeNumber("seed", text["seed"] ?? "1", 0, 2 ** 31);
 const runs = wholeNumber("runs", text["runs"] ?? (isLive ? "1000" : "10000"), 1, 2 ** 31);
 
 const wrong = isLive ? await runLive() : await runAll((program) => runOnMachines(program));
-say(`${runs} programs from seed ${seed}${isLive ? " on processes" : ""}: ${wrong} ended wrongly`);
+printLine(`${runs} programs from seed ${seed}${isLive ? " on processes" : ""}: ${wrong} ended wrongly`);
 if (wrong > 0) Deno.exitCode = 1;
 
 /** Returns the number of programs that failed. */
@@ -37,7 +37,7 @@ async function runAll(runOne: (program: Program) => void | Promise<void>): Promi
     try {
       await runOne(makeProgram(seed + run));
     } catch (error) {
-      if (++failures <= SHOWN) say(error instanceof Error ? error.message : String(error));
+      if (++failures <= SHOWN) printLine(error instanceof Error ? error.message : String(error));
     }
   }
   return failures;

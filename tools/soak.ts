@@ -17,7 +17,7 @@ import type { TestProcess } from "../tests/support/processes.ts";
 import { Random } from "../internal/random.ts";
 import { SilentProxy } from "../tests/support/silent_proxy.ts";
 import { toolFlags } from "./flags.ts";
-import { say } from "./run.ts";
+import { printLine } from "./run.ts";
 import { closingLine, none } from "./summary.ts";
 
 const WORKERS = 4;
@@ -256,7 +256,7 @@ if (tasks > 0) {
 }
 const took = Math.round((performance.now() - start) / 1000);
 const harms = Object.entries(chaos.done).map(([harm, count]) => `${count} × ${harm}`).join(", ");
-say(
+printLine(
   `${rounds} rounds of ${
     tasks > 0 ? tasks : WIDTH * LAYERS
   } tasks in ${took} s; ${harms}: ${wrong} results are wrong`,
@@ -266,11 +266,11 @@ say(
 const first = Math.max(Math.floor(memory.length / 4), 1);
 const settled = memory.slice(first);
 const growth = (settled.at(-1) ?? 0) - (settled[0] ?? 0);
-say(
+printLine(
   settled.length > 1
     ? `The scheduler's memory grew by ${(growth / 1e6).toFixed(1)} MB since round ${first + 1}`
     : "These are too few rounds to judge the scheduler's memory",
 );
 const isRight = wrong === 0 && growth <= GROWTH_BYTES_MAX;
-say(closingLine({ ...none, [isRight ? "passed" : "failed"]: 1 }));
+printLine(closingLine({ ...none, [isRight ? "passed" : "failed"]: 1 }));
 if (!isRight) Deno.exitCode = 1;

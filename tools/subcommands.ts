@@ -6,7 +6,7 @@
 
 import { fileURLToPath } from "node:url";
 import { root } from "./package.ts";
-import { say } from "./run.ts";
+import { printLine } from "./run.ts";
 
 /** A subcommand that runs in a Deno process of its own. */
 export interface Subcommand {
@@ -60,8 +60,8 @@ export async function dispatch(
   if (chosen !== undefined) return await runSubcommand(chosen, rest);
   const wantsHelp = name === undefined && args.includes("--help");
   if (name === undefined && !wantsHelp && runDefault !== undefined) return await runDefault(args);
-  if (name !== undefined) say(`Unknown name "${name}"\n`);
-  say(`Usage: deno task ${task} ${runDefault === undefined ? "NAME" : "[NAME]"} [OPTIONS]\n`);
-  say(`${summary}\n\n${listNames(subcommands)}`);
+  if (name !== undefined) printLine(`Unknown name "${name}"\n`);
+  printLine(`Usage: deno task ${task} ${runDefault === undefined ? "NAME" : "[NAME]"} [OPTIONS]\n`);
+  printLine(`${summary}\n\n${listNames(subcommands)}`);
   return wantsHelp ? 0 : USAGE_ERROR;
 }

@@ -5,7 +5,7 @@
  */
 
 import { checkoutFiles, root } from "./package.ts";
-import { run, say, TIME_LIMIT } from "./run.ts";
+import { printLine, run, TIME_LIMIT } from "./run.ts";
 import { closingLine, type Counts, denoCounts, none } from "./summary.ts";
 import { type PROGRAM_FOLDERS, programModules } from "./test_suites.ts";
 
@@ -36,9 +36,9 @@ export async function runSuiteModules(
 /** Runs `main`, prints `N passed, N failed`, and exits. An exception counts as one failure. */
 export async function exitWithCounts(main: () => Promise<Counts>): Promise<never> {
   const counts = await main().catch((error) => {
-    say(error instanceof Error ? error.message : String(error));
+    printLine(error instanceof Error ? error.message : String(error));
     return { ...none, failed: 1 };
   });
-  say(`\n${closingLine(counts)}`);
+  printLine(`\n${closingLine(counts)}`);
   Deno.exit(counts.failed === 0 ? 0 : 1);
 }

@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { wholeNumber } from "../cli/flags.ts";
 import { checkoutFiles, publishedFiles, readManifest, root } from "./package.ts";
 import { toolFlags } from "./flags.ts";
-import { run, say, TIME_LIMIT } from "./run.ts";
+import { printLine, run, TIME_LIMIT } from "./run.ts";
 import { checkPublish } from "./publish.ts";
 import { listNames, runSubcommand, USAGE_ERROR } from "./subcommands.ts";
 import { closingLine, type Counts, denoCounts, type ModuleTime, moduleTimes, none, sum } from "./summary.ts";
@@ -33,12 +33,12 @@ const FAILED: Counts = { ...none, failed: 1 };
 /** Runs `deno` with `args`, and prints its output only if it fails. */
 async function deno(...args: readonly string[]): Promise<Counts> {
   const { code, output } = await run([Deno.execPath(), ...args], { cwd: root, quiet: true });
-  if (code !== 0) say(output.trimEnd());
+  if (code !== 0) printLine(output.trimEnd());
   return code === 0 ? PASSED : FAILED;
 }
 
 function found(problems: readonly string[]): Counts {
-  for (const problem of problems) say(problem);
+  for (const problem of problems) printLine(problem);
   return problems.length === 0 ? PASSED : FAILED;
 }
 
@@ -59,9 +59,9 @@ async function examples(): Promise<Counts> {
 
 async function publish(): Promise<Counts> {
   const { problems, output, downloadFailure } = await checkPublish();
-  if (problems.length > 0) say(output.trimEnd());
+  if (problems.length > 0) printLine(output.trimEnd());
   else if (downloadFailure !== undefined) {
-    say(`skipped: publish: ${downloadFailure}`);
+    printLine(`skipped: publish: ${downloadFailure}`);
     return { ...none, skipped: 1 };
   }
   return found(problems);
@@ -136,7 +136,7 @@ async function testRun(...args: readonly string[]): Promise<Counts> {
     times.push(...moduleTimes(await Deno.readTextFile(report)));
     const counts = denoCounts(output) ?? none;
     if (counts.passed + counts.failed === 0) {
-      say("no test ran");
+      printLine("no test ran");
       return FAILED;
     }
     // A run can fail without a failed test, because of a leak or a module that doesn't load.
@@ -185,7 +185,7 @@ async function runStep([name, step]: Step): Promise<Counts> {
   const started = performance.now();
   const counts = await step();
   const seconds = ((performance.now() - started) / 1000).toFixed(1);
-  say(`== ${name}: ${counts.failed === 0 ? "ok" : "FAILED"}, ${seconds} s`);
+  printLine(`== ${name}: ${counts.failed === 0 ? "ok" : "FAILED"}, ${seconds} s`);
   return counts;
 }
 
@@ -205,7 +205,7 @@ async function main(args: readonly string[]): Promise<number> {
   const programSuite = Object.entries(PROGRAM_SUITES).find(([name]) => name === args[0])?.[1];
   if (programSuite !== undefined) return await runSubcommand(programSuite, args.slice(1));
   if (args.includes("--help")) {
-    say(USAGE);
+    printLine(USAGE);
     return 0;
   }
   const { text, positional } = toolFlags(args, {
@@ -216,7 +216,7 @@ async function main(args: readonly string[]): Promise<number> {
   const unknown = positional.find((name) => !Object.hasOwn({ ...CHECKS, ...MODULE_SUITES }, name));
   if (unknown !== undefined) {
     const isProgram = Object.hasOwn(PROGRAM_SUITES, unknown);
-    say(
+    printLine(
       `${isProgram ? `The suite ${unknown} must be the only name` : `Unknown name "${unknown}"`}\n\n${USAGE}`,
     );
     return USAGE_ERROR;
@@ -241,10 +241,10 @@ async function main(args: readonly string[]): Promise<number> {
   if (modules.length > 0) total = sum(total, await runStep(["tests", () => tests(modules)]));
   times.sort((a, b) => b.seconds - a.seconds);
   for (const { module, seconds } of times.slice(0, slowest)) {
-    say(`${seconds.toFixed(1).padStart(7)} s  ${module}`);
+    printLine(`${seconds.toFixed(1).padStart(7)} s  ${module}`);
   }
-  say("");
-  say(closingLine(total));
+  printLine("");
+  printLine(closingLine(total));
   return total.failed === 0 ? 0 : 1;
 }
 

@@ -11,7 +11,7 @@
 import { choiceFrom, UsageError, wholeNumber } from "../../cli/flags.ts";
 import { pythonWithDask } from "../../tools/interop.ts";
 import { toolFlags } from "../../tools/flags.ts";
-import { say } from "../../tools/run.ts";
+import { printLine } from "../../tools/run.ts";
 import { makeCertificates, type Protocol } from "../clusters.ts";
 import { GraphComparison, graphsTable, type Timing } from "./comparison.ts";
 import { workloads } from "./graph.ts";
@@ -49,7 +49,7 @@ for (const name of names) {
   const isForDask = (workloads[name]?.graph().tasks.length ?? 0) <= DASK_TASKS;
   const kinds = isForDask ? ["deno", "python"] as const : ["deno"] as const;
   const entries = protocols.flatMap((protocol) => kinds.map((kind) => ({ name, kind, protocol, part: 1 })));
-  say(name);
+  printLine(name);
   for (const timing of await comparison.run(entries, rounds)) {
     timings.push(timing);
     ((seconds[name] ??= {})[timing.protocol] ??= {})[timing.kind] = timing.seconds;
@@ -60,12 +60,12 @@ const table = graphsTable(timings);
 const facts = `${await describeEnvironment(python)} Medians of ${rounds}, in turn; load before: ${
   loadBefore.toFixed(2)
 }.`;
-say(`\n${table}`);
+printLine(`\n${table}`);
 if (text["json"] !== undefined) {
   await Deno.writeTextFile(text["json"], `${JSON.stringify({ facts, seconds }, null, 2)}\n`);
 }
 if (on["write"] ?? positional.length === 0) {
   await replaceSection(PAGE, "graphs", `${facts}\n\n${table}`);
   await appendHistory("full", facts, seconds);
-  say("\nwritten to docs/performance.md");
+  printLine("\nwritten to docs/performance.md");
 }

@@ -10,7 +10,7 @@
 import { wholeNumber } from "../../cli/flags.ts";
 import { toolFlags } from "../../tools/flags.ts";
 import { pythonWithDask } from "../../tools/interop.ts";
-import { say } from "../../tools/run.ts";
+import { printLine } from "../../tools/run.ts";
 import { type Cluster, makeCertificates, printedBy, startCluster } from "../clusters.ts";
 import { machine, PAGE, quantile, replaceSection, today } from "../report.ts";
 
@@ -96,12 +96,12 @@ for (const [name, count, what, limit] of IDIOMS) {
   const title = `${count.toLocaleString("en")} ${what}${limit === undefined ? "" : `; limit ${limit}`}`;
   const cells = [title, ...times, `${gain.toFixed(gain < 1 ? 2 : 1)}×`];
   lines.push(`| ${cells.join(" | ")} |`);
-  say(lines.at(-1) ?? "");
+  printLine(lines.at(-1) ?? "");
 }
 if (text["only"] === undefined && on["write"] !== false) {
   const head = `${await machine()}; ${today()}. Medians of ${rounds}, in turn; load before: ${
     loadBefore.toFixed(2)
   }.`;
   await replaceSection(PAGE, "idioms", [head, "", ...lines].join("\n"));
-  say("\nwritten to docs/performance.md");
+  printLine("\nwritten to docs/performance.md");
 }

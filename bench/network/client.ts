@@ -6,7 +6,7 @@
  */
 
 import { asCompleted } from "../../mod.ts";
-import { say } from "../../tools/run.ts";
+import { printLine } from "../../tools/run.ts";
 import { connectByArguments } from "../connect.ts";
 
 const seconds: Record<string, number> = {};
@@ -65,4 +65,4 @@ for (const name of ["puts", "puts again"]) {
 using counter = await client.actor((count: number) => ({ add: () => ++count }), 0);
 await counter.add();
 await checked("calls", async () => (await Promise.all(distinct(100).map(() => counter.add()))).includes(101));
-say(JSON.stringify(seconds));
+printLine(JSON.stringify(seconds));

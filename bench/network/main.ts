@@ -10,7 +10,7 @@
 import { wholeNumber } from "../../cli/flags.ts";
 import { toolFlags } from "../../tools/flags.ts";
 import { pythonWithDask } from "../../tools/interop.ts";
-import { say } from "../../tools/run.ts";
+import { printLine } from "../../tools/run.ts";
 import { makeCertificates, printedBy, startCluster } from "../clusters.ts";
 import { appendHistory, describeEnvironment, PAGE, quantile, replaceSection } from "../report.ts";
 import { startNetwork } from "./network.ts";
@@ -57,7 +57,7 @@ const machines = [network.machine("scheduler"), network.machine("worker-0"), net
 const trips: Record<string, Record<string, number[]>> = {};
 for (let round = 1; round <= rounds; round++) {
   for (const { title, kind, machine, program } of COLUMNS) {
-    say(`round ${round} of ${rounds}: ${title}`);
+    printLine(`round ${round} of ${rounds}: ${title}`);
     await using cluster = await startCluster({ kind, protocol: "tls", certificates, python, machines });
     const command = cluster.clientCommand(`network/${program}`, network.machine(machine));
     for (const [step, seconds] of Object.entries(await printedBy<Record<string, number>>({ command }))) {
@@ -74,12 +74,12 @@ const table = [
     row(what, ...COLUMNS.map(({ title }) => quantile(trips[title]?.[step] ?? []).toFixed(1)))
   ),
 ].join("\n");
-say(`\n${table}`);
+printLine(`\n${table}`);
 if (on["write"] !== false) {
   const facts = `${await describeEnvironment(
     python,
   )} Medians of ${rounds}, in turn; ${clusterMs} ms in the cluster.`;
   await replaceSection(PAGE, "network", `${facts}\n\n${table}`);
   await appendHistory("network", facts, { ms, clusterMs, trips });
-  say("\nwritten to docs/performance.md");
+  printLine("\nwritten to docs/performance.md");
 }

@@ -15,7 +15,7 @@
 
 import { forgedKey } from "../pki/pki.ts";
 import { pythonWithDask } from "../../../tools/interop.ts";
-import { say } from "../../../tools/run.ts";
+import { printLine } from "../../../tools/run.ts";
 import {
   allCases,
   type Case,
@@ -234,15 +234,17 @@ async function main(args: readonly string[]): Promise<number> {
   await using matrix = await Matrix.start(python);
   let count = 0;
   const results = await matrix.run(cases, (result) => {
-    for (const difference of result.differences) say(`DIFFERENT ${titleOf(result.case)}\n  ${difference}`);
-    if (++count % 200 === 0) say(`${count} of ${cases.length}`);
+    for (const difference of result.differences) {
+      printLine(`DIFFERENT ${titleOf(result.case)}\n  ${difference}`);
+    }
+    if (++count % 200 === 0) printLine(`${count} of ${cases.length}`);
   });
-  for (const line of table(results)) say(line);
+  for (const line of table(results)) printLine(line);
   const different = results.filter(({ differences }) => differences.length > 0).length;
   const seconds = ((performance.now() - started) / 1000).toFixed(0);
-  say(`\n${results.length} cases, expected = seen in ${results.length - different}, in ${seconds} s`);
-  say(`${different} differences`);
-  say(`\n${results.length - different} passed, ${different} failed`);
+  printLine(`\n${results.length} cases, expected = seen in ${results.length - different}, in ${seconds} s`);
+  printLine(`${different} differences`);
+  printLine(`\n${results.length - different} passed, ${different} failed`);
   return different === 0 && results.length > 0 ? 0 : 1;
 }
 
