@@ -263,6 +263,27 @@ class Failures(Cluster):
         self.assertEqual(self.client.submit(abs, -1, pure=False).result(SECONDS), 1)
 
 
+class BusyWorker(Cluster):
+    workers = 1
+
+    def test_a_graph_is_read_at_most_twice_while_another_client_submits(self):
+        def crash(path):
+            with open(path, "a") as file:
+                file.write("x")
+            time.sleep(0.2)  # a slow graph, so that requests of the other client queue up behind it
+            os._exit(7)
+
+        with tempfile.TemporaryDirectory() as folder, Client(self.client.scheduler.address) as other:
+            reads = pathlib.Path(folder, "reads")
+            reads.touch()
+            other.submit(abs, 1, pure=False).result(SECONDS)
+            crashing = self.client.compute(dask.delayed(str)(OnRead(crash, str(reads))))
+            while not crashing.done() and len(reads.read_text()) < 4:
+                other.submit(abs, 1, pure=False).result(SECONDS)
+            self.assertIsInstance(crashing.exception(SECONDS), ChildProcessError)
+            self.assertLessEqual(len(reads.read_text()), 2)
+
+
 class Lifetime(unittest.TestCase):
     def test_a_busy_reader_ends_when_its_worker_closes_and_the_next_worker_reads_the_graph(self):
         async def start():

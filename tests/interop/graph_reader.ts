@@ -27,5 +27,5 @@ Deno.test("graphs are read apart from tasks with Dask 2025.4", async () => {
 });
 
 Deno.test("a graph that is too large or crashes its reader fails alone, and readers end with their worker", async () => {
-  await check(pythonProgram(), "Failures", "Lifetime");
+  await check(pythonProgram(), "Failures", "BusyWorker", "Lifetime");
 });

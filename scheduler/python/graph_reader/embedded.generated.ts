@@ -379,14 +379,14 @@ class Readers(ThreadPoolExecutor):
         self.idle, self.busy = None, set()
         self.changed, self.turn = threading.Condition(), threading.Lock()
 
-    def take(self, specs):
+    def take(self, specs, needs_new):
         # There is one reader, unless a slow graph would hold up others. Requests wait for it one at a time.
         with self.turn, self.changed:
             self.changed.wait_for(lambda: self.idle or not self.busy, WAIT_SECONDS)
             if self.is_closed:
                 raise RuntimeError("The worker is closing")
             reader, self.idle = self.idle, None
-            if reader and reader.is_outdated(specs):
+            if reader and (needs_new or reader.is_outdated(specs)):
                 reader.stop()
                 reader = None
             reader = reader or Reader(self.worker)
@@ -402,10 +402,10 @@ class Readers(ThreadPoolExecutor):
                 return
         reader.stop()
 
-    def read(self, graphs, frames):
+    def read(self, graphs, frames, is_retry=False):
         """Returns an answer for each graph, and appends the large frames of the answers to frames."""
         specs = module_specs()
-        reader = self.take(specs)
+        reader = self.take(specs, needs_new=is_retry)
         was_used, answers = reader.is_used, None
         try:
             answers, made = reader.read(specs, graphs, frames)
@@ -417,7 +417,7 @@ class Readers(ThreadPoolExecutor):
             self.release(reader, is_usable=answers is not None)
         # Fail a graph only if it crashed a new reader that read nothing else; otherwise retry each graph alone.
         if was_used or len(graphs) > 1 or self.is_closed:
-            return [answer for graph in graphs for answer in self.read([graph], frames)]
+            return [answer for graph in graphs for answer in self.read([graph], frames, is_retry=True)]
         return [msgpack.dumps({"exception": failure})]
 
     def reply(self, graphs, given):
@@ -490,6 +490,8 @@ def receive(stream, requests):
     try:
         while True:
             requests.put(pickle.load(stream))
+    except MemoryError:
+        os._exit(OUT_OF_MEMORY)
     finally:  # the worker has ended
         os._exit(0)
 

@@ -34,6 +34,8 @@ def receive(stream, requests):
     try:
         while True:
             requests.put(pickle.load(stream))
+    except MemoryError:
+        os._exit(OUT_OF_MEMORY)
     finally:  # the worker has ended
         os._exit(0)
 
