@@ -1,6 +1,6 @@
 /**
- * Tests of programs that use a cluster: against lost workers, slow links and restarts, without waiting. The
- * cluster is in memory, has a time of its own, and does the same each time.
+ * Test programs that use a cluster against lost workers, slow connections and restarts, without waiting. The
+ * test cluster runs in memory, on virtual time, and is deterministic.
  *
  * ```ts
  * import { TestCluster } from "jsr:@dask/distributed/testing";

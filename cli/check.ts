@@ -1,5 +1,5 @@
 /**
- * `client.ts check ADDRESS`: explains why a link works or fails.
+ * The `client.ts check ADDRESS` command: explains why a connection works or fails.
  *
  * @module
  */
@@ -26,12 +26,14 @@ import { printText } from "./run.ts";
 import { parseQuestion, type Question, type Subcommand } from "./subcommand.ts";
 
 const DAY_MS = 86_400_000;
-/** Number of tries for a peer that ends the link, before this counts as a refusal (`comm/core/retry.ts`). */
+/**
+ * Number of attempts before a peer that closes the connection counts as refusing it (`comm/core/retry.ts`).
+ */
 const TRIES = 3;
 
 type Line = readonly [what: string, text: string];
 
-/** The command. */
+/** The `check` command. */
 export const CHECK: Subcommand = {
   about: "Why a link works or fails: both certificates, TLS, policy, role",
   run: async (args) => {
@@ -44,15 +46,15 @@ export const CHECK: Subcommand = {
   },
 };
 
-/** Findings, in order. */
+/** Result of checking a connection. */
 export interface LinkReport {
-  /** Steps and their results. */
+  /** Each step of the check with its result, in order. */
   readonly lines: readonly Line[];
-  /** Why the link does not work; absent if it does. */
+  /** Why the connection fails; undefined if it works. */
   readonly failure: string | undefined;
 }
 
-/** Opens the link as a client would. Only if that fails, it examines the peer for the reason. */
+/** Connects as a client would. If that fails, probes the peer to find the reason. */
 export async function examineLink({ address, links, timeoutMs }: Question): Promise<LinkReport> {
   using deadline = new Deadline(
     { timeout: timeoutMs },
@@ -64,7 +66,7 @@ export async function examineLink({ address, links, timeoutMs }: Question): Prom
   const context = scheme === "tls" ? links.context : undefined;
   if (context !== undefined) describeOwn(context, lines);
   try {
-    // The rest of the time is for finding the reason.
+    // Keep 30 % of the timeout for diagnosing a failure.
     const options = { ...links, timeout: timeoutMs * 0.7, tries: TRIES, signal };
     await using comm = await connect(address, options);
     lines.push(["network", `${address} takes connections`]);
@@ -95,7 +97,7 @@ async function clientRefusal(comm: Comm, options: ConnectOptions): Promise<strin
   }
 }
 
-/** Finds the most exact reason why a link failed with `error`. */
+/** Finds the most specific reason why connecting failed with `error`. */
 async function whyFailed(
   address: string,
   context: TlsContext | undefined,
@@ -127,7 +129,7 @@ async function whyFailed(
     : `${messageOf(error)}. Look at the own side first: ${own.join("; ")}`;
 }
 
-/** A bare TCP connection, to see whether anything listens. */
+/** Opens a bare TCP connection, to see whether anything listens at `address`. */
 async function reach(address: string, signal: AbortSignal): Promise<void> {
   const { host, port } = addressHostPort(address);
   try {
@@ -151,7 +153,7 @@ function describeOwn(context: TlsContext, lines: Line[]): void {
   for (const ca of trust.cas) lines.push(["trusted CA", certificateText(ca)]);
 }
 
-/** Returns the reasons for which peers with the same security refuse the own certificate. */
+/** Returns the reasons why peers with the same security settings would refuse this client's certificate. */
 function faultsOf({ chain, role, trust }: TlsContext): readonly string[] {
   const verdict = trust.keep(chain);
   const faults = ownFaults(chain, role, trust.cas, new Date());
@@ -164,7 +166,7 @@ function grantLine(grant: Grant | undefined): string {
     : `by "authorization" ${grantText(grant)}`;
 }
 
-/** Follows signatures, because CAs can have the same name. */
+/** Describes the peer's certificate chain. Issuers are found by signature, because CAs can share a name. */
 function describeChain(chain: readonly Certificate[], cas: readonly Certificate[], lines: Line[]): void {
   const [leaf, ...rest] = findPath(chain, cas) ?? chain;
   if (leaf !== undefined) lines.push(["peer's certificate", certificateText(leaf)]);
@@ -189,7 +191,7 @@ async function roleOf(comm: Comm, signal: AbortSignal): Promise<{ type: unknown;
   return { type, text: `${String(type)} ${String(id)}${more}` };
 }
 
-/** A certificate on one line. */
+/** Formats a certificate as one line. */
 function certificateText(certificate: Certificate, now: number = Date.now()): string {
   const { issuer, version, validFrom, validTo, extensions, raw } = certificate;
   const days = Math.floor((validTo.getTime() - now) / DAY_MS);

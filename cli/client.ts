@@ -1,5 +1,5 @@
 /**
- * The client's commands, for questions about a cluster.
+ * The client's command line: dispatches to the subcommands that inspect a cluster.
  *
  * @module
  */
@@ -26,7 +26,7 @@ const SUBCOMMANDS: Readonly<Record<string, Subcommand>> = {
   dump: DUMP,
 };
 
-/** Runs a command of the client; it starts no role. */
+/** Runs a client subcommand. Only commands that run until interrupted return a `RunningRole`. */
 export async function runClient(args: readonly string[]): Promise<RunningRole | undefined> {
   const [name, ...rest] = args;
   if (name === "--help") return void printText(help());

@@ -1,5 +1,5 @@
 /**
- * What the client's commands ask a scheduler for.
+ * Fetches a cluster's status from its scheduler, for the client's subcommands.
  *
  * @module
  */
@@ -24,15 +24,15 @@ export interface ClusterStatus {
   readonly identity: CamelCased<SchedulerIdentity>;
   /** Number of tasks by state, by prefix of their keys; absent if the scheduler does not report it. */
   readonly tasks: Readonly<Record<string, Readonly<Record<string, number>>>> | undefined;
-  /** Links of the scheduler; absent if it does not report them. */
+  /** The scheduler's connections; undefined if it does not report them. */
   readonly links: readonly LinkFacts[] | undefined;
-  /** TLS facts of the link to the scheduler; absent in plain text. */
+  /** TLS details of the connection to the scheduler; undefined without TLS. */
   readonly tls: TlsInfo | undefined;
-  /** Seconds since the epoch. */
+  /** When the status was taken, in seconds since the epoch. */
   readonly now: number;
 }
 
-/** Asks the scheduler at the other end of `comm`. */
+/** Requests the status from the scheduler at the other end of `comm`. */
 export async function askStatus(
   comm: Comm,
   address: Address,
@@ -42,7 +42,7 @@ export async function askStatus(
     try {
       return await call(comm, operation, {}, signal);
     } catch (error) {
-      // An older or another scheduler.
+      // An older scheduler, or Python's, may not have this operation.
       if (error instanceof RpcError || error instanceof MessageError) return undefined;
       throw error;
     }
@@ -56,7 +56,7 @@ export async function askStatus(
   return {
     identity: camelCased(answer),
     tasks: await ask(SCHEDULER_OPERATIONS.get_task_prefix_states),
-    // Python's scheduler would log an error.
+    // Skip this request for Python's scheduler, which would log an error.
     links: isPython(comm.peerInfo) ? undefined : await ask(SCHEDULER_OPERATIONS.links),
     tls: comm.tls,
     now: Date.now() / 1000,

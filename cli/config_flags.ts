@@ -1,5 +1,5 @@
 /**
- * `--config` and `--log-format`, which all programs share.
+ * The `--config` and `--log-format` flags, shared by all commands.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { loadConfig } from "../runtime/config/load.ts";
 import { setLogFormat } from "../runtime/config/logging.ts";
 import { choiceFrom, type Flags, type ParsedFlags } from "./flags.ts";
 
-/** The flags that say where settings are, and how the log looks. */
+/** Flags for the location of the configuration and the log format. */
 export const CONFIG_FLAGS: Flags = {
   config: {
     type: "string",
@@ -24,14 +24,14 @@ export const CONFIG_FLAGS: Flags = {
 };
 
 /**
- * Configuration of a program.
+ * Loads the configuration, applying `--config` and `--log-format`.
  *
  * @throws {ConfigError} If a file can't be used.
- * @throws {UsageError} If there is no such format of the log.
+ * @throws {UsageError} If the log format is unknown.
  */
 export function configFromFlags({ text }: ParsedFlags): Config {
   const format = text["log-format"];
   if (format === undefined) return loadConfig({ path: text["config"] });
-  setLogFormat(choiceFrom("log-format", format, ["text", "json"])); // also for why the program can't start
+  setLogFormat(choiceFrom("log-format", format, ["text", "json"])); // now, so that start-up errors use it too
   return loadConfig({ path: text["config"], settings: { "distributed.admin.log-format": format } });
 }

@@ -1,5 +1,5 @@
 /**
- * The command that makes the certificates of a cluster.
+ * The `security/create` command: creates a CA and certificates for a cluster.
  *
  * @module
  */
@@ -36,7 +36,7 @@ const USAGE =
 const ABOUT =
   "Makes a CA and a certificate with its key for scheduler, workers and clients in the folder DIR.";
 
-/** Creates the files from a command line; it starts no role. */
+/** Parses the command line and writes the certificate files. */
 export async function createCertificates(args: readonly string[]): Promise<undefined> {
   const flags = parseFlags(args, FLAGS);
   if (flags.on["help"] === true) return void printText(helpText(USAGE, ABOUT, FLAGS));
@@ -63,13 +63,13 @@ export async function createCertificates(args: readonly string[]): Promise<undef
   printText(summary(folder, days, files, pairs));
 }
 
-/** The pair of each role. */
+/** Base name of the certificate and key files of each role. */
 type Pairs = Readonly<Record<Role, string>>;
 
 const PER_ROLE: Pairs = { scheduler: "scheduler", worker: "worker", client: "client" };
 const SHARED: Pairs = { scheduler: "cluster", worker: "cluster", client: "cluster" };
 
-/** Names in a certificate. */
+/** Subject alternative names of a certificate. */
 type Names = Required<Pick<CertificateContent, "dnsNames" | "ipAddresses" | "uris">>;
 
 interface WantedPair {
@@ -79,8 +79,8 @@ interface WantedPair {
 }
 
 /**
- * Roles of this package go by the CA, but curl, browsers and Prometheus compare the name that they were given
- * with those in the certificate.
+ * Returns the host names for a server's certificate. This package's roles only check the CA, but curl,
+ * browsers and Prometheus also verify the host name.
  */
 function namesOfPlace(name: string): Names {
   return { dnsNames: [name, "localhost"], ipAddresses: ["127.0.0.1", "::1"], uris: [] };
@@ -145,7 +145,7 @@ async function makeFiles(name: string, days: number, pairs: ReadonlySet<string>)
   return files.flat();
 }
 
-/** Reads the CA of an earlier run. */
+/** Loads the CA that an earlier run wrote to `folder`. */
 async function authorityOf(folder: string, days: number): Promise<Authority> {
   const read = async (name: string): Promise<string> => {
     try {
@@ -173,7 +173,7 @@ async function makePair(
 ): Promise<NewFile[]> {
   const { subject: ca, extensions } = parseCertificate(authority.cert);
   const organization = ca.filter(([type]) => type === "O");
-  // A CA that may sign only some names may not sign these.
+  // A CA with name constraints may not be allowed to sign the default host names.
   const isPlace = role !== "client" && extensions.nameConstraints === undefined;
   const place = isPlace ? namesOfPlace(name) : undefined;
   const subject = [
@@ -274,7 +274,10 @@ ${yaml.join("\n")}
 ${pairs === SHARED ? "" : AUTHORIZATION}`;
 }
 
-/** Rules for the organizational units that the certificates have. A shared pair can't tell roles apart. */
+/**
+ * Authorization rules for the certificates' organizational units. Not printed for `--shared`, because a
+ * shared certificate can't distinguish roles.
+ */
 const AUTHORIZATION = `      authorization: # who may do what; Python's Dask passes over it
         rules:
           - { ou: scheduler, role: scheduler }

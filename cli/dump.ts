@@ -1,6 +1,6 @@
 /**
- * `client.ts dump FILE ADDRESS`: all that the scheduler knows, in a file that `status`, `explain` and `story`
- * read later with `--from`.
+ * The `client.ts dump FILE ADDRESS` command: writes the scheduler's state to a file, which `status`,
+ * `explain` and `story` can read later with `--from`.
  *
  * @module
  */
@@ -26,28 +26,28 @@ import { parseQuestion, type Question, searchOf, type Subcommand } from "./subco
 
 const logger = getLogger("distributed.client");
 
-/** What the file says that it is. */
+/** Format identifier at the start of a dump file. */
 const FORMAT = "dask-distributed-dump-1";
-/** Tasks that are explained; an answer costs the scheduler more than its question. */
+/** Maximum number of tasks explained in a dump; explanations are expensive for the scheduler. */
 const EXPLAINED_MAX = 1000;
-/** Tasks of one question. */
+/** Number of tasks per `explain` request. */
 const AT_ONCE = 10;
-/** States of tasks that somebody may wonder about, the most telling first. */
+/** States of unfinished or failed tasks, the most useful to explain first. */
 const OPEN_STATES = ["no-worker", "erred", "processing", "queued", "waiting"];
 
-/** What a file has. */
+/** Contents of a dump file. */
 export interface ClusterDump {
-  /** Always the same. */
+  /** Identifies the file format. */
   readonly format: typeof FORMAT;
-  /** As `status --json` prints it. */
+  /** The cluster's status, as `status --json` prints it. */
   readonly status: ClusterStatus;
   /** Dask's dump: `scheduler`, `workers`, `versions`. */
   readonly state: Readonly<Record<string, unknown>>;
-  /** Why tasks do not run, by key; the first thousand that have not ended well. */
+  /** Why tasks do not run, by key, for the first 1,000 unfinished or failed tasks. */
   readonly explanations: Readonly<Record<string, TaskExplanation>>;
 }
 
-/** The command. */
+/** The `dump` command. */
 export const DUMP: Subcommand = {
   about: 'Writes all that the scheduler knows into a file (--allow-write=FILE), or with "-" to stdout',
   run: async (args) => {
@@ -63,7 +63,7 @@ export const DUMP: Subcommand = {
   },
 };
 
-/** Asks a scheduler for all that it knows. */
+/** Requests everything that goes into a dump from the scheduler. */
 export async function fetchDump(question: Question): Promise<ClusterDump> {
   using search = searchOf(question);
   await using comm = await search.reach();
@@ -74,7 +74,7 @@ export async function fetchDump(question: Question): Promise<ClusterDump> {
   return { format: FORMAT, status, state, explanations };
 }
 
-/** Asks for the scheduler's state; without its tasks if they don't fit into a message (some 150,000 do). */
+/** Requests the scheduler's state. Omits the tasks if they don't fit in one message (about 150,000 fit). */
 async function askState(comm: Comm, signal: AbortSignal | undefined): Promise<unknown> {
   const ask = (exclude: string[]) => call(comm, SCHEDULER_OPERATIONS.get_cluster_state, { exclude }, signal);
   try {
@@ -100,7 +100,7 @@ async function explainAll(
   return Object.fromEntries(all);
 }
 
-/** Keys of the tasks that have not ended well. */
+/** Returns the keys of unfinished and failed tasks. */
 function openTasks(state: ClusterDump["state"]): Key[] {
   const byState = Map.groupBy(Object.values(tasksIn(state)), (task) => task["state"]);
   return OPEN_STATES.flatMap((name) =>
@@ -118,7 +118,7 @@ function tasksIn(
 /**
  * Reads a file that `dump` wrote.
  *
- * @throws {TypeError} If it is none.
+ * @throws {TypeError} If the file is not a dump.
  */
 export async function readDump(path: string): Promise<ClusterDump> {
   const text = await runtime.readText(path);
@@ -127,7 +127,7 @@ export async function readDump(path: string): Promise<ClusterDump> {
   throw new TypeError(`"${path}" is no dump of a cluster: make one by "client dump FILE ADDRESS"`);
 }
 
-/** What happened to a task, or because of a stimulus, as the answer to `get_story` has it. */
+/** Returns the dump's transitions for a task key or stimulus id, in the format of `get_story`. */
 export function storyIn({ state }: ClusterDump, name: string): StoryRow[] {
   const { scheduler } = state;
   const log = isRecord(scheduler) ? scheduler["transition_log"] : undefined;
@@ -136,7 +136,7 @@ export function storyIn({ state }: ClusterDump, name: string): StoryRow[] {
 }
 
 /**
- * Returns the only key that begins with `typed`, which is no key itself.
+ * Returns the only key in the dump that starts with the prefix `typed`.
  *
  * @throws {Error} If there is none, or more than one.
  */
@@ -145,7 +145,7 @@ export function keyIn({ state }: ClusterDump, typed: string): Key {
 }
 
 /**
- * Where a task is: its state, and the workers that have its result.
+ * Returns a task's state in the dump, and the workers that hold its result.
  *
  * @throws {Error} If the dump left its tasks out.
  */

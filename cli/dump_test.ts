@@ -9,7 +9,7 @@ import { asciiJson } from "./json.ts";
 import { statusText } from "./status.ts";
 import type { Question } from "./subcommand.ts";
 
-Deno.test("dump has what status, story and explain tell, after the cluster is gone", async () => {
+Deno.test("status, story and explain work from a dump after the cluster is gone", async () => {
   const path = await Deno.makeTempFile({ suffix: ".json" });
   const keys: Record<string, Key> = {};
   {
@@ -42,7 +42,7 @@ Deno.test("dump has what status, story and explain tell, after the cluster is go
   await Deno.remove(path);
 });
 
-Deno.test("A dump can leave tasks out, and that of the command does if they are too many", async () => {
+Deno.test("A dump can omit tasks, and the dump command does so if there are too many", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client, scheduler, security } = cluster;
   const futures = client.with({ resources: { GPU: 1 } }).map((x: number) => x, Array(500).keys());

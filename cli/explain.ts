@@ -1,5 +1,5 @@
 /**
- * `client.ts explain KEY ADDRESS`: why a task does not run.
+ * The `client.ts explain KEY ADDRESS` command: shows why a task does not run.
  *
  * @module
  */
@@ -20,7 +20,7 @@ import { type Question, searchOf, type Subcommand } from "./subcommand.ts";
 import { table } from "./table.ts";
 import { askNames, namesOf, type WorkerNames } from "./worker_names.ts";
 
-/** The command. */
+/** The `explain` command. */
 export const EXPLAIN: Subcommand = {
   about: "Why a task does not run: what it waits for, and what is in the way of each worker",
   run: async (args) => {
@@ -32,10 +32,10 @@ export const EXPLAIN: Subcommand = {
 };
 
 /**
- * Returns the text that `explain` prints.
+ * Returns the output of `explain`.
  *
- * @param typed Key of a task, or the beginning of one.
- * @throws {Error} If there is none, or if the scheduler is Dask's own.
+ * @param typed A task's key, or a prefix of it.
+ * @throws {Error} If no task matches, or if the scheduler is Python's.
  */
 export async function fetchExplanation(question: Question, typed: string): Promise<string> {
   using search = searchOf(question);
@@ -57,9 +57,9 @@ export async function fetchExplanation(question: Question, typed: string): Promi
 }
 
 /**
- * Returns the text for a task in a dump.
+ * Returns the output of `explain` for a task in a dump.
  *
- * @throws {Error} If there is none.
+ * @throws {Error} If no task matches.
  */
 export function explanationFrom(dump: ClusterDump, typed: string): string {
   const key = placeIn(dump, typed).state === null ? keyIn(dump, typed) : typed as Key;

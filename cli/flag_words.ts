@@ -1,12 +1,12 @@
 /**
- * Messages about certificates name fields of `Security`. Here they get the words of a command line.
+ * Rewrites the names of `Security` fields in messages as the matching command-line flags or settings.
  *
  * @module
  */
 
 import { settingOf } from "../security/from_config.ts";
 
-/** Flags of the fields that are the same for all roles. */
+/** Flag of each `Security` field that does not depend on the role. */
 const FLAGS: Readonly<Record<string, string>> = {
   tlsCaFile: "--tls-ca-file",
   tlsCiphers: "--tls-ciphers",
@@ -17,8 +17,8 @@ const FLAGS: Readonly<Record<string, string>> = {
 };
 
 /**
- * Returns `text` with `--tls-key` for `"tlsClientKey"`. What the configuration has said, and no flag, is
- * called by its setting.
+ * Replaces field names in `text` by flags, such as `"tlsClientKey"` by `--tls-key`. If the flag is not in
+ * `args`, the value came from the configuration, so the name of the setting is used instead.
  */
 export function inFlags(text: string, args: readonly string[]): string {
   const isGiven = (flag: string) => args.some((arg) => arg === flag || arg.startsWith(`${flag}=`));

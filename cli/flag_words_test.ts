@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { inFlags } from "./flag_words.ts";
 
-Deno.test("inFlags calls a part of Security as the user has: by its flag, or its setting", () => {
+Deno.test("inFlags names a Security field by the flag or setting that the user gave", () => {
   const text = '"tlsClientKey" file "a.key" does not belong to "tlsClientCert" file "a.pem"';
   const flags = '--tls-key file "a.key" does not belong to --tls-cert file "a.pem"';
   assertEquals(inFlags(text, ["status", "--tls-cert", "a.pem", "--tls-key=a.key"]), flags);

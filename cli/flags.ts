@@ -1,6 +1,6 @@
 /**
- * Parses command-line flags by a table. The result is typed values or a {@linkcode UsageError}. The table
- * includes Dask's unsupported flags, so that they are refused by name.
+ * Parses command-line flags from a table of definitions, into typed values or a {@linkcode UsageError}.
+ * Tables also list Dask's unsupported flags, so that those are refused with a reason.
  *
  * @module
  */
@@ -23,13 +23,13 @@ export interface Flag {
   readonly value?: string;
   /** One line for `--help`. */
   readonly help: string;
-  /** Whether it can be given several times. */
+  /** Whether the flag can be repeated. */
   readonly isList?: boolean;
   /** Whether an empty value means the same as no flag, as in Dask. */
   readonly mayBeEmpty?: boolean;
-  /** Why this flag of Dask is refused. `--no-flag` is accepted, because it asks for what is so. */
+  /** Why this Dask flag is unsupported. `--no-flag` is still accepted, because the feature is off anyway. */
   readonly refused?: string;
-  /** Values that are accepted although the flag is refused, because they ask for what is so. */
+  /** Values accepted for an unsupported flag, because they match the actual behaviour. */
   readonly accepted?: readonly string[];
 }
 
@@ -37,8 +37,8 @@ export interface Flag {
 export type Flags = Readonly<Record<string, Flag>>;
 
 /**
- * Returns a flag of Dask that this command does not support, except for the values `accepted`, which ask for
- * what is so.
+ * Defines a Dask flag that this command does not support. Only the `accepted` values pass, because they match
+ * the actual behaviour.
  */
 export function refusedFlag(type: Flag["type"], why: string, accepted: readonly string[] = []): Flag {
   return { type, help: "", refused: why, accepted };
@@ -46,15 +46,15 @@ export function refusedFlag(type: Flag["type"], why: string, accepted: readonly 
 
 /** Values of the flags that were given, by name, and the remaining arguments. */
 export interface ParsedFlags {
-  /** Texts. */
+  /** Values of string flags. */
   readonly text: Readonly<Record<string, string | undefined>>;
-  /** Switches. */
+  /** Values of boolean flags. */
   readonly on: Readonly<Record<string, boolean | undefined>>;
-  /** Texts of flags that can be given several times. */
+  /** Values of repeatable flags. */
   readonly lists: Readonly<Record<string, readonly string[] | undefined>>;
   /** Arguments that are not flags, in order. */
   readonly positional: readonly string[];
-  /** Number of those that stood before `--`, if that was given. */
+  /** Number of positional arguments before `--`; absent if there was no `--`. */
   readonly beforeDashes?: number;
 }
 
@@ -68,9 +68,7 @@ export function parseFlags(args: readonly string[], flags: Flags): ParsedFlags {
   let beforeDashes: number | undefined;
   const seen = new Set<string>();
   const lists: Record<string, string[]> = {};
-  /**
-   * Flags in the one form that `parseArgs` reads without guessing: it loses values such as `-1` otherwise.
-   */
+  /** Flags normalized to `--name=value`. In any other form, `parseArgs` loses values such as `-1`. */
   const checked: string[] = [];
   for (let i = 0; i < args.length; i++) {
     const arg = args[i] as string;
@@ -153,7 +151,7 @@ function checkValue(given: string, value: string | undefined, isAttached: boolea
 interface Found {
   readonly name: string;
   readonly flag: Flag;
-  /** Whether `--no-` stands before the name. */
+  /** Whether the name has the prefix `--no-`. */
   readonly isNegated: boolean;
 }
 
@@ -187,7 +185,7 @@ function unknownFlag(given: string, flags: Flags): string {
     (best === undefined ? "; --help lists them" : `; did you mean --${best}?`);
 }
 
-/** Text for `--help`. */
+/** Returns the output of `--help`. */
 export function helpText(usage: string, about: string, flags: Flags): string {
   const lines: string[] = [];
   const shown = Object.entries(flags).filter(([, flag]) => flag.refused === undefined);
@@ -213,7 +211,7 @@ export function durationMs(flag: string, text: string): number {
   throw new UsageError(`--${flag} must be a duration such as 30s, got "${text}"`);
 }
 
-/** Parses one of a few words from a flag. Throws {@linkcode UsageError}. */
+/** Parses a flag whose value must be one of `choices`. Throws {@linkcode UsageError}. */
 export function choiceFrom<const T extends string>(
   flag: string,
   text: string,
@@ -229,7 +227,7 @@ export function protocolFrom(text: string): "tcp" | "tls" {
   return choiceFrom("protocol", text.replace(/:\/\/$/, ""), ["tcp", "tls"]);
 }
 
-/** Parses a flag's text with `read`; its `RangeError` becomes a {@linkcode UsageError}. */
+/** Parses a flag's value with `read`, and turns its errors into a {@linkcode UsageError}. */
 export function valueFrom<T>(flag: string, text: string, read: (text: string) => T): T {
   try {
     return read(text);

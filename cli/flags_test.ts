@@ -32,7 +32,7 @@ Deno.test("parseFlags reads values, switches and arguments", () => {
   assertEquals(positional, ["tcp://h:1"]);
 });
 
-Deno.test("parseFlags accepts what asks for what is so", () => {
+Deno.test("parseFlags accepts unsupported flags whose value matches the actual behaviour", () => {
   const args = ["--no-jupyter", "--no-config", "--use-xheaders", "False", "--host", ""];
   assertEquals(parseFlags(args, FLAGS), { text: {}, on: {}, lists: {}, positional: [] });
 });
@@ -84,14 +84,14 @@ Deno.test("helpText shows flags and hides the refused ones", () => {
   assertEquals(text.includes("jupyter"), false);
 });
 
-Deno.test("wholeNumber keeps to its bounds", () => {
+Deno.test("wholeNumber enforces its bounds", () => {
   assertEquals(wholeNumber("port", "65535", 0, 65535), 65535);
   for (const text of ["65536", "-1", "1.5", "1e3", "", "0x10"]) {
     assertThrows(() => wholeNumber("port", text, 0, 65535), UsageError, `got "${text}"`);
   }
 });
 
-Deno.test("durationMs reads Dask's durations, and shows what it can't read as it was given", () => {
+Deno.test("durationMs parses Dask's durations, and quotes invalid input", () => {
   assertEquals(["30s", "1.5", "500 ms", "1e3", "0"].map((text) => durationMs("timeout", text)), [
     30_000,
     1500,

@@ -20,10 +20,10 @@ export const INTERFACE_FLAG: Flags = {
 };
 
 /**
- * Returns the host to listen on, if the flags say one.
+ * Returns the host to listen on, if the flags specify one.
  *
- * @throws {UsageError} If they say two, or the host can't be read.
- * @throws {AddressError} If there is no such interface, or this program may not look for it.
+ * @throws {UsageError} If both `--host` and `--interface` are given, or the host is malformed.
+ * @throws {AddressError} If the interface does not exist, or permission to list interfaces is missing.
  */
 export function hostFromFlags({ text }: ParsedFlags): string | undefined {
   const { host, port = "", interface: name } = text;
@@ -40,9 +40,9 @@ export function hostFromFlags({ text }: ParsedFlags): string | undefined {
 }
 
 /**
- * Returns an address from the command line as it is.
+ * Validates an address from the command line, and returns it unchanged.
  *
- * @throws {UsageError} If it can't be read: that does not get better when a supervisor tries again.
+ * @throws {UsageError} If it is malformed. The exit code then tells a supervisor that retrying won't help.
  */
 export function readableAddress(address: string, options: { readonly strict?: boolean } = {}): string {
   checkUsage(() => {
@@ -52,7 +52,7 @@ export function readableAddress(address: string, options: { readonly strict?: bo
   return address;
 }
 
-/** Has an error of `check` count as one of the command line. */
+/** Runs `check`, and rethrows its error as a {@linkcode UsageError}. */
 function checkUsage(check: () => unknown): void {
   try {
     check();

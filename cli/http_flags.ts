@@ -1,5 +1,5 @@
 /**
- * The flags for what a role shows by HTTP, which scheduler and workers share.
+ * Flags for the dashboard and the health probe, shared by the scheduler and workers.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import { checkHttpOptions, type HttpOptions } from "../comm/http/options.ts";
 import type { Flags, ParsedFlags } from "./flags.ts";
 
-/** The flags. `port`: where the dashboard is by default. */
+/** Returns the HTTP flags. `port` describes the dashboard's default port in `--help`. */
 export function httpFlags(port: string): Flags {
   return {
     dashboard: { type: "boolean", help: "Show this role to browsers and monitors [off]" },
@@ -31,9 +31,10 @@ export function httpFlags(port: string): Flags {
 }
 
 /**
- * Returns the options.
+ * Returns the HTTP options that the flags specify.
  *
- * @throws {TypeError} As {@linkcode checkHttpOptions}. A nanny would learn it from its worker's end only.
+ * @throws {TypeError} As {@linkcode checkHttpOptions}. Checked here, because a nanny would only notice
+ * invalid options when its worker exits.
  */
 export function httpFromFlags({ text, on }: ParsedFlags): HttpOptions {
   const { "probe-address": probeAddress, "probe-token-file": probeTokenFile } = text;

@@ -1,12 +1,12 @@
 /**
- * JSON for programs and files.
+ * JSON output for `status --json` and dump files.
  *
  * @module
  */
 
 /**
- * Returns a value as JSON, in ASCII alone: names that peers chose can't steer a terminal that shows it. What
- * JSON lacks becomes what is nearest to it.
+ * Serializes a value as ASCII-only JSON, so that names chosen by peers can't inject terminal escape
+ * sequences. Bigints, bytes, maps and sets become their closest JSON type.
  */
 export function asciiJson(value: unknown): string {
   const json = JSON.stringify(value, plain, 1);

@@ -1,5 +1,5 @@
 /**
- * `client.ts logs ADDRESS`: the logs of the scheduler and its workers as one.
+ * The `client.ts logs ADDRESS` command: prints the merged logs of the scheduler and its workers.
  *
  * @module
  */
@@ -12,12 +12,12 @@ import { printText } from "./run.ts";
 import { parseQuestion, type Question, searchOf, type Subcommand } from "./subcommand.ts";
 import { askNames } from "./worker_names.ts";
 
-/** Lines that are printed if the command line does not say how many. */
+/** Default number of lines to print. */
 const LINES = 100;
-/** Length of the time at the beginning of a line. */
+/** Length of the timestamp at the start of a log line. */
 const TIMESTAMP = "2026-01-31 12:00:00,000".length;
 
-/** The command. */
+/** The `logs` command. */
 export const LOGS: Subcommand = {
   about: "The latest log lines of the scheduler and all workers, in the order of time",
   run: async (args) => {
@@ -29,7 +29,9 @@ export const LOGS: Subcommand = {
   },
 };
 
-/** Returns the latest `count` lines, the oldest first, each after the name and address of who wrote it. */
+/**
+ * Returns the latest `count` lines, oldest first, each prefixed with the scheduler or worker that wrote it.
+ */
 export async function fetchLogs(question: Question, count: number): Promise<string> {
   using search = searchOf(question);
   await using comm = await search.reach();
@@ -43,8 +45,8 @@ export async function fetchLogs(question: Question, count: number): Promise<stri
 }
 
 /**
- * Merges the answers of roles, each with its latest line first, by the time with which lines begin. Lines of
- * one role that have the same time stay in the order in which they were written.
+ * Merges the logs of several roles (each newest first) by timestamp. A role's lines with equal timestamps
+ * keep the order in which they were written.
  */
 export function mergedLogs(
   byRole: readonly (readonly [role: string, answer: unknown])[],
@@ -64,7 +66,7 @@ export function mergedLogs(
     .join("");
 }
 
-/** Returns the lines in an answer; none if the worker could not tell. */
+/** Returns the log lines in a reply; none if the worker replied with an error. */
 function linesOf(answer: unknown): string[] {
   if (!Array.isArray(answer)) return [];
   return answer.flatMap((entry) => Array.isArray(entry) ? [printableLines(String(entry[1]))] : []);

@@ -1,5 +1,5 @@
 /**
- * Commands that look at a cluster, or at what `client dump` has written of one.
+ * Argument parsing for commands that inspect either a live cluster or a dump file (`--from`).
  *
  * @module
  */
@@ -8,7 +8,7 @@ import { type ClusterDump, readDump } from "./dump.ts";
 import { type Flags, type ParsedFlags, parseFlags, UsageError } from "./flags.ts";
 import { type OwnArguments, type OwnQuestion, parseQuestion } from "./subcommand.ts";
 
-/** What such a command is asked: about a cluster, or about a dump. */
+/** Parsed arguments of such a command: a cluster to connect to, or a loaded dump. */
 export type Look =
   | OwnQuestion & { readonly dump?: undefined }
   | { readonly dump: ClusterDump; readonly operand: string; readonly flags: ParsedFlags };
@@ -17,7 +17,7 @@ const FROM: Flags = {
   from: { type: "string", value: "FILE", help: 'Look at what "client dump" wrote, instead of ADDRESS' },
 };
 
-/** As {@linkcode parseQuestion}, with `--from FILE` for those who have a dump. */
+/** Like {@linkcode parseQuestion}, but also accepts `--from FILE` in place of an address. */
 export async function parseLook(
   name: string,
   about: string,

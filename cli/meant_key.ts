@@ -1,5 +1,5 @@
 /**
- * The task that somebody means who typed a part of its key.
+ * Resolves a key prefix from the command line to a task's full key.
  *
  * @module
  */
@@ -11,14 +11,14 @@ import { keyText } from "../protocol/msgpack/keys.ts";
 import { call } from "../comm/rpc/call.ts";
 import { RpcError } from "../comm/rpc/errors.ts";
 
-/** Ends the message that no key is similar. */
+/** Default end of the error message when no similar key exists. */
 const SEE_STORY = ' now. If it is gone, "client story" tells what became of it, by its whole key';
 
 /**
- * Asks the scheduler for the only task whose key begins with `typed`, which is no key itself.
+ * Asks the scheduler for the only task whose key starts with the prefix `typed`.
  *
- * @param ifNone Ends the message that no key is similar.
- * @throws {Error} If there is none, or more than one; the message has keys that are similar.
+ * @param ifNone End of the error message when no similar key exists.
+ * @throws {Error} If no task or several tasks match; the message lists similar keys.
  */
 export async function meantKey(
   comm: Comm,
@@ -38,7 +38,7 @@ async function similar(comm: Comm, text: string, signal: AbortSignal | undefined
   }
 }
 
-/** As {@linkcode meantKey}, of keys that were found. */
+/** Like {@linkcode meantKey}, but chooses among the similar keys in `found`. */
 export function theOne(found: readonly Key[], typed: string, ifNone = SEE_STORY): Key {
   const [only, ...others] = found;
   if (only !== undefined && others.length === 0 && keyText(only).startsWith(typed)) return only;

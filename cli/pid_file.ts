@@ -18,8 +18,9 @@ export const PID_FILE_FLAG: Flags = {
 };
 
 /**
- * Starts a role, with the file that the flags name, if any. That is removed when the process exits. If the
- * start fails, the file is as it was before: it may be that of a role that still runs.
+ * Writes the pid file, if the flags name one, and starts a role. The file is removed when the process exits.
+ * If start-up fails, the previous contents are restored, because they may belong to a process that still
+ * runs.
  *
  * @throws {Deno.errors.NotCapable} If the program may not write there. It does not prompt for permission.
  */
@@ -32,9 +33,9 @@ export async function withPidFile<Role>({ text }: ParsedFlags, start: () => Prom
   globalThis.addEventListener("unload", () => {
     try {
       if (restored === undefined) Deno.removeSync(path);
-      else Deno.writeFileSync(path, restored, { create: false }); // if it is gone, so is that role
+      else Deno.writeFileSync(path, restored, { create: false }); // if the file is gone, its owner has exited
     } catch {
-      // Somebody else removed it.
+      // Another process has removed the file.
     }
   });
   try {
@@ -46,7 +47,7 @@ export async function withPidFile<Role>({ text }: ParsedFlags, start: () => Prom
   }
 }
 
-/** Returns undefined if there is no such file, or it may not be read. */
+/** Reads a file. Returns undefined if it is missing or may not be read. */
 function contentOf(path: string): Uint8Array | undefined {
   if (Deno.permissions.querySync({ name: "read", path }).state !== "granted") return undefined;
   try {

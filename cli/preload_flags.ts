@@ -1,5 +1,5 @@
 /**
- * The flags for modules that a role loads when it starts, which scheduler and worker share.
+ * The `--preload` flag for modules loaded at start-up, shared by the scheduler and workers.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import type { PreloadOptions } from "../runtime/plugins/preload.ts";
 import { type Flags, type ParsedFlags, UsageError } from "./flags.ts";
 
-/** The flag that names modules. */
+/** Definition of `--preload`. */
 export const PRELOAD_FLAGS: Flags = {
   preload: {
     type: "string",
@@ -19,10 +19,10 @@ export const PRELOAD_FLAGS: Flags = {
 };
 
 /**
- * Returns the modules, and the arguments for them.
+ * Returns the preload modules and their arguments.
  *
- * @param rest Arguments of the command line that are left.
- * @throws {UsageError} If there are arguments, and no module for them.
+ * @param rest The remaining positional arguments.
+ * @throws {UsageError} If there are arguments but no module to take them.
  */
 export function preloadFromFlags({ lists }: ParsedFlags, rest: readonly string[]): PreloadOptions {
   const { preload } = lists;

@@ -13,7 +13,7 @@ async function question({ scheduler, security }: TestCluster): Promise<Question>
   return { address: scheduler.address as Question["address"], links, timeoutMs: 60_000 };
 }
 
-Deno.test("A command with a key says where that belongs if the address comes first", async () => {
+Deno.test("A command that takes a key explains the argument order if the address comes first", async () => {
   const ask = () => parseQuestion("story", "", ["tls://10.0.0.5:8786", "load"], { operand: "KEY" });
   assertEquals(
     (await assertRejects(ask, UsageError)).message,
@@ -43,7 +43,7 @@ Deno.test("story of a key that the scheduler never saw says so", async () => {
   assertEquals((await assertRejects(() => fetchExplanation(asked, "typo"), Error)).message, nothing);
 });
 
-Deno.test("story and explain take the beginning of a key, and list the keys if it is not the only one", async () => {
+Deno.test("story and explain accept a key prefix, and list the matches if it is ambiguous", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const load = (x: number) => x;
   const futures = cluster.client.map(load, [1, 2]);
@@ -86,7 +86,7 @@ Deno.test("logs keeps the order of lines that a role wrote in the same milliseco
   );
 });
 
-Deno.test("explain tells what a task waits for, and what is in the way of each worker", async () => {
+Deno.test("explain shows what a task waits for, and why each worker can't run it", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const needy = cluster.client.with({ resources: { GPU: 1 } }).submit(() => 1);
   const later = cluster.client.submit((x: number) => x, needy);

@@ -1,5 +1,5 @@
 /**
- * How a role runs as a program: exit codes, signals, errors as one line.
+ * Runs a role as a process: handles signals, sets the exit code, and prints errors as one line.
  *
  * @module
  */
@@ -23,11 +23,11 @@ const logger = getLogger("distributed._signals");
 export interface RunningRole {
   /** Resolves when the role has ended, by itself or by `close`; rejects with the error if it failed. */
   readonly finished: Promise<void>;
-  /** Says goodbye and closes. Idempotent. */
+  /** Notifies peers and closes. Idempotent. */
   close(): Promise<void>;
-  /** Handles the first signal, if that is not the same as `close`. The second signal calls `close`. */
+  /** Handles the first termination signal; defaults to `close`. The second signal calls `close`. */
   closeGracefully?(): Promise<void>;
-  /** Reads certificates again, at SIGHUP; if that says that the terminal was closed, the role ends. */
+  /** Reloads certificates on SIGHUP. If the SIGHUP comes from a closed terminal, the role stops instead. */
   reloadSecurity?(): Promise<void>;
 }
 
@@ -36,25 +36,27 @@ const END_SIGNALS: readonly ProgramSignal[] = process.platform === "win32"
   ? ["SIGINT", "SIGBREAK"]
   : ["SIGINT", "SIGTERM"];
 
-/** Milliseconds that a role has to clean up when it is ended while it starts. */
+/** Milliseconds that a role has to clean up if a signal interrupts its start-up. */
 const CLEAN_UP_MS = 5000;
 
 /** File descriptor of the standard input. */
 const STDIN = 0;
 
-/** Exit codes of errors by their code; 1 for others. `docs/guides/supervisors.md` describes them. */
+/** Exit code by error code; other errors exit with 1. See `docs/guides/supervisors.md`. */
 const EXIT_CODES: Readonly<Record<string, number>> = {
-  BAD_ARGUMENT: 2, // a flag's value that a role does not take
+  BAD_ARGUMENT: 2, // a role rejected the value of a flag
   PLAIN_TEXT: 2,
   SCHEDULER_LOST: 3,
   CORES_LOST: 3,
 };
 
 /**
- * Runs `start` as a program and ends the process. Exit codes: 0 if it was told to end, 1 if it fails, 2 if
- * the command line is invalid, 3 if a worker lost its scheduler, or its cores to tasks that can't be stopped.
+ * Runs `start`, waits for the role to finish, and exits the process. Exit codes: 0 if it was asked to stop, 1
+ * if it failed, 2 if the command line is invalid, 3 if a worker lost its scheduler or its cores are held by
+ * tasks that can't be stopped.
  *
- * @param heard What stops the caller's listeners for signals. While one is left, no signal ends the process.
+ * @param heard Functions that remove the caller's signal listeners. While any listener remains, signals don't
+ * terminate the process.
  */
 export async function runProgram(
   name: string,
@@ -72,14 +74,14 @@ export async function runProgram(
     code = exitCodeOf(error);
     if (code !== EXIT_CODES["SCHEDULER_LOST"]) printError(name, error); // a worker logs that itself
   }
-  // A thread in an endless loop of a task would keep the process alive.
+  // Exit explicitly: a thread stuck in a task's endless loop would keep the process alive.
   runtime.exit(code);
 }
 
 /**
- * As {@linkcode runProgram}, for a scheduler or workers. A signal also ends a role that is still starting,
- * such as a worker that looks for its scheduler: as the first process of a container it would never end
- * otherwise. The role has a moment to clean up, unless a second signal comes.
+ * Like {@linkcode runProgram}, for a scheduler or workers. A signal also stops a role that is still starting,
+ * such as a worker waiting for its scheduler; as PID 1 of a container it would otherwise never exit. The role
+ * has 5 s to clean up, unless a second signal arrives.
  */
 export async function runRole(
   name: string,
@@ -92,7 +94,7 @@ export async function runRole(
     logger.info(`Received signal ${signal}`);
     if (end.signal.aborted) runtime.exit(0);
     end.abort();
-    systemClock.timer(CLEAN_UP_MS, () => runtime.exit(0)); // the exit of the program ends this timer
+    systemClock.timer(CLEAN_UP_MS, () => runtime.exit(0)); // no need to cancel: the process exits
   };
   const heard = END_SIGNALS.map((signal) => runtime.onSignal(signal, () => giveUp(signal)));
   // Without a listener, SIGHUP would end the process. A role notices changed certificates by itself.
@@ -108,14 +110,17 @@ export async function runRole(
   }, heard);
 }
 
-/** Listens for SIGHUP, which says that the terminal was closed, or asks to read certificates again. */
+/**
+ * Listens for SIGHUP, which means either that the terminal was closed or that certificates should be
+ * reloaded.
+ */
 function onHangUp(onClosed: () => void, onReload: () => void): () => void {
   if (process.platform === "win32") return () => {};
   const hadTerminal = isatty(STDIN);
   return runtime.onSignal("SIGHUP", () => hadTerminal && !isatty(STDIN) ? onClosed() : onReload());
 }
 
-/** Whether a program could not print, because its reader has seen enough: `client logs ADDRESS | head`. */
+/** Whether the error is a broken pipe on output, as in `client logs ADDRESS | head`. */
 function isUnread(error: unknown): boolean {
   return error instanceof Error && "code" in error && error.code === "EPIPE" && error.name === "BrokenPipe";
 }
@@ -142,7 +147,7 @@ async function untilEnd(role: RunningRole, heard: (() => void)[]): Promise<void>
     const reload = () => void role.reloadSecurity?.().catch(() => {}); // it logs failures
     heard.push(onHangUp(() => onSignal("SIGHUP"), reload));
   }
-  await role.finished; // the program ends now, with its own exit code
+  await role.finished; // the process exits next, with the role's exit code
 }
 
 function printError(name: string, error: unknown): void {
@@ -152,7 +157,7 @@ function printError(name: string, error: unknown): void {
   try {
     runtime.print("stderr", new TextEncoder().encode(`${name}: ${printableLines(text)}${hint}\n`));
   } catch {
-    // Nobody listens.
+    // stderr is closed.
   }
 }
 

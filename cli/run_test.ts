@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { runToEnd } from "../tests/support/processes.ts";
 
-Deno.test("runProgram ends quietly if the reader of its output has seen enough, such as head", {
+Deno.test("runProgram exits quietly if its output pipe is closed, as by head", {
   ignore: Deno.build.os === "windows",
 }, async () => {
   const run = new URL("run.ts", import.meta.url).href;

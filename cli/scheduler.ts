@@ -25,7 +25,7 @@ import { PRELOAD_FLAGS, preloadFromFlags } from "./preload_flags.ts";
 import { printText, type RunningRole, VERSION } from "./run.ts";
 import { securityFromFlags, TLS_FLAGS } from "./security_flags.ts";
 
-/** Flags of the scheduler, with those of Dask that it lacks. */
+/** The scheduler's flags, including Dask's unsupported ones. */
 export const SCHEDULER_FLAGS: Flags = {
   host: {
     type: "string",
@@ -77,7 +77,7 @@ export const SCHEDULER_FLAGS: Flags = {
 
 const USAGE = "deno run --allow-net --allow-read jsr:@dask/distributed/scheduler [OPTIONS]";
 
-/** Starts a scheduler from a command line. Returns `undefined` if it only printed something. */
+/** Starts a scheduler from a command line. Returns `undefined` after `--help` or `--version`. */
 export async function startScheduler(
   args: readonly string[],
   signal?: AbortSignal,
@@ -110,6 +110,7 @@ export async function startScheduler(
   };
   checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
   const scheduler = await withPidFile(flags, () => SchedulerShell.start(options, { isAlone: true }));
-  if (hasAuthority(security, config)) void seedTls(); // for its first peer; the program's exit ends it
+  // Warm up TLS for the first peer. Not awaited: it ends with the process.
+  if (hasAuthority(security, config)) void seedTls();
   return scheduler;
 }

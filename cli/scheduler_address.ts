@@ -1,5 +1,5 @@
 /**
- * Where the scheduler is, from a command line: ADDRESS, `--scheduler-file`, or configuration.
+ * Finds the scheduler's address from the ADDRESS argument, `--scheduler-file`, or the configuration.
  *
  * @module
  */
@@ -19,10 +19,11 @@ export const SCHEDULER_FILE_FLAG: Flags = {
 };
 
 /**
- * Returns what a command line and the configuration say about the scheduler.
+ * Returns the scheduler's address or scheduler file from the command line; neither if the configuration has
+ * the address.
  *
- * @param address ADDRESS, if there was one.
- * @throws {UsageError} If the address is missing, given twice, or can't be read.
+ * @param address The ADDRESS argument, if given.
+ * @throws {UsageError} If the address is missing, given twice, or malformed.
  */
 export function schedulerFromFlags(
   { text }: ParsedFlags,

@@ -37,7 +37,7 @@ export const TLS_FLAGS: Flags = {
   },
 };
 
-/** Settings with the certificate of each role. */
+/** The `Security` field that holds each role's certificate. */
 const CERTIFICATES = {
   scheduler: "tlsSchedulerCert",
   worker: "tlsWorkerCert",

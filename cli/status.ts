@@ -1,5 +1,5 @@
 /**
- * `client.ts status ADDRESS`: the cluster on one screen.
+ * The `client.ts status ADDRESS` command: summarizes a cluster on one screen.
  *
  * @module
  */
@@ -17,13 +17,13 @@ import { type Question, searchOf, type Subcommand } from "./subcommand.ts";
 import { table } from "./table.ts";
 import { watch, WATCH_FLAGS } from "./watch.ts";
 
-/** Maximum number of listed workers, prefixes of tasks, and links, so that the output fits on a screen. */
+/** Maximum number of rows in each table, so that the output fits on a screen. */
 const LISTED = 30;
 
-/** States of tasks in the order of a task's life. */
+/** Task states in lifecycle order. */
 const STATES = ["released", "waiting", "no-worker", "queued", "processing", "memory", "erred"] as const;
 
-/** The command. */
+/** The `status` command. */
 export const STATUS: Subcommand = {
   about: "Workers, tasks by state, memory and links of a cluster",
   run: async (args) => {
@@ -52,7 +52,7 @@ const FLAGS: Flags = {
 type SchedulerInfo = ClusterStatus["identity"];
 type WorkerInfo = SchedulerInfo["workers"][string];
 
-/** Asks a scheduler. */
+/** Connects to the scheduler and requests the cluster's status. */
 export async function fetchStatus(question: Question): Promise<ClusterStatus> {
   using search = searchOf(question);
   await using comm = await search.reach();
@@ -115,7 +115,9 @@ function workerTable({ workers }: SchedulerInfo, now: number): string {
   return listed(title, rows, all.length, "workers");
 }
 
-/** Returns a section about threads that hold tasks which do not end; nothing if there are none. */
+/**
+ * Returns the section on threads held by cancelled or timed-out tasks that keep running, if there are any.
+ */
 function heldThreads({ workers }: SchedulerInfo): string[] {
   const rows = Object.values(workers).flatMap(({ name, metrics }) =>
     Object.entries(metrics?.heldThreads ?? {}).map(([key, seconds]) => [
@@ -131,7 +133,7 @@ function heldThreads({ workers }: SchedulerInfo): string[] {
   ];
 }
 
-/** Returns a section about what no worker can run; nothing if there is nothing. */
+/** Returns the section on tasks and graphs that no worker can run, if there are any. */
 function waiting({ waiting: groups = [] }: SchedulerInfo): string[] {
   if (groups.length === 0) return [];
   const rows = groups.slice(0, LISTED).map(({ reason, tasks, graphs }) => [tasks, graphs, reason]);
@@ -141,8 +143,8 @@ function waiting({ waiting: groups = [] }: SchedulerInfo): string[] {
 }
 
 /**
- * Returns a worker's cells: tasks, bytes of results in memory and on disk, bytes of the process, its limit,
- * processor load.
+ * Returns a worker's table cells: task counts, bytes of results in memory and on disk, process memory, memory
+ * limit, and CPU load.
  */
 function loadCells({ metrics, memoryLimit: limit }: WorkerInfo): (string | number)[] {
   const failed = metrics?.failedRuns ?? 0;

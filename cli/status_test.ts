@@ -17,7 +17,7 @@ async function question(address: string, security: Security | undefined): Promis
   };
 }
 
-Deno.test("status shows workers, tasks by state, and the links with their certificates", async () => {
+Deno.test("status shows workers, tasks by state, and the connections with their certificates", async () => {
   await using cluster = await startCluster();
   const { client, scheduler, workers, security } = cluster;
   const double = (x: number) => 2 * x;
@@ -59,7 +59,7 @@ Deno.test("status shows what waits for a worker, and why", async () => {
   await client.cancel(futures);
 });
 
-Deno.test("status says so if a link is plain text", async () => {
+Deno.test("status reports a plain-text connection", async () => {
   await using cluster = await startCluster({ protocol: "tcp" });
   const text = statusText(await fetchStatus(await question(cluster.scheduler.address, undefined)));
   assertMatch(text, /^This link {2}plain text, no certificates$/m);
@@ -73,13 +73,13 @@ Deno.test("status is refused with a certificate of another CA", async () => {
   await assertRejects(() => fetchStatus(asked), CommAuthError);
 });
 
-Deno.test("status asks a scheduler only", async () => {
+Deno.test("status refuses an address that is not a scheduler's", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const asked = await question(cluster.workers[0]?.address ?? "", cluster.security);
   await assertRejects(() => fetchStatus(asked), Error);
 });
 
-Deno.test("statusText lets no name of a peer steer the terminal", async () => {
+Deno.test("statusText escapes terminal control characters in the names of peers", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const evil = "\x1b[2Jevil\n\x9b31m\u202e\u200b";
   await cluster.addWorker({ name: evil });
@@ -92,7 +92,7 @@ Deno.test("statusText lets no name of a peer steer the terminal", async () => {
   assertMatch(text, /^\\u\{1b\}\[2Jevil\\u\{a\}\\u\{9b\}31m\\u\{202e\}\\u\{200b\} +tls:/m);
 });
 
-Deno.test("statusText shows what fits a screen and says how much there is", () => {
+Deno.test("statusText truncates tables to fit a screen, and counts the omitted rows", () => {
   const tasks = Object.fromEntries(Array.from({ length: 100 }, (_, i) => [`f${i}`, { memory: 1 }]));
   const status = {
     identity: { workers: {}, address: "tcp://h:1", id: "s", nWorkers: 0, totalThreads: 0, started: 0 },
@@ -147,7 +147,7 @@ Deno.test("client.ts status runs as a program with the client's TLS flags, and e
   }
 });
 
-Deno.test("status says what answered instead of a scheduler, and where that is", async () => {
+Deno.test("status reports which role answered instead of a scheduler, and the scheduler's address", async () => {
   const security = await Security.temporary();
   const options = { host: "127.0.0.1", port: 0, security, dashboardAddress: "127.0.0.1:0" };
   await using scheduler = await Scheduler.start(options);

@@ -1,5 +1,5 @@
 /**
- * `client.ts story KEY ADDRESS`: what happened to a task, and where it is now.
+ * The `client.ts story KEY ADDRESS` command: shows a task's transitions and its current state.
  *
  * @module
  */
@@ -19,7 +19,7 @@ import { type Question, searchOf, type Subcommand } from "./subcommand.ts";
 import { table } from "./table.ts";
 import { askNames, namesOf } from "./worker_names.ts";
 
-/** The command. */
+/** The `story` command. */
 export const STORY: Subcommand = {
   about: "What happened to a task: its states, when, and why",
   run: async (args) => {
@@ -32,10 +32,10 @@ export const STORY: Subcommand = {
 };
 
 /**
- * Returns the text that `story` prints.
+ * Returns the output of `story`.
  *
- * @param typed Key of a task, the beginning of one, or what happened to several.
- * @throws {Error} If nothing is known of it.
+ * @param typed A task's key, a prefix of it, or a stimulus id.
+ * @throws {Error} If the scheduler knows nothing that matches.
  */
 export async function fetchStory(question: Question, typed: string): Promise<string> {
   using search = searchOf(question);

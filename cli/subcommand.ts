@@ -1,5 +1,5 @@
 /**
- * The common part of the client's commands.
+ * Shared parts of the client's subcommands: common flags, argument parsing, and finding the scheduler.
  *
  * @module
  */
@@ -19,14 +19,14 @@ import { printText, type RunningRole } from "./run.ts";
 import { SCHEDULER_FILE_FLAG, schedulerFromFlags } from "./scheduler_address.ts";
 import { securityFromFlags, TLS_FLAGS } from "./security_flags.ts";
 
-/** How the client's program is started, up to the command. */
+/** The usage line up to the name of the subcommand. */
 export const SUBCOMMAND_USAGE = "deno run --allow-net --allow-read jsr:@dask/distributed/client";
 
 /** One command of the client. */
 export interface Subcommand {
   /** One line for `--help`. */
   readonly about: string;
-  /** Runs the command; rejects if it fails. May return what goes on until the user ends it. */
+  /** Runs the command; rejects if it fails. A command that runs until interrupted returns a `RunningRole`. */
   readonly run: (args: readonly string[]) => Promise<RunningRole | void>;
 }
 
@@ -34,11 +34,11 @@ export interface Subcommand {
 export interface Question {
   /** Address to send the request to. */
   readonly address: Address;
-  /** The scheduler file that had the address. */
+  /** The scheduler file that the address was read from, if any. */
   readonly file?: string;
-  /** How to dial. */
+  /** Connection options. */
   readonly links: LinkOptions;
-  /** Milliseconds for the whole command. */
+  /** Timeout for the whole command, in milliseconds. */
   readonly timeoutMs: number;
 }
 
@@ -50,19 +50,19 @@ const FLAGS: Flags = {
   help: { type: "boolean", help: "Show this help and exit" },
 };
 
-/** What a command takes that others don't. */
+/** Arguments specific to one subcommand. */
 export interface OwnArguments {
-  /** Its flags. */
+  /** Additional flags. */
   readonly flags?: Flags;
-  /** What stands before ADDRESS, such as `"KEY"`. */
+  /** Name of the positional argument before ADDRESS, such as `"KEY"`. */
   readonly operand?: string;
 }
 
-/** A {@linkcode Question} with what only one command takes. */
+/** A {@linkcode Question} plus the subcommand's own arguments. */
 export interface OwnQuestion extends Question {
-  /** The operand; `""` if the command has none. */
+  /** The positional argument before ADDRESS; `""` if the command has none. */
   readonly operand: string;
-  /** Its flags. */
+  /** All parsed flags. */
   readonly flags: ParsedFlags;
 }
 
@@ -93,14 +93,15 @@ export async function parseQuestion(
   const wish = schedulerFromFlags(flags, config, address);
   const links = await linkOptions(securityFromFlags("client", flags, config), "client", config);
   const place = schedulerPlace(wish, defaultScheme(links.context !== undefined, config), config);
-  if (place === undefined) throw new TypeError("No address"); // `schedulerFromFlags` said so before
+  // Unreachable: `schedulerFromFlags` has already thrown for a missing address.
+  if (place === undefined) throw new TypeError("No address");
   const question = { links, timeoutMs, operand, flags };
   if ("address" in place) return { ...question, address: withPort(place.address) };
   using search = searchFor(place, question);
   return { ...question, address: await search.locate(), file: place.file };
 }
 
-/** Looks for the scheduler that a question is for. */
+/** Starts a search for the scheduler that the command addresses. */
 export function searchOf(question: Question): SchedulerSearch {
   const { address, file } = question;
   return searchFor(file === undefined ? { address, isPlainByDefault: false } : { file }, question);

@@ -6,7 +6,7 @@
 
 import { printable } from "../internal/printable.ts";
 
-/** Returns the lines of a table: numbers aligned right, texts aligned left. */
+/** Formats a table, with numbers aligned right and strings aligned left. */
 export function table(head: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
   const cells = rows.map((row) =>
     row.map((cell) => typeof cell === "number" ? cell.toLocaleString("en") : printable(cell))

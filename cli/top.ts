@@ -1,5 +1,5 @@
 /**
- * `client.ts top ADDRESS`: what is busy now, like `top` of an operating system.
+ * The `client.ts top ADDRESS` command: a live view of the cluster's load, like Unix `top`.
  *
  * @module
  */
@@ -18,10 +18,10 @@ import { parseQuestion, type Subcommand } from "./subcommand.ts";
 import { table } from "./table.ts";
 import { watch, WATCH_FLAGS } from "./watch.ts";
 
-/** Rows of each table. */
+/** Maximum number of rows in each table. */
 const [PREFIXES, WORKERS, TASKS] = [10, 20, 10];
 
-/** The command. */
+/** The `top` command. */
 export const TOP: Subcommand = {
   about: "What is busy now: functions, workers, and the tasks that run longest; until Ctrl-C",
   run: async (args) => {
@@ -43,13 +43,16 @@ export const TOP: Subcommand = {
   },
 };
 
-/** What is busy at a moment. */
+/** One sample of the cluster's activity. */
 export interface Busy {
   /** Scheduler, workers and tasks. */
   readonly status: ClusterStatus;
-  /** How long tasks took; absent with Dask's own scheduler. */
+  /** Task durations by prefix; undefined with Python's scheduler. */
   readonly durations: PerformanceMetrics["durations"] | undefined;
-  /** What workers run, by address and key: lines that end with the time for tasks of TypeScript. */
+  /**
+   * Call stacks of running tasks, by worker address and key. For a TypeScript task, the last line ends with
+   * its running time.
+   */
   readonly running: Readonly<Record<Address, Readonly<Record<string, readonly string[]>>>>;
 }
 
@@ -61,7 +64,7 @@ async function askBusy(comm: Comm, address: Address, signal: AbortSignal): Promi
   return { status, durations: facts && metricsFrom(facts).durations, running };
 }
 
-/** Returns what `top` draws. `before`: the last look, from which rates come. */
+/** Returns the screen that `top` draws. Rates are computed against the previous sample, `before`. */
 export function topText(now: Busy, before: Busy | undefined): string {
   const { identity, tasks = {}, now: time } = now.status;
   const tasksRunning = Object.entries(now.running).flatMap(([worker, own]) => {
@@ -122,7 +125,7 @@ export function topText(now: Busy, before: Busy | undefined): string {
   ].join("\n\n") + "\n";
 }
 
-/** Tasks that were done a second since the last look, by name. */
+/** Returns the tasks finished per second since the previous sample, by prefix. */
 function rates({ durations = {}, status }: Busy, before: Busy | undefined): Record<string, number> {
   if (before?.durations === undefined) return {};
   const seconds = Math.max(status.now - before.status.now, 0.001);
@@ -134,7 +137,7 @@ function rates({ durations = {}, status }: Busy, before: Busy | undefined): Reco
   );
 }
 
-/** Reads `"load, attempt 1, since 3.2 s"`; -1 for a line of a Python stack. */
+/** Parses the seconds from `"load, attempt 1, since 3.2 s"`; -1 for a line of a Python stack. */
 function secondsIn(line = ""): number {
   return Number(/, since (\d+\.\d) s$/.exec(line)?.[1] ?? -1);
 }

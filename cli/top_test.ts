@@ -21,7 +21,7 @@ function busy(now: number, done: number): Busy {
   };
 }
 
-Deno.test("topText shows rates since the last look, and the longest tasks first", () => {
+Deno.test("topText shows rates since the previous sample, and the longest tasks first", () => {
   const text = topText(busy(102, 30), busy(100, 10));
   assertMatch(text, /^tls:\/\/h:1, up 1 min: 2 of 2 threads run tasks, 10\.0 tasks done a second$/m);
   assertMatch(text, /^load +2 +3 +0 +10\.0 +0\.5 s +2\.0 s +0\.5 s\nidle/m);

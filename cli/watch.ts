@@ -1,5 +1,5 @@
 /**
- * Commands that draw the same screen again and again, until the user ends them.
+ * Redraws a command's output periodically until the user interrupts it (`top`, `status --watch`).
  *
  * @module
  */
@@ -13,15 +13,15 @@ import type { Flags } from "./flags.ts";
 import { printText, type RunningRole } from "./run.ts";
 import { type Question, searchOf } from "./subcommand.ts";
 
-/** Flags of such a command. */
+/** Flags of commands that redraw their output. */
 export const WATCH_FLAGS: Flags = {
   watch: { type: "boolean", help: "Draw it anew until Ctrl-C" },
   interval: { type: "string", value: "TIME", help: "Time between two looks [2s]" },
 };
 
-/** Another screen, so that the one before is back at the end; no cursor; back again. */
+/** ANSI sequences that switch to the alternate screen and hide the cursor, and that undo both. */
 const [ENTER, LEAVE] = ["\x1b[?1049h\x1b[?25l", "\x1b[?25h\x1b[?1049l"];
-/** To the first line; clear the rest of a line; clear all lines below. */
+/** ANSI sequences: move to the first line; clear the rest of the line; clear all lines below. */
 const [HOME, REST, BELOW] = ["\x1b[H", "\x1b[K", "\x1b[J"];
 
 /** Size of a terminal. */
@@ -31,8 +31,9 @@ export interface ScreenSize {
 }
 
 /**
- * Draws what `look` returns every `interval` milliseconds. It outlives its scheduler: while there is none,
- * the first line says so. Where stdout is no terminal, each screen follows the one before.
+ * Draws the output of `look` every `interval` milliseconds. While the scheduler is unreachable, it shows the
+ * error in the first line and keeps retrying. If stdout is not a terminal, screens are printed one after
+ * another.
  */
 export function watch(
   question: Question,
@@ -93,7 +94,10 @@ function pause(milliseconds: number, signal: AbortSignal): Promise<void> {
   });
 }
 
-/** Returns what draws a text on a screen, over what was there. What has no room is left out, and counted. */
+/**
+ * Returns the output that overwrites the screen with `text`. Lines that don't fit are replaced by their
+ * count.
+ */
 export function screenOf(text: string, { columns, rows }: ScreenSize): string {
   const lines = text.trimEnd().split("\n");
   const shown = lines.length <= rows ? lines : lines.slice(0, rows - 1);

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { screenOf } from "./watch.ts";
 
-Deno.test("screenOf draws over what was there, and says what has no room", () => {
+Deno.test("screenOf overwrites the screen, and counts the lines that don't fit", () => {
   const size = { columns: 5, rows: 3 };
   assertEquals(screenOf("a\nb\n", size), "\x1b[Ha\x1b[K\nb\x1b[K\x1b[J");
   assertEquals(screenOf("a\nb\nc\n", size), "\x1b[Ha\x1b[K\nb\x1b[K\nc\x1b[K\x1b[J");

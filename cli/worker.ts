@@ -35,10 +35,10 @@ import { printText, type RunningRole, VERSION } from "./run.ts";
 import { SCHEDULER_FILE_FLAG, schedulerFromFlags } from "./scheduler_address.ts";
 import { securityFromFlags, TLS_FLAGS } from "./security_flags.ts";
 
-/** Maximum numbers, so that a slip does not freeze the machine. */
+/** Upper limits, so that a typo does not freeze the machine. */
 const [WORKERS_MAX, THREADS_MAX, TASKS_MAX] = [1024, 1024, 1000];
 
-/** Flags of the worker, with those of Dask that it lacks. */
+/** The worker's flags, including Dask's unsupported ones. */
 export const WORKER_FLAGS: Flags = {
   host: {
     type: "string",
@@ -192,7 +192,7 @@ const USAGE = "deno run --allow-net --allow-read jsr:@dask/distributed/worker [O
 const ABOUT =
   "Starts workers for the scheduler at ADDRESS, such as tls://10.0.0.5:8786, until SIGINT or SIGTERM.";
 
-/** As {@linkcode startWorkers}, always with nannies. */
+/** Like {@linkcode startWorkers}, but with nannies by default. */
 export async function startNannies(
   args: readonly string[],
   signal?: AbortSignal,
@@ -201,10 +201,10 @@ export async function startNannies(
 }
 
 /**
- * Starts workers from a command line. Returns `undefined` if it only printed something.
+ * Starts workers from a command line. Returns `undefined` after `--help` or `--version`.
  *
- * @param signal Gives up the start.
- * @param hasNanny Whether each worker gets a nanny, if the flags don't say. Default: if permissions allow it.
+ * @param signal Aborts start-up.
+ * @param hasNanny Whether each worker gets a nanny, unless a flag decides. Default: if permissions allow it.
  */
 export async function startWorkers(
   args: readonly string[],
@@ -256,13 +256,16 @@ export async function startWorkers(
   return await withPidFile(flags, () => startEach(address, options, flags, count, hasNanny));
 }
 
-/** Splits the arguments that are not flags: ADDRESS, and those of preloads, which get all behind `--`. */
+/**
+ * Splits the positional arguments into ADDRESS and the preload arguments, which include everything after
+ * `--`.
+ */
 function argumentsOf({ positional, beforeDashes, lists }: ParsedFlags) {
   const hasAddress = beforeDashes !== 0 || lists["preload"] === undefined;
   return { given: hasAddress ? positional[0] : undefined, rest: positional.slice(hasAddress ? 1 : 0) };
 }
 
-/** Starts `count` workers with the same options, each with a nanny or all without. */
+/** Starts `count` workers with the same options, either all with a nanny or all without. */
 async function startEach(
   address: string | undefined,
   options: Omit<WorkerOptions, "plugins">,
@@ -290,7 +293,7 @@ async function startEach(
   );
 }
 
-/** Name of the flag of an option. */
+/** Converts an option's camelCase name to its flag name. */
 function dashed(option: string): string {
   return option.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 }
@@ -316,8 +319,8 @@ function nannyFromFlags({ text, on, lists }: ParsedFlags, count: number): NannyO
 }
 
 /**
- * Number of workers, and of threads for each, from `--nworkers` and `--nthreads`. Source:
- * `distributed/cli/dask_worker.py`; unlike there, `--nthreads` also counts beside `--nworkers auto`.
+ * Returns the number of workers and of threads per worker, from `--nworkers` and `--nthreads`. Source:
+ * `distributed/cli/dask_worker.py`; unlike in Dask, `--nthreads` also applies with `--nworkers auto`.
  */
 export function sizesFromFlags(
   { text: { nworkers = "1", nthreads = "0" } }: ParsedFlags,
@@ -346,7 +349,10 @@ function workersFrom(text: string): number {
   }
 }
 
-/** Threads of each worker if there are as many workers as that, or some more (`nprocesses_nthreads`). */
+/**
+ * Returns the threads per worker for `--nworkers auto`: at most the square root of `cores` (Dask's
+ * `nprocesses_nthreads`).
+ */
 function threadsByCores(cores: number): number {
   if (cores <= 4) return 1;
   let workers = Math.ceil(Math.sqrt(cores));
@@ -354,7 +360,7 @@ function threadsByCores(cores: number): number {
   return cores / workers;
 }
 
-/** `--executor`, `--task-permissions` and `--tasks-per-process`. */
+/** Parses `--executor`, `--task-permissions` and `--tasks-per-process`. */
 function executorFromFlags({ text }: ParsedFlags): ExecutorChoice {
   const { executor, "task-permissions": taskPermissions, "tasks-per-process": tasksPerProcess } = text;
   const check = (name: keyof ExecutorChoice, flag: string, value: unknown) => {
@@ -375,7 +381,9 @@ function executorFromFlags({ text }: ParsedFlags): ExecutorChoice {
   };
 }
 
-/** What each worker shows by HTTP. Throws {@linkcode UsageError} if they would need the same port. */
+/**
+ * Returns each worker's HTTP options. Throws {@linkcode UsageError} if several workers would share a port.
+ */
 function httpOfEach(flags: ParsedFlags, count: number): HttpOptions {
   const options = httpFromFlags(flags);
   const isFixed = (address: string | undefined) =>
@@ -389,7 +397,7 @@ function httpOfEach(flags: ParsedFlags, count: number): HttpOptions {
   return options;
 }
 
-/** `--listen-address` and `--contact-address`, under the conditions of `distributed/cli/dask_worker.py`. */
+/** Parses `--listen-address` and `--contact-address`, with the checks of `distributed/cli/dask_worker.py`. */
 function addressesFromFlags(
   { text }: ParsedFlags,
   count: number,
@@ -408,7 +416,10 @@ function addressesFromFlags(
   return { listenAddress, ...contactAddress !== undefined && { contactAddress } };
 }
 
-/** `"9000"` or `"9000:9010"`, with a port for each of `count` workers. Throws {@linkcode UsageError}. */
+/**
+ * Parses `"9000"` or `"9000:9010"`. Throws {@linkcode UsageError} unless there is a port for each of `count`
+ * workers.
+ */
 export function portRange(
   text: string,
   flag = "worker-port",
@@ -427,7 +438,7 @@ export function portRange(
   return [from, to];
 }
 
-/** Reads `"GPU=2 MEM=10e9"`; commas separate, too, as in Dask. Throws {@linkcode UsageError}. */
+/** Parses `"GPU=2 MEM=10e9"`; commas also separate, as in Dask. Throws {@linkcode UsageError}. */
 export function resourcesFrom(text: string): Record<string, number> {
   const pairs = text.split(/[\s,]+/).filter((pair) => pair !== "").map((pair) => {
     const [, name = "", amount = ""] = /^([^=]+)=(.+)$/.exec(pair) ?? [];
@@ -438,7 +449,7 @@ export function resourcesFrom(text: string): Record<string, number> {
   throw new UsageError(`--resources must be like "GPU=2 MEM=10e9", got "${text}"`);
 }
 
-/** The value of a flag, if a worker can read it. Throws {@linkcode UsageError}. */
+/** Returns a flag's value if the validator accepts it. Throws {@linkcode UsageError} otherwise. */
 function checked(flag: string, text: string, { accepts, wanted }: Validator): string {
   if (accepts(text)) return text;
   throw new UsageError(`--${flag} must be ${wanted}, got "${text}"`);
@@ -457,7 +468,7 @@ async function startAll<T extends Member>(starting: readonly Promise<T>[]): Prom
   throw failed.reason;
 }
 
-/** Several workers that end together. */
+/** Combines several workers into one `RunningRole`, so that they close together. */
 function together<T extends Member>(
   members: readonly T[],
   closeGracefully: (members: readonly T[]) => Promise<void>,

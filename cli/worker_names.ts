@@ -1,5 +1,5 @@
 /**
- * How the client's commands call workers: by name and address.
+ * Labels workers by name and address in the output of the client's subcommands.
  *
  * @module
  */
@@ -18,7 +18,10 @@ export async function askNames(comm: Comm, signal: AbortSignal | undefined): Pro
   return namesOf((await call(comm, SCHEDULER_OPERATIONS.identity, { n_workers: -1 }, signal)).workers);
 }
 
-/** Names workers as a scheduler's identity does. One that has left has only its address. */
+/**
+ * Builds worker labels from the scheduler's `identity` reply. A worker that has left is labelled by its
+ * address.
+ */
 export function namesOf(workers: Readonly<Record<string, { readonly name: unknown }>>): WorkerNames {
   return (address) => printable(workerLabel(String(workers[address]?.name ?? address), address));
 }

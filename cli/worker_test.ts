@@ -27,7 +27,7 @@ Deno.test("sizesFromFlags: auto is nprocesses_nthreads of Dask, and keeps to --n
   assertEquals(sizes(2, "auto", "4"), [1, 4]);
 });
 
-Deno.test("sizesFromFlags shows what it can't use as it was given", () => {
+Deno.test("sizesFromFlags quotes invalid input", () => {
   for (const nworkers of ["0", "-9", "-100", "1.5", "2 ", "0x2", "NaN", "all", "1e2", "-", "99999"]) {
     assertThrows(() => sizes(8, nworkers), UsageError, `${nworkers}`);
   }
@@ -36,7 +36,7 @@ Deno.test("sizesFromFlags shows what it can't use as it was given", () => {
   }
 });
 
-Deno.test("portRange reads a port or a range, and shows what is none as it was given", () => {
+Deno.test("portRange parses a port or a range, and quotes invalid input", () => {
   assertEquals([portRange("9000"), portRange("9000:9010"), portRange("0")], [[9000, 9000], [9000, 9010], [
     0,
     0,
@@ -46,7 +46,7 @@ Deno.test("portRange reads a port or a range, and shows what is none as it was g
   }
 });
 
-Deno.test("resourcesFrom reads amounts as Dask does, and shows what it can't use", () => {
+Deno.test("resourcesFrom parses amounts as Dask does, and quotes invalid input", () => {
   assertEquals(resourcesFrom("GPU=2 MEM=10e9"), { GPU: 2, MEM: 10e9 });
   assertEquals(resourcesFrom("GPU=1, FOO=0.5"), { GPU: 1, FOO: 0.5 });
   for (const text of ["GPU", "GPU=", "GPU=x", "=1", "GPU=-1"]) {
@@ -54,11 +54,11 @@ Deno.test("resourcesFrom reads amounts as Dask does, and shows what it can't use
   }
 });
 
-Deno.test("An empty --name or --resources, as templates of jobs leave them, is none", () => {
+Deno.test("An empty --name or --resources, as job templates produce, counts as unset", () => {
   assertEquals(parseFlags(["--name", "", "--resources="], WORKER_FLAGS).text, {});
 });
 
-Deno.test("portRange wants a port for each worker", () => {
+Deno.test("portRange requires a port for each worker", () => {
   const few = "--nanny-port 9000 is too few ports for 3 workers: say 9000:9002";
   assertThrows(() => portRange("9000", "nanny-port", 3), UsageError, few);
   assertEquals([portRange("9000:9002", "nanny-port", 3), portRange("0", "nanny-port", 3)], [[9000, 9002], [
@@ -67,7 +67,7 @@ Deno.test("portRange wants a port for each worker", () => {
   ]]);
 });
 
-Deno.test("startWorkers refuses an address for the dashboard that is none before it starts a nanny", async () => {
+Deno.test("startWorkers refuses an invalid dashboard address before it starts a nanny", async () => {
   const start = () =>
     startWorkers(
       ["tcp://127.0.0.1:9", "--death-timeout", "1s", "--dashboard-address", "h:x"],

@@ -1,5 +1,5 @@
 /**
- * What all clusters have in common. Source: `distributed/deploy/cluster.py`.
+ * The base class of all clusters. Source: `distributed/deploy/cluster.py`.
  *
  * @module
  */
@@ -16,10 +16,10 @@ import type { Security } from "../security/security.ts";
 import { ADAPT_OPTIONS, type Adaptive, type AdaptOptions } from "../launcher/adaptive.ts";
 import type { ClusterRoles } from "../launcher/cluster_roles.ts";
 
-/** The cluster's certificates are the only ones that its scheduler accepts. */
+/** `connectClient` has no `security` option: the scheduler only accepts the cluster's certificates. */
 const { security: _, ...CONNECT_OPTIONS } = CLIENT_OPTIONS;
 
-/** Number of workers. */
+/** Validator for a number of workers. */
 export const SIZE: Validator = whole(0, 100_000);
 
 /**
@@ -44,8 +44,9 @@ export abstract class Cluster implements AsyncDisposable {
   /** Configuration of the cluster. */
   readonly config: Config;
   /**
-   * Resolves when scheduler and workers have ended: by `close`, or because the scheduler did, as after
-   * {@linkcode Client.shutdown}. Never rejects; if a role can't be ended, `close` throws that.
+   * Resolves when the scheduler and workers have stopped: after `close`, or because the scheduler stopped, as
+   * after {@linkcode Client.shutdown}. Never rejects; if one of them can't be stopped, `close` throws the
+   * error.
    *
    * ```ts
    * import { LocalCluster } from "jsr:@dask/distributed";
@@ -69,7 +70,7 @@ export abstract class Cluster implements AsyncDisposable {
     }));
   }
 
-  /** Made by `start` of each kind of cluster. */
+  /** Called by the `start` method of each subclass. */
   protected constructor(roles: ClusterRoles) {
     this.security = roles.security;
     this.config = roles.config;
@@ -87,21 +88,22 @@ export abstract class Cluster implements AsyncDisposable {
     return this.#roles.dashboardLink;
   }
 
-  /** Addresses of the workers by their names, without those that start or leave. */
+  /** Addresses of the workers by name, excluding workers that are starting or leaving. */
   get workers(): ReadonlyMap<string, Address> {
     return this.#roles.workers;
   }
 
   /**
-   * Connects a client with the cluster's own certificates. The client is closed with the cluster, if not
-   * before.
+   * Connects a client with the cluster's own certificates. The client is closed at the latest when the
+   * cluster closes.
    */
   async connectClient(options: Omit<ClientOptions, "security"> = {}): Promise<Client> {
     checkOptions("Cluster.connectClient", options, CONNECT_OPTIONS);
     this.#roles.checkOpen("connect a client");
     const client = await Client.connect(this.schedulerAddress, {
       ...options,
-      signal: this.#roles.untilClosed(options.signal), // or it looks for a scheduler that is gone
+      // Stop connecting if the cluster closes, because its scheduler is then gone.
+      signal: this.#roles.untilClosed(options.signal),
       config: options.config ?? this.config,
       ...this.security !== undefined && { security: this.security },
     });
@@ -115,14 +117,14 @@ export abstract class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Starts or retires workers until there are `nWorkers`. Calls wait for each other. Results of workers that
-   * leave are moved to workers that stay, if there are any. Actors can't be moved: workers that have some
-   * leave last, and a warning says so. Workers that are being restarted don't count, and are closed, unless
-   * they were named at the start. Ends {@linkcode Cluster.adapt}.
+   * Starts or retires workers until there are `nWorkers`. Concurrent calls run one after another. Results on
+   * retiring workers are moved to the remaining workers, if any. Actors can't be moved: workers with actors
+   * are retired last, with a warning. Workers that are restarting don't count and are closed, unless they
+   * were named in the `workers` option. Stops {@linkcode Cluster.adapt}.
    *
-   * If a worker can't be started, it fails with the reason, and the workers that did start stay.
+   * If a worker fails to start, the call rejects with the reason, and the workers that did start stay.
    *
-   * @throws {TimeoutError} If `timeout` passes first; changes that were begun are undone or finished.
+   * @throws {TimeoutError} If `timeout` passes first; changes in progress are undone or completed.
    */
   async scale(nWorkers: number, options: WaitOptions = {}): Promise<void> {
     checkArgument("Cluster.scale", "nWorkers", nWorkers, SIZE);
@@ -131,9 +133,10 @@ export abstract class Cluster implements AsyncDisposable {
   }
 
   /**
-   * From now on, starts workers when there is more work than they can do in time, and closes those that have
-   * had nothing to do for a while. Their results are moved first. A second call replaces the first. Ends with
-   * the cluster, or when the result is disposed of or stopped.
+   * Turns on adaptive scaling: starts workers when there is more work than the current ones can finish in
+   * time, and closes workers that have been idle for a while, after moving their results. A second call
+   * replaces the first. Scaling stops when the cluster closes, or when the returned handle is stopped or
+   * disposed of.
    *
    * ```ts
    * import { LocalCluster } from "jsr:@dask/distributed";

@@ -1,6 +1,6 @@
 /**
- * A cluster on one machine. Source: `distributed/deploy/local.py`. There, workers are processes by default;
- * here they share the process, and each has its own threads.
+ * A cluster on one machine. Source: `distributed/deploy/local.py`. In Dask, workers are processes by default;
+ * here they share the calling process, and each has its own threads.
  *
  * @module
  */
@@ -12,8 +12,8 @@ import { startLocal } from "../launcher/local.ts";
 import { LOCAL_CLUSTER_OPTIONS, type LocalClusterOptions } from "../launcher/options.ts";
 
 /**
- * A scheduler in this program, and workers in its threads or in processes, on loopback. Source:
- * https://distributed.dask.org/en/stable/api.html#distributed.LocalCluster
+ * A cluster on the loopback interface, with the scheduler in this process and workers in threads or child
+ * processes. Source: https://distributed.dask.org/en/stable/api.html#distributed.LocalCluster
  *
  * ```ts
  * import { LocalCluster } from "jsr:@dask/distributed";
@@ -29,8 +29,8 @@ export class LocalCluster extends Cluster {
    *
    * @throws {RangeError} If a number is out of range.
    * @throws {TypeError} If options contradict each other.
-   * @throws {DistributedError} If `processes` are asked for and can't be started, mostly for want of
-   * `--allow-run`.
+   * @throws {DistributedError} If `processes` is set and they can't be started, usually because `--allow-run`
+   * is missing.
    * @throws {TimeoutError} If `timeout` passes first.
    */
   static async start(options: LocalClusterOptions = {}): Promise<LocalCluster> {

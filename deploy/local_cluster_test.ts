@@ -51,7 +51,7 @@ for (const protocol of SCHEMES) {
   });
 }
 
-Deno.test("LocalCluster over inproc keeps arguments and results apart from what a program has", async () => {
+Deno.test("LocalCluster over inproc copies arguments and results instead of sharing them with user code", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 0, protocol: "inproc" });
   await using client = await cluster.connectClient();
   const given = new Uint8Array(10_000).fill(1);
@@ -209,7 +209,7 @@ Deno.test("LocalCluster.scale closes idle workers before a younger one whose tas
   assertEquals([...cluster.workers.keys()], ["0", "2"]);
 });
 
-Deno.test("LocalCluster.scale keeps the values that lie beside an actor", async () => {
+Deno.test("LocalCluster.scale keeps the values stored on a worker with an actor", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 2 });
   await using client = await cluster.connectClient();
   const names = [...cluster.workers.keys()];
@@ -220,7 +220,7 @@ Deno.test("LocalCluster.scale keeps the values that lie beside an actor", async 
   assertEquals(await client.gather(values), ["on 0", "on 1"]);
 });
 
-Deno.test("LocalCluster.scale to nobody loses results, which are computed again when somebody comes", async () => {
+Deno.test("LocalCluster.scale to 0 loses results, which are computed again when a worker joins", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 1, protocol: "inproc" });
   await using client = await cluster.connectClient();
   const future = client.submit((n: number) => new Uint8Array(n).fill(3), 5000);
@@ -248,7 +248,7 @@ Deno.test("LocalCluster.close ends clients, and may be called twice", async () =
   await client.close();
 });
 
-Deno.test("LocalCluster.close ends the search of a client that is still connecting", async () => {
+Deno.test("LocalCluster.close aborts a client that is still connecting", async () => {
   const cluster = await LocalCluster.start({ nWorkers: 0 });
   const refused = assertRejects(() => cluster.connectClient(), DistributedError, "LocalCluster is closed");
   await cluster.close();
@@ -275,7 +275,7 @@ Deno.test("Client.connect without an address starts a cluster and closes it with
   assert(error instanceof SchedulerClosed);
 });
 
-Deno.test("LocalCluster.scale that ran out of time takes the workers away all the same, and counts them no more", async () => {
+Deno.test("LocalCluster.scale that timed out still retires the workers, and no longer counts them", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 2, protocol: "inproc" });
   await using client = await cluster.connectClient();
   const made = client.map(

@@ -1,5 +1,6 @@
 /**
- * Clusters whose roles the program starts itself. Source: `distributed/deploy/spec.py`.
+ * A cluster whose scheduler and workers are started by user-supplied functions. Source:
+ * `distributed/deploy/spec.py`.
  *
  * @module
  */
@@ -19,15 +20,15 @@ import type { StartScheduler, StartWorker } from "../launcher/spec.ts";
 export interface SpecClusterOptions extends WaitOptions {
   /** Starts the scheduler. */
   scheduler: StartScheduler;
-  /** Starts one more worker, whenever the cluster grows. Default: it does not grow. */
+  /** Starts one more worker whenever the cluster grows. Default: the cluster can't grow. */
   worker?: StartWorker;
-  /** Workers to start with besides, by name, each in its own way. Default: none. */
+  /** Additional initial workers by name, each with its own start function. Default: none. */
   workers?: Readonly<Record<string, StartWorker>>;
-  /** Number of workers that `worker` starts at the beginning. Default: 0. */
+  /** Initial number of workers started by `worker`. Default: 0. */
   nWorkers?: number;
   /**
    * Certificates with which the cluster and its clients connect to the scheduler. With `authorization`, the
-   * client's certificate must allow to administer. Default for each field: `Security.fromConfig(config)`.
+   * client's certificate needs `administer` access. Default for each field: `Security.fromConfig(config)`.
    */
   security?: Security;
   /** Configuration of the cluster and its clients. Default: Dask's files and environment variables. */
@@ -39,7 +40,7 @@ const WORKERS: Validator = {
   accepts: (value) => RECORD.accepts(value) && Object.values(value as object).every(FUNCTION.accepts),
 };
 
-/** What {@linkcode SpecClusterOptions} must be. */
+/** Validators for {@linkcode SpecClusterOptions}. */
 const SPEC_CLUSTER_OPTIONS: Validators<SpecClusterOptions> = {
   ...WAIT_OPTIONS,
   scheduler: FUNCTION,
@@ -51,9 +52,9 @@ const SPEC_CLUSTER_OPTIONS: Validators<SpecClusterOptions> = {
 };
 
 /**
- * A cluster whose scheduler and workers are started by functions: in this program, as jobs of a batch system,
- * as containers. The cluster does the rest: it scales, adapts, moves results before it closes workers, and
- * ends all of them. Source: https://distributed.dask.org/en/stable/api.html#distributed.SpecCluster
+ * A cluster whose scheduler and workers are started by your functions: in this process, as batch jobs, or as
+ * containers. The cluster does the rest: it scales, adapts, moves results before closing a worker, and shuts
+ * everything down. Source: https://distributed.dask.org/en/stable/api.html#distributed.SpecCluster
  *
  * ```ts
  * import { Scheduler, Security, SpecCluster, Worker } from "jsr:@dask/distributed";

@@ -65,7 +65,7 @@ Deno.test("SpecCluster ends all roles if one can't be started", async () => {
   assertEquals(roles.log.toSorted(), ["good ends", "good starts", "scheduler ends", "scheduler starts"]);
 });
 
-Deno.test("SpecCluster closes a worker that is there after its start was given up", async () => {
+Deno.test("SpecCluster closes a worker that starts after its start-up was aborted", async () => {
   const roles = new Roles();
   const arrived = Promise.withResolvers<void>();
   const begun = Promise.withResolvers<void>();
@@ -163,7 +163,7 @@ Deno.test("SpecCluster.scale spares the actor of a worker whose start has not en
   assertEquals([...cluster.workers.keys()], ["0"]);
 });
 
-Deno.test("SpecCluster tells of a worker that ends before it registers", async () => {
+Deno.test("SpecCluster reports a worker that exits before it registers", async () => {
   const { scheduler } = new Roles();
   const ended = { address: "", finished: Promise.resolve(), close: () => Promise.resolve() };
   const worker = () => Promise.resolve(ended);

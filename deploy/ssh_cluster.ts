@@ -31,40 +31,40 @@ import { hostnameOf, SSH_CONNECT_OPTIONS, sshCommand, type SSHConnectOptions } f
 /** Options of {@linkcode SSHCluster.start}. */
 export interface SSHClusterOptions extends WaitOptions {
   /**
-   * Machines, as `ssh` takes them. The first one runs the scheduler, the others run workers. One that is
-   * named again has both, or more workers than others.
+   * Hosts, in any form that `ssh` accepts. The first runs the scheduler, and the others run workers. Repeat a
+   * host to run both on it, or to give it more workers.
    */
   hosts: readonly string[];
-  /** How `ssh` connects. Default: as on a command line. */
+  /** Options for `ssh`. Default: the user's SSH configuration. */
   connectOptions?: SSHConnectOptions;
   /** Number of workers at the start. Default: one for each host after the first. */
   nWorkers?: number;
-  /** Options of the scheduler. Default: any port of all interfaces. */
+  /** Options of the scheduler. Default: any free port, on all interfaces. */
   schedulerOptions?: RemoteSchedulerOptions;
   /**
-   * Options of each worker. Default: a thread for each core, and a `deathTimeout` of a minute, so that a
-   * worker that can't reach the scheduler ends the start.
+   * Options of each worker. Default: one thread per core, and a `deathTimeout` of one minute, so that
+   * start-up fails if a worker can't reach the scheduler.
    */
   workerOptions?: RemoteWorkerOptions;
   /**
-   * Certificates of the cluster. They are sent over the links of `ssh`, each role gets its own key, and none
-   * is written to a disk. Default: throw-away certificates in memory.
+   * Certificates of the cluster. They are sent over the SSH connections; each role gets only its own key, and
+   * nothing is written to disk. Default: temporary certificates in memory.
    */
   security?: Security;
   /** The `deno` command on the machines. Default: `"deno"`. */
   remoteDeno?: string;
   /**
-   * Permissions of scheduler and workers. Default: `["--allow-net", "--allow-read", "--allow-sys"]`; the
-   * last one is for their addresses and memory limits. Workers have `--allow-run`, too: with it, each has a
-   * process of its own, without that permission, and a nanny that starts another one when it dies.
+   * Permission flags of the scheduler and workers. Default: `["--allow-net", "--allow-read", "--allow-sys"]`;
+   * `--allow-sys` is for finding addresses and memory limits. Workers also get `--allow-run`, so that a nanny
+   * can run each worker in its own process (without that permission) and restart it when it dies.
    */
   remoteFlags?: readonly string[];
   /**
-   * URL of this package's folder, as the machines see it. Default: where this program has it from, which has
-   * to be there as well if that is a folder of this machine.
+   * URL of this package's folder, as seen from the hosts. Default: the URL that this process loaded it from;
+   * a local folder must exist at the same path on the hosts.
    */
   remotePackage?: string;
-  /** Lowest level of log lines of scheduler and workers; `false` for no change. Default: `"warning"`. */
+  /** Lowest log level that the scheduler and workers print; `false` for no change. Default: `"warning"`. */
   silenceLogs?: LogLevel | false;
   /** Configuration of all roles. Default: Dask's files and environment variables of this program. */
   config?: Config;
@@ -76,7 +76,7 @@ const URL_TEXT: Validator = {
 };
 const WORD = text(1, 1000);
 
-/** What {@linkcode SSHClusterOptions} must be. */
+/** Validators for {@linkcode SSHClusterOptions}. */
 const SSH_CLUSTER_OPTIONS: Validators<SSHClusterOptions> = {
   ...WAIT_OPTIONS,
   hosts: listOf("hosts", WORD, 2, 10_000),
@@ -93,9 +93,9 @@ const SSH_CLUSTER_OPTIONS: Validators<SSHClusterOptions> = {
 };
 
 /**
- * A scheduler and workers on other machines, started by `ssh`, which needs `--allow-run=ssh`. The machines
- * need Deno, and an account that `ssh` reaches without a password. When the program ends, however it does,
- * so do they. Source: https://distributed.dask.org/en/stable/api.html#distributed.SSHCluster
+ * A scheduler and workers on other machines, started by `ssh`. Needs `--allow-run=ssh`. The machines need
+ * Deno and passwordless SSH login. The scheduler and workers exit when this process does, even if it crashes.
+ * Source: https://distributed.dask.org/en/stable/api.html#distributed.SSHCluster
  *
  * ```typescript
  * import { SSHCluster } from "jsr:@dask/distributed";
@@ -132,7 +132,7 @@ export class SSHCluster extends Cluster {
     const roles = await ClusterRoles.start({
       name: "SSHCluster",
       scheduler: async ({ signal }) => {
-        // On all interfaces, it does not know by which of them others reach it; `ssh` does.
+        // A scheduler listening on all interfaces does not know its public name, so ask `ssh` for it.
         const contact = schedulerOptions.host === undefined &&
           { contactAddress: await hostnameOf(first, connectOptions) };
         const options = { port: 0, ...contact, ...schedulerOptions };
@@ -185,8 +185,8 @@ class Machines {
   }
 
   /**
-   * Starts each worker on the host that has the fewest. Starts that failed count as workers, until one
-   * succeeds there: a machine that is down would always have the fewest.
+   * Returns a function that starts each worker on the host with the fewest. Failed starts count as workers
+   * until a start succeeds on that host; otherwise a host that is down would always be chosen.
    */
   workers(hosts: readonly string[], options: RemoteWorkerOptions): StartWorker {
     const counts = hosts.map(() => 0);
@@ -211,7 +211,7 @@ class Machines {
       } catch (error) {
         change(-1);
         if (!signal.aborted) failures[at] = (failures[at] ?? 0) + 1;
-        // After all have failed, the first that is back is not to get all workers.
+        // If every host has failed, lower all counts, so that the first to recover doesn't get every worker.
         if (!failures.includes(0)) failures = failures.map((count) => count - 1);
         throw error;
       }

@@ -1,6 +1,6 @@
 /**
- * Looks at a cluster again and again, and has workers started and closed. `launcher/state/` decides. Source:
- * `distributed/deploy/adaptive.py`.
+ * The adaptive scaling loop: polls the scheduler, and starts or closes workers as `launcher/state/` decides.
+ * Source: `distributed/deploy/adaptive.py`.
  *
  * @module
  */
@@ -18,7 +18,7 @@ import type { SchedulerControl } from "./scheduler_control.ts";
 
 const logger = getLogger("distributed.deploy.adaptive");
 
-/** Shortest time between two looks, in milliseconds: each costs the scheduler two answers. */
+/** Minimum milliseconds between polls; each poll costs the scheduler two requests. */
 const INTERVAL_MIN_MS = 10;
 
 /** Options of {@linkcode Cluster.adapt}. Those that are not set are taken from `distributed.adaptive`. */
@@ -30,15 +30,15 @@ export interface AdaptOptions {
    * as the machine has cores for.
    */
   maximum?: number;
-  /** Time between two looks at the cluster: milliseconds, or a text such as `"1s"`, the default. */
+  /** Time between checks of the cluster's load: milliseconds, or a string such as `"1s"` (the default). */
   interval?: number | string;
   /**
-   * Number of looks in a row that must find a worker unnecessary before it is closed. If closed workers are
-   * needed again soon afterwards, the cluster waits for more looks the next time. Default: 3.
+   * Number of consecutive checks that must find a worker unnecessary before it is closed. If closed workers
+   * are needed again soon afterwards, the cluster waits longer the next time. Default: 3.
    */
   waitCount?: number;
   /**
-   * Time after which all tasks should be done: milliseconds, or a text such as `"5s"`, the default. The
+   * Time within which all tasks should finish: milliseconds, or a string such as `"5s"` (the default). The
    * shorter it is, the more workers are started.
    */
   targetDuration?: number | string;
@@ -46,7 +46,7 @@ export interface AdaptOptions {
 
 const MAXIMUM: Validator = either(whole(0), { wanted: "Infinity", accepts: (value) => value === Infinity });
 
-/** What {@linkcode AdaptOptions} must be. */
+/** Validators for {@linkcode AdaptOptions}. */
 export const ADAPT_OPTIONS: Validators<AdaptOptions> = {
   minimum: whole(0),
   maximum: MAXIMUM,
@@ -57,9 +57,9 @@ export const ADAPT_OPTIONS: Validators<AdaptOptions> = {
 
 /** {@linkcode AdaptOptions} with all defaults filled in. */
 export interface AdaptiveSettings extends AdaptiveLimits {
-  /** Milliseconds between two looks. */
+  /** Milliseconds between polls. */
   readonly intervalMs: number;
-  /** Seconds after which all tasks should be done. */
+  /** Seconds within which all tasks should finish. */
   readonly targetDuration: number;
 }
 
@@ -102,21 +102,21 @@ export function adaptiveSettings(options: AdaptOptions, config: Config, maximum:
   return settings;
 }
 
-/** The cluster that is looked at. */
+/** The cluster that the adaptive loop scales. */
 export interface AdaptiveCluster {
-  /** Measures time between looks. */
+  /** Times the interval between polls. */
   readonly clock: Clock;
-  /** Answers questions about the load. */
+  /** Queries the scheduler about its load. */
   readonly control: Pick<SchedulerControl, "adaptiveTarget" | "load" | "statuses" | "workersToClose">;
-  /** Returns the workers that were not told to leave. */
+  /** Returns the workers that are not being retired. */
   readonly staying: () => readonly Member[];
-  /** Begins to start workers. */
+  /** Starts `count` workers, without waiting for them. */
   readonly start: (count: number) => readonly Member[];
-  /** Closes workers as soon as their results are elsewhere. */
+  /** Closes workers once their results have been moved. */
   readonly close: (members: readonly Member[]) => Promise<void>;
 }
 
-/** Ends {@linkcode Cluster.adapt}. */
+/** A handle that stops the scaling started by {@linkcode Cluster.adapt}. */
 export interface Adaptive extends Disposable {
   /** Keeps the number of workers as it is from now on. Idempotent. */
   stop(): void;
@@ -129,7 +129,7 @@ export class AdaptiveLoop implements Adaptive {
   readonly #state: AdaptiveState;
   readonly #stopped = new AbortController();
 
-  /** Does nothing before {@linkcode AdaptiveLoop.run}. */
+  /** Creates the loop; {@linkcode AdaptiveLoop.run} starts it. */
   constructor(settings: AdaptiveSettings, cluster: AdaptiveCluster) {
     this.#settings = settings;
     this.#cluster = cluster;
@@ -146,7 +146,7 @@ export class AdaptiveLoop implements Adaptive {
     this.stop();
   }
 
-  /** Looks at the cluster until it is stopped. Never rejects. */
+  /** Polls and scales the cluster until stopped. Never rejects. */
   async run(): Promise<void> {
     const { signal } = this.#stopped;
     const { minimum, maximum, intervalMs } = this.#settings;
@@ -157,7 +157,7 @@ export class AdaptiveLoop implements Adaptive {
       } catch (error) {
         if (!signal.aborted) logger.warning(`Cannot adapt the cluster, will try again: ${messageOf(error)}`);
       }
-      await this.#cluster.clock.sleep(intervalMs, signal).catch(() => {}); // it was stopped
+      await this.#cluster.clock.sleep(intervalMs, signal).catch(() => {}); // rejects when stopped
     }
   }
 
@@ -167,18 +167,18 @@ export class AdaptiveLoop implements Adaptive {
     const { workers, graphs } = await control.load(signal);
     const staying = this.#cluster.staying();
     const starting = new Set(staying.flatMap((member) => member.isStarting ? [member.name] : []));
-    // A worker can be at work long before its start has ended. As in Dask, the scheduler's word counts.
-    // Its list is long, so it is only asked for if the number shows an arrival, or if workers may be closed:
-    // the number stays the same if one is lost while another registers.
+    // A worker can be running tasks long before its start function returns, so trust the scheduler, as Dask
+    // does. The worker list is large, so request it only if the count shows a new worker, or if workers may
+    // be closed: the count stays the same when one worker is lost while another registers.
     const mayClose = graphs > 0 || staying.length > this.#state.within(asked);
     if (starting.size > 0 && (mayClose || workers > staying.length - starting.size)) {
       for (const name of (await control.statuses(signal)).keys()) starting.delete(name);
     }
     const running = staying.length - starting.size;
-    // A graph that only Python can turn into tasks asks for one more worker, again and again. If one of this
-    // cluster's can't do it, none can.
+    // A graph that only a Python worker can materialize keeps asking for one more worker. Ignore that: if one
+    // of this cluster's workers can't materialize it, none can.
     const target = graphs > 0 && running > 0 && asked === workers + 1 ? workers : asked;
-    // Workers that were started by hand do a part of the work.
+    // Workers started outside this cluster take part of the load.
     const others = Math.max(workers - running, 0);
     const wanted = this.#state.within(target - others);
     const spare = running > wanted
@@ -193,7 +193,7 @@ export class AdaptiveLoop implements Adaptive {
     if (start > 0) this.#start(start, staying.length);
     if (close.length === 0) return;
     logger.info(`Retiring workers ${close.join(", ")}`);
-    // One that has not registered holds nothing, and is closed at once. The others are emptied first.
+    // A worker that has not registered holds no results, so close it at once. Drain the others first.
     const present: Member[] = [];
     for (const member of staying.filter(({ name }) => close.includes(name))) {
       if (member.isStarting && starting.has(member.name)) void member.close();

@@ -62,7 +62,7 @@ Deno.test("AdaptiveLoop does not grow for graphs that its workers can't turn int
   assertEquals(await sizes(3, (own) => ({ ...answer(own), target: 4 })), [4, 4, 4]);
 });
 
-Deno.test("AdaptiveLoop does not take a worker for absent that registers while another one is lost", async () => {
+Deno.test("AdaptiveLoop notices a worker that registers while another one is lost", async () => {
   const settings = { minimum: 0, maximum: Infinity, waitCount: 1, intervalMs: 10, targetDuration: 5 };
   // One worker is needed, or a graph asks for another in vain.
   for (const [target, graphs] of [[1, 0], [2, 1]] as const) {

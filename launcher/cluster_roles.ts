@@ -1,6 +1,6 @@
 /**
- * A scheduler and its workers, without clients: for the clusters of `deploy/`, and for a client without an
- * address. Source: `distributed/deploy/spec.py`.
+ * Starts, scales and stops a scheduler and its workers. Used by the clusters of `deploy/`, and by a client
+ * that connects without an address. Source: `distributed/deploy/spec.py`.
  *
  * @module
  */
@@ -33,12 +33,12 @@ export class ClusterRoles {
   readonly #platform: Platform;
   readonly #scheduler: ClusterRole;
   readonly #control: SchedulerControl;
-  /** In the order of their starts. */
+  /** Workers by name, in start order. */
   readonly #members = new Map<string, Member>();
-  /** Workers that are being emptied and closed. */
+  /** Retirements in progress: workers being drained and closed. */
   readonly #departures = new Set<Promise<void>>();
   #nextName = 0;
-  /** The last change of size; the next one waits for it. */
+  /** The latest scaling operation; the next one waits for it. */
   #scaling: Promise<void> = Promise.resolve();
   #adaptive: AdaptiveLoop | undefined;
   readonly #closed = new AbortController();
@@ -53,7 +53,7 @@ export class ClusterRoles {
     this.#platform = platform;
     this.#scheduler = scheduler;
     this.#control = new SchedulerControl({ address: this.schedulerAddress, security, config, platform });
-    // A client can shut the scheduler down, and nothing is left to do without it.
+    // Close the cluster when the scheduler stops, as when a client shuts it down.
     scheduler.finished
       .catch((error) => logger.error(`The scheduler failed: ${messageOf(error)}`))
       .then(() => this.close())
@@ -99,7 +99,7 @@ export class ClusterRoles {
     return this.#scheduler.dashboardLink;
   }
 
-  /** Addresses of the workers by their names, without those that start or leave. */
+  /** Addresses of the workers by name, excluding workers that are starting or leaving. */
   get workers(): ReadonlyMap<string, Address> {
     const running = new Map<string, Address>();
     for (const { name, address, isLeaving, isGone } of this.#members.values()) {
@@ -121,7 +121,7 @@ export class ClusterRoles {
     this.#adaptive?.stop();
     const previous = this.#scaling.catch(() => {}); // its own caller gets the error
     const mine = orAborted(previous, signal).then(() => this.#scale(nWorkers, signal));
-    // The next change waits for both, also if this one gave up before its turn.
+    // The next operation waits for both, even if this one was aborted before it started.
     this.#scaling = mine.catch(() => previous);
     await mine;
   }
@@ -146,7 +146,7 @@ export class ClusterRoles {
     return adaptive;
   }
 
-  /** Ends the current change of size; no other can begin afterwards. Idempotent. */
+  /** Aborts the current scaling operation, and prevents further ones. Idempotent. */
   async stopScaling(): Promise<void> {
     this.#closed.abort(this.#closedError("go on"));
     this.#adaptive?.stop();
@@ -186,7 +186,7 @@ export class ClusterRoles {
 
   async #scale(nWorkers: number, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    // A client can retire workers meanwhile, so the number is looked at again.
+    // Loop, because a client can retire workers in the meantime.
     for (;;) {
       const staying = await this.#staying(signal);
       const missing = nWorkers - staying.length;
@@ -200,21 +200,21 @@ export class ClusterRoles {
   }
 
   /**
-   * Closes workers that the scheduler lacks: a nanny may be starting one again, which would be one too many.
-   * Those of the option `workers` can't be replaced, so they stay, unless no worker is to.
+   * Closes workers that the scheduler does not list, because a nanny restarting one would exceed the target.
+   * Workers from the `workers` option can't be recreated, so they stay unless the target is 0.
    */
   #closeGone(nWorkers: number): void {
     const gone = [...this.#members.values()].filter(({ name, isGone, isLeaving }) =>
       isGone && !isLeaving && (nWorkers === 0 || !Object.hasOwn(this.#plan.workers, name))
     );
     if (gone.length === 0) return;
-    // Nobody waits for it, as their machines may be gone, too.
+    // Don't wait, because their machines may be gone too.
     this.#leave(gone, this.#closed.signal).catch((error) => {
       if (this.isOpen) logger.warning(`Cannot close a worker that was lost: ${messageOf(error)}`);
     });
   }
 
-  /** Returns the workers that were not told to leave, the youngest last. */
+  /** Returns the workers that are neither leaving nor gone, newest last. */
   async #staying(signal: AbortSignal): Promise<Member[]> {
     if (this.#members.size > 0) {
       const statuses = await this.#control.statuses(signal);
@@ -227,11 +227,13 @@ export class ClusterRoles {
   }
 
   /**
-   * Chooses the youngest workers, as Dask does (`SpecCluster.scale`), but idle ones before busy ones, and
-   * these before those that can't be emptied. Those with actors go last: a task can run again, an actor not.
+   * Chooses `count` workers to retire. Picks the newest, as Dask does (`SpecCluster.scale`), but idle workers
+   * first, then busy ones, then those that can't be drained. Workers with actors go last, because a task can
+   * run again but an actor can't.
    */
   async #dispensable(staying: readonly Member[], count: number, signal: AbortSignal): Promise<Member[]> {
-    // A worker can be at work before its start has ended. Only one that the scheduler lacks holds nothing.
+    // A worker can be running tasks before its start function returns. Only one that the scheduler does not
+    // list is sure to hold nothing.
     const known = await this.#control.statuses(signal);
     const movable = new Set(await this.#control.workersToClose(0, signal));
     const canLeave = ({ name }: Member) => !known.has(name) || movable.has(name);
@@ -261,7 +263,8 @@ export class ClusterRoles {
     if (worker === undefined) throw this.#cannotGrow();
     return Array.from({ length: count }, () => {
       while (Object.hasOwn(this.#plan.workers, this.#nextName)) this.#nextName++;
-      return [String(this.#nextName++), worker] as const; // `local.ts` starts processes ahead by these names
+      // `local.ts` pre-starts processes under these names.
+      return [String(this.#nextName++), worker] as const;
     });
   }
 
@@ -307,7 +310,7 @@ export class ClusterRoles {
     await orAborted(this.#depart(() => this.#empty(leaving)), signal);
   }
 
-  /** Notes that workers depart until `empty` has settled. */
+  /** Runs `empty`, and tracks it as a retirement in progress until it settles. */
   #depart(empty: () => Promise<void>): Promise<void> {
     const departure = empty();
     this.#departures.add(departure);
@@ -318,24 +321,24 @@ export class ClusterRoles {
 
   async #empty(leaving: readonly Member[]): Promise<void> {
     try {
-      // One that is starting may have registered. The scheduler ignores names that it does not know.
+      // Include starting workers, which may have registered. The scheduler ignores unknown names.
       await this.#control.retire(leaving.map(({ name }) => name), true);
     } finally {
       await Promise.all(leaving.map((member) => member.close()));
     }
   }
 
-  /** Closes workers of an adaptive cluster. Those whose results no other worker can take go on. */
+  /** Closes workers for adaptive scaling. A worker whose results can't be moved keeps running. */
   async #closeSpared(members: readonly Member[]): Promise<void> {
     const safe = await this.#control.retire(members.map(({ name }) => name));
     const emptied = members.filter(({ name }) => safe.has(name));
-    // A start that is given up may take long to end, and the next look must not wait for that.
+    // Aborting a start can be slow, and the next poll must not wait for it.
     await Promise.all(emptied.map((member) => member.isStarting ? void member.close() : member.close()));
   }
 
   async #close(): Promise<void> {
     await this.stopScaling();
-    // A worker that can't be ended must not keep the others, and the scheduler, running.
+    // A worker that fails to close must not keep the other workers and the scheduler running.
     const ends = await Promise.allSettled(Array.from(this.#members.values(), (member) => member.close()));
     await this.#control[Symbol.asyncDispose]();
     await this.#scheduler.close();

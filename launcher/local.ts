@@ -22,10 +22,10 @@ import type { StartWorker } from "./spec.ts";
 /** Host that all roles listen on: only this machine can reach it. */
 const LOOPBACK = "127.0.0.1";
 
-/** Whether the scheduler checks the addresses of workers. */
+/** The setting that makes the scheduler verify the contact addresses of workers. */
 const VERIFY = "distributed.scheduler.verify-contact-address";
 
-/** By what the scheduler compares the memory of workers. */
+/** The settings that choose how the scheduler measures the memory of workers. */
 const MEASURES = [
   "distributed.scheduler.active-memory-manager.measure",
   "distributed.worker.memory.rebalance.measure",
@@ -40,12 +40,12 @@ export async function startLocal(options: LocalClusterOptions): Promise<ClusterR
   const { silenceLogs: silence = "warning" } = options;
   const quiet = quietConfig(config, silence);
   options.signal?.throwIfAborted();
-  processLimitsOf(wished.executor, config); // refuses now, and not only when `adapt` starts a worker
+  processLimitsOf(wished.executor, config); // Validate now, not only when `adapt` starts a worker.
   await using unused = new AsyncDisposableStack();
   const waiting = processes ? await startAhead(wished, quiet, nWorkers, unused) : undefined;
   const [security] = await Promise.all([
     wished.security ?? (protocol === "tls" ? Security.temporary() : undefined),
-    import("../scheduler/shell.ts"), // while another thread makes the first key, which takes 40 ms
+    import("../scheduler/shell.ts"), // load while another thread generates the first key (40 ms)
   ]);
   const plan = { ...wished, security };
   return await ClusterRoles.start({
@@ -72,17 +72,17 @@ export async function startLocal(options: LocalClusterOptions): Promise<ClusterR
 /** Returns the configuration, with other defaults where Dask's do not fit. */
 function schedulerConfig(config: Config, processes: boolean): Config {
   const defaults = [
-    [VERIFY, false], // workers of this program are reached at the address that they listen on
+    [VERIFY, false], // local workers are reachable at their listen address
     // Workers in one process all report the memory of that process.
     ...processes ? [] : MEASURES.map((name) => [name, "managed"]),
   ] as const;
   const missing = defaults.filter(([name = ""]) => !config.isGiven(String(name)));
-  // A contact address in this machine's files is that of another cluster.
+  // A contact address in this machine's configuration files belongs to another cluster.
   const own = config.without("distributed.scheduler.contact-address");
   return own.with(Object.fromEntries(missing), "LocalCluster");
 }
 
-/** Workers of this program, each with its own threads. */
+/** Returns a function that starts workers in this process, each with its own threads. */
 function inThreads(plan: LocalPlan): StartWorker {
   const { security, config } = plan;
   return (scheduler, { name, signal }) =>
@@ -95,8 +95,8 @@ function inThreads(plan: LocalPlan): StartWorker {
 }
 
 /**
- * Starts the processes of the first workers, which load while certificates are made and the scheduler starts.
- * Returns them by the names that the cluster will give. `unused` ends those that get no task.
+ * Pre-starts the processes of the first workers, so that they load while certificates are generated and the
+ * scheduler starts. Returns them by their future worker names. Disposing of `unused` kills those never used.
  */
 async function startAhead(
   plan: LocalPlan,
@@ -114,7 +114,7 @@ async function startAhead(
   return waiting;
 }
 
-/** Workers in processes of their own, each with a nanny in this program. */
+/** Returns a function that starts each worker in its own process, with a nanny in this process. */
 function inProcesses(plan: LocalPlan, config: Config, waiting: Map<string, WaitingProcess>): StartWorker {
   const { security } = plan;
   return async (scheduler, { name, signal }) => {

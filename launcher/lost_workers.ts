@@ -1,9 +1,9 @@
 /**
- * Ends workers that the scheduler has lost for good, such as a process that hangs, so that others can take
- * their places (`distributed/deploy/spec.py`, `_update_worker_status`).
+ * Closes workers that the scheduler has permanently lost, such as a hung process, so that they can be
+ * replaced (`distributed/deploy/spec.py`, `_update_worker_status`).
  *
- * It compares the cluster's list of workers with the scheduler's from time to time. That needs no link that
- * lasts, and goes on unchanged after the scheduler was out of reach; seconds of delay do not matter here.
+ * It periodically compares the cluster's list of workers with the scheduler's. Polling needs no persistent
+ * connection and keeps working after the scheduler was unreachable; a few seconds of delay don't matter here.
  *
  * @module
  */
@@ -17,23 +17,23 @@ import type { SchedulerControl } from "./scheduler_control.ts";
 
 const logger = getLogger("distributed.deploy");
 
-/** Looks within the time that a worker has to come back. */
+/** Number of polls per lost-worker timeout. */
 const LOOKS = 3;
-/** Limits of the milliseconds between two looks. */
+/** Minimum and maximum milliseconds between polls. */
 const [PAUSE_MIN_MS, PAUSE_MAX_MS] = [10, 5000];
 
-/** The cluster that is looked at. */
+/** The cluster to monitor for lost workers. */
 export interface WatchedCluster {
   /** Measures time. */
   readonly clock: Clock;
-  /** Knows which workers there are. */
+  /** Queries the scheduler for its workers. */
   readonly control: Pick<SchedulerControl, "statuses">;
   /** Returns the workers of the cluster. */
   readonly members: () => Iterable<Pick<Member, "name" | "isStarting" | "isLeaving" | "address" | "close">>;
 }
 
 /**
- * Milliseconds that a worker has to come back.
+ * Returns the milliseconds that a lost worker has to reconnect.
  *
  * @throws {ConfigError} If the setting can't be used.
  */
@@ -41,7 +41,7 @@ export function lostWorkerTimeout(config: Config): number {
   return config.milliseconds("distributed.deploy.lost-worker-timeout") ?? Infinity;
 }
 
-/** Looks at a cluster until `signal` is aborted. Never rejects. */
+/** Polls the scheduler and closes lost workers until `signal` is aborted. Never rejects. */
 export async function endLostWorkers(
   { clock, control, members }: WatchedCluster,
   timeoutMs: number,
@@ -49,12 +49,12 @@ export async function endLostWorkers(
 ): Promise<void> {
   if (timeoutMs === Infinity) return;
   const pauseMs = Math.min(Math.max(timeoutMs / LOOKS, PAUSE_MIN_MS), PAUSE_MAX_MS);
-  /** Since when the scheduler has not known workers. */
+  /** When each missing worker was first found missing, by name. */
   let missing = new Map<string, number>();
   for (;;) {
     try {
       await clock.sleep(pauseMs, signal);
-      // One without an address is being replaced by its nanny.
+      // A worker without an address is being restarted by its nanny.
       const running = [...members()].filter((member) => {
         return !member.isStarting && !member.isLeaving && member.address !== undefined;
       });

@@ -1,5 +1,5 @@
 /**
- * One worker of a cluster, from the decision to start it to its end.
+ * Tracks one worker of a cluster, from the decision to start it until it has closed.
  *
  * @module
  */
@@ -12,9 +12,9 @@ import type { ClusterRole, StartWorker } from "./spec.ts";
 
 const logger = getLogger("distributed.deploy");
 
-/** What a member is started with. */
+/** Options for starting a cluster's worker. */
 export interface MemberOptions {
-  /** Unique in the cluster. */
+  /** The worker's name, unique in the cluster. */
   readonly name: string;
   /** Starts the worker. */
   readonly start: StartWorker;
@@ -22,39 +22,39 @@ export interface MemberOptions {
   readonly scheduler: Address;
   /** Resolves when the scheduler knows the worker by its name; rejects if that takes too long. */
   readonly registered?: ((name: string, signal: AbortSignal) => Promise<void>) | undefined;
-  /** Gives up the start. */
+  /** Aborts start-up. */
   readonly signal: AbortSignal;
   /** Called once, when the worker has ended or could not be started. */
   readonly onEnd: (member: Member) => void;
 }
 
-/** A worker that is starting, runs, or leaves. */
+/** A worker that is starting, running or leaving. */
 export class Member {
-  /** Unique in the cluster. */
+  /** The worker's name, unique in the cluster. */
   readonly name: string;
   /** Resolves when the worker has registered; rejects if it could not be started. */
   readonly started: Promise<void>;
-  /** Whether the cluster has told it to leave. */
+  /** Whether the cluster is retiring or closing the worker. */
   isLeaving = false;
-  /** Whether the scheduler does not know it, or somebody else had it retired; as of the last look. */
+  /** Whether, at the last poll, the scheduler did not list the worker or listed it as closing. */
   isGone = false;
   readonly #giveUp = new AbortController();
   #role: ClusterRole | undefined;
   #closing: Promise<void> | undefined;
 
-  /** Starts it. */
+  /** Starts the worker. */
   constructor(options: MemberOptions) {
     this.name = options.name;
     this.started = this.#start(options);
     this.started.catch(() => options.onEnd(this));
   }
 
-  /** Whether its start has not ended. The scheduler may know it already. */
+  /** Whether start-up is still in progress. The worker may already have registered. */
   get isStarting(): boolean {
     return this.#role === undefined;
   }
 
-  /** Address at which peers reach it; undefined while it is starting, also anew. */
+  /** The worker's contact address; undefined while it is starting or restarting. */
   get address(): Address | undefined {
     const address = this.#role?.address ?? "";
     return address === "" ? undefined : address as Address;
@@ -80,7 +80,7 @@ export class Member {
     });
   }
 
-  /** Ends it, or gives up its start. Idempotent. */
+  /** Closes the worker, or aborts its start-up. Idempotent. */
   close(): Promise<void> {
     return this.#closing ??= this.#close();
   }
@@ -94,9 +94,9 @@ export class Member {
 }
 
 /**
- * Returns what a program's function has started.
+ * Validates the result of a user-supplied start function, and returns it.
  *
- * @throws {TypeError} If that is no role.
+ * @throws {TypeError} If it is not a `ClusterRole`.
  */
 export function checkedRole(what: string, role: ClusterRole): ClusterRole {
   const { finished, close } = Object(role) as Partial<ClusterRole>;
@@ -108,7 +108,7 @@ export function checkedRole(what: string, role: ClusterRole): ClusterRole {
   );
 }
 
-/** Waits for something that can't happen any more once the role has ended. */
+/** Waits for `wait`, but rejects if the worker exits first. */
 async function unlessEnded(
   role: ClusterRole,
   name: string,

@@ -1,5 +1,5 @@
 /**
- * Options of a cluster on one machine, and their meaning.
+ * Options of `LocalCluster`: their types, validators and defaults.
  *
  * @module
  */
@@ -20,11 +20,11 @@ import { MEMORY_LIMIT, THREADS } from "../worker/driver/options.ts";
 export interface LocalClusterOptions extends WaitOptions, ExecutorChoice {
   /** Number of workers at the start. @default {navigator.hardwareConcurrency} */
   nWorkers?: number;
-  /** Tasks at once per worker. @default {1} */
+  /** Number of tasks that each worker runs at once. @default {1} */
   threadsPerWorker?: number;
   /**
-   * Whether each worker has a process of its own, with a nanny that starts another one when it dies. Needs
-   * `--allow-run`. The processes have the permissions that the program has as a whole, but that one.
+   * Whether each worker runs in its own process, with a nanny that restarts it when it dies. Needs
+   * `--allow-run`. The processes inherit this process's unrestricted permissions, except `--allow-run`.
    *
    * @default {false}
    */
@@ -39,15 +39,15 @@ export interface LocalClusterOptions extends WaitOptions, ExecutorChoice {
    */
   resources?: Readonly<Record<string, number>>;
   /**
-   * Whether there is a dashboard, at `cluster.dashboardLink`. A browser can't have throw-away certificates,
-   * so this needs certificates of yours, or `security: false`.
+   * Whether to serve a dashboard, at `cluster.dashboardLink`. A browser can't present the temporary
+   * certificates, so this needs your own certificates, or `security: false`.
    *
    * @default {false}
    */
   dashboard?: boolean;
   /**
-   * Certificates. `true`: throw-away certificates in memory. `false`: no TLS. Links over `"inproc"` never
-   * leave the program, and use none.
+   * Certificates. `true`: temporary certificates in memory. `false`: no TLS. `"inproc"` connections never
+   * leave the process, and don't use TLS.
    *
    * @default {true} for `"tls"`
    */
@@ -59,28 +59,28 @@ export interface LocalClusterOptions extends WaitOptions, ExecutorChoice {
    */
   protocol?: "tls" | "tcp" | "inproc";
   /**
-   * Lowest level of log lines that this program prints while the cluster lives; `false` for no change. Levels
-   * in the configuration count more. A task that fails is a warning. What tasks write by `console` is
+   * Lowest log level that this process prints while the cluster is open; `false` for no change. Levels in the
+   * configuration take precedence. A failed task is logged as a warning. The `console` output of tasks is
    * printed at every level, as in Dask. @default {"warning"}
    */
   silenceLogs?: LogLevel | false;
   /**
-   * Configuration. Its certificates and rules are for other clusters, so they are not used here unless
-   * `security` is a record. @default What Dask's files and variables say, as far as permissions go
+   * Configuration. Its TLS settings are meant for other clusters, so they are ignored unless `security` is an
+   * object. @default Dask's files and environment variables, as far as permissions allow
    */
   config?: Config;
 }
 
-/** Number of workers in one program; each has threads with a heap of their own. */
+/** Validator for the number of local workers; limited because each has threads with their own heap. */
 const WORKERS: Validator = whole(0, 1000);
 
-/** Lowest level of log lines; false for no change. */
+/** Validator for `silenceLogs`: a log level, or false. */
 export const SILENCE: Validator = either(
   oneOf("debug", "info", "warning", "error", "critical"),
   { wanted: "false", accepts: (value) => value === false },
 );
 
-/** What {@linkcode LocalClusterOptions} must be. */
+/** Validators for {@linkcode LocalClusterOptions}. */
 export const LOCAL_CLUSTER_OPTIONS: Validators<LocalClusterOptions> = {
   ...WAIT_OPTIONS,
   ...EXECUTOR_OPTIONS,
@@ -100,7 +100,7 @@ export const LOCAL_CLUSTER_OPTIONS: Validators<LocalClusterOptions> = {
 export interface LocalPlan {
   /** Scheme of every address. */
   readonly protocol: "tls" | "tcp" | "inproc";
-  /** Certificates of all roles; undefined without TLS, and until throw-away ones are made. */
+  /** Certificates of all roles; undefined without TLS, or until temporary ones are generated. */
   readonly security: Security | undefined;
   /** Number of tasks that a worker runs at once. */
   readonly nthreads: number;

@@ -1,6 +1,6 @@
 /**
- * The program of a scheduler or worker that belongs to the cluster of a program on another machine. It ends
- * with that program. If it may start processes, the worker has one of its own, and a nanny.
+ * Entry point of a scheduler or worker that a cluster starts on a remote machine. It exits when the cluster's
+ * process does. With `--allow-run`, the worker runs in its own process under a nanny.
  *
  * @module
  */
@@ -41,14 +41,14 @@ async function startRole(
 }
 
 async function main(): Promise<number> {
-  // `ssh` may pass on a key press: that is for the program of the cluster, which decides what it means.
+  // `ssh` may forward Ctrl-C. Ignore it: the process that owns the cluster handles it.
   Deno.addSignalListener("SIGINT", () => {});
   const parent = await Parent.meet();
   const answer = (message: RemoteAnswer) => parent.send(message);
   const task = parent.task as RemoteTask;
   if (task.silenceLogs !== false) silenceLogs(task.silenceLogs);
   const unwanted = new AbortController();
-  const end = parent.next().then(() => unwanted.abort()); // any message, or none for ever
+  const end = parent.next().then(() => unwanted.abort()); // on any message, or when stdin closes
   let role: ClusterRole;
   try {
     role = await startRole(task, unwanted.signal, (address) => answer({ op: "started", address }));
@@ -58,15 +58,16 @@ async function main(): Promise<number> {
     return 1;
   }
   answer({ op: "started", address: role.address });
-  const close = () => void role.close().catch(() => {}); // `finished` tells
+  const close = () => void role.close().catch(() => {}); // `finished` reports errors
   end.then(close);
   if (Deno.build.os !== "windows") Deno.addSignalListener("SIGTERM", close);
   try {
     await role.finished;
     return 0;
   } catch {
-    return 1; // it logged the reason
+    return 1; // the role has logged the reason
   }
 }
 
-if (import.meta.main) Deno.exit(await main()); // a thread in an endless loop would keep the process alive
+// Exit explicitly: a thread in an endless loop would keep the process alive.
+if (import.meta.main) Deno.exit(await main());

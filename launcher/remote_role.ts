@@ -1,5 +1,6 @@
 /**
- * A scheduler or worker on another machine, which ends with this program at the latest.
+ * Starts and controls a scheduler or worker on another machine. It exits at the latest when this process
+ * does.
  *
  * @module
  */
@@ -12,9 +13,9 @@ import { type RemoteAnswer, remoteTask, type RemoteTaskOptions } from "./remote_
 import type { ClusterRole } from "./spec.ts";
 import { checkMayRun } from "./ssh.ts";
 
-/** Milliseconds for a role to close before the link to its machine is cut. */
+/** Milliseconds that a role has to close before its SSH connection is killed. */
 const GRACE_MS = 10_000;
-/** Last lines of output in the error of a role that did not start. */
+/** Number of trailing output lines shown in the error when a role fails to start. */
 const LINES_SHOWN = 5;
 /** Module that runs the role. */
 const ENTRY = "launcher/remote_entry.ts";
@@ -23,19 +24,19 @@ const ENTRY = "launcher/remote_entry.ts";
 export interface RemoteRoleOptions extends RemoteTaskOptions {
   /** Name for messages, such as `Worker "3" on "node-1"`. */
   readonly what: string;
-  /** Where that machine has the package from: a URL that ends with a slash. */
+  /** URL of this package on the remote machine, ending with a slash. */
   readonly folder: string;
-  /** Flags of Deno there. */
+  /** Deno flags on the remote machine. */
   readonly flags: readonly string[];
   /** Returns the command that runs Deno there with these arguments. */
   readonly through: NonNullable<ChildOptions["through"]>;
-  /** Gives up the start. */
+  /** Aborts start-up. */
   readonly signal: AbortSignal;
 }
 
 /** A role on another machine. */
 export class RemoteRole implements ClusterRole {
-  /** Address at which it is reached. That of a worker changes when its nanny replaces it. */
+  /** The role's contact address. A worker's address changes when its nanny restarts it. */
   address: string;
   /** Resolves when the role has ended; rejects if it failed. */
   readonly finished: Promise<void>;
@@ -47,11 +48,11 @@ export class RemoteRole implements ClusterRole {
     this.finished = child.ended.then(({ code }) => {
       if (code !== 0) throw new DistributedError("PROCESS", `${what} ended with exit code ${code}`);
     });
-    this.finished.catch(() => {}); // callers that wait for it see it
+    this.finished.catch(() => {}); // avoid an unhandled rejection; callers that await it get the error
   }
 
   /**
-   * Starts a role, and waits until it runs. Its certificate and key go by stdin.
+   * Starts a role, and waits until it runs. Its certificate and key are sent over stdin.
    *
    * @throws {DistributedError} If this program may not start the command, or the role can't be started.
    */
@@ -94,7 +95,7 @@ export class RemoteRole implements ClusterRole {
     }
   }
 
-  /** Has the role close, and waits for its end. */
+  /** Asks the role to close, and waits for it to exit. */
   async close(): Promise<void> {
     this.#child.send({ op: "close" });
     const timer = setTimeout(() => this.#child.kill(), GRACE_MS);

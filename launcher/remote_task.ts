@@ -1,6 +1,5 @@
 /**
- * What the process of a scheduler or worker is told, by the program whose cluster it belongs to, and what it
- * answers.
+ * The messages between a cluster and a remote scheduler or worker process: start-up instructions and replies.
  *
  * @module
  */
@@ -15,17 +14,17 @@ import { portable } from "../security/portable.ts";
 import type { Security } from "../security/security.ts";
 import { WORKER_OPTIONS, type WorkerOptions } from "../worker/driver/options.ts";
 
-/** Options of a scheduler that runs elsewhere: all that are plain data, and that the cluster does not set. */
+/** Options of a remote scheduler: those that are plain data and not set by the cluster. */
 export type RemoteSchedulerOptions = Omit<SchedulerOptions, "config" | "plugins" | "security" | "signal">;
-/** Options of a worker that runs elsewhere: all that are plain data, and that the cluster does not set. */
+/** Options of a remote worker: those that are plain data and not set by the cluster. */
 export type RemoteWorkerOptions = Omit<WorkerOptions, "config" | "plugins" | "security" | "signal">;
 
 const { config: _c1, plugins: _p1, security: _s1, signal: _a1, ...FOR_SCHEDULERS } = SCHEDULER_OPTIONS;
 const { config: _c2, plugins: _p2, security: _s2, signal: _a2, ...FOR_WORKERS } = WORKER_OPTIONS;
 
-/** What {@linkcode RemoteSchedulerOptions} must be. */
+/** Validators for {@linkcode RemoteSchedulerOptions}. */
 export const REMOTE_SCHEDULER_OPTIONS: Validators<RemoteSchedulerOptions> = FOR_SCHEDULERS;
-/** What {@linkcode RemoteWorkerOptions} must be. */
+/** Validators for {@linkcode RemoteWorkerOptions}. */
 export const REMOTE_WORKER_OPTIONS: Validators<RemoteWorkerOptions> = FOR_WORKERS;
 
 /** Which role is to run. */
@@ -33,11 +32,11 @@ export type RemoteRoleSpec =
   | { readonly role: "scheduler"; readonly options: RemoteSchedulerOptions }
   | { readonly role: "worker"; readonly scheduler: Address; readonly options: RemoteWorkerOptions };
 
-/** All that a role's process needs, as plain data. It holds the private key of the role. */
+/** Start-up instructions for a role's process, as plain data. They include the role's private key. */
 export interface RemoteTask {
   /** Which role is to run. */
   readonly role: RemoteRoleSpec;
-  /** Certificates and policy, with the contents of files. */
+  /** Certificates and policy, with file contents in place of paths. */
   readonly security: Security;
   /** Configuration, layer by layer. */
   readonly config: readonly ConfigLayer[];
@@ -46,14 +45,14 @@ export interface RemoteTask {
 }
 
 /**
- * What the process answers when the role runs or could not be started, and each time that a nanny has started
- * another worker.
+ * The remote process's reply when the role has started or failed to start. Also sent whenever a nanny
+ * restarts its worker.
  */
 export type RemoteAnswer =
   | { readonly op: "started"; readonly address: string }
   | { readonly op: "failed"; readonly code: string; readonly message: string };
 
-/** What a role's process is made from. */
+/** Inputs for building a {@linkcode RemoteTask}. */
 export interface RemoteTaskOptions {
   /** Which role is to run. */
   readonly role: RemoteRoleSpec;
@@ -68,7 +67,7 @@ export interface RemoteTaskOptions {
 const TLS = "distributed.comm.tls";
 
 /**
- * Returns the task for a role's process.
+ * Builds the start-up instructions for a role's process.
  *
  * @throws {SecurityError} If a certificate, key or list can't be read.
  */
@@ -78,12 +77,12 @@ export async function remoteTask(
   return {
     role,
     security: await portable(withConfigured(security, config), role.role),
-    config: config.without(TLS).layers, // the record has these settings
+    config: config.without(TLS).layers, // `security` already has the TLS settings
     silenceLogs,
   };
 }
 
-/** Returns the configuration of a task. */
+/** Rebuilds the configuration from start-up instructions. */
 export function configOf({ config }: RemoteTask): Config {
   return new Config(config);
 }

@@ -1,5 +1,5 @@
 /**
- * What a cluster asks its scheduler, wherever that runs.
+ * The requests that a cluster sends to its scheduler, local or remote.
  *
  * @module
  */
@@ -16,29 +16,29 @@ import { ConnectionPool } from "../comm/rpc/pool.ts";
 import { Credentials } from "../security/live/credentials.ts";
 import type { Security } from "../security/security.ts";
 
-/** Pause before Dask's own scheduler is asked again for a worker, in milliseconds. */
+/** Milliseconds between polls of Python's scheduler while waiting for a worker to register. */
 const PAUSE_MS = 100;
 
 /** Where the scheduler is, and how it is reached. */
 export interface ControlOptions {
-  /** Its address. */
+  /** The scheduler's address. */
   readonly address: Address;
-  /** Certificates; that of a client is used. */
+  /** Certificates; the client certificate is used. */
   readonly security: Security | undefined;
   /** Configuration. */
   readonly config: Config;
-  /** Time, ids and links. */
+  /** Clock, ids and network. */
   readonly platform: Platform;
 }
 
-/** A cluster's link to its scheduler. It is opened when the first request needs it. */
+/** A cluster's connection to its scheduler, opened on the first request. */
 export class SchedulerControl implements AsyncDisposable {
   readonly #options: ControlOptions;
   readonly #open = new AsyncDisposableStack();
   #pool: Promise<ConnectionPool> | undefined;
   #statuses: Promise<ReadonlyMap<string, WorkerStatus>> | undefined;
 
-  /** Opens nothing yet. */
+  /** Does not connect yet. */
   constructor(options: ControlOptions) {
     this.#options = options;
   }
@@ -49,20 +49,20 @@ export class SchedulerControl implements AsyncDisposable {
     return new Map(Object.values(workers).map(({ name, status }) => [String(name), status]));
   }
 
-  /** Returns the names of the workers that have actors. Dask's own scheduler names none. */
+  /** Returns the names of the workers that have actors. Python's scheduler does not report any. */
   async workersWithActors(signal?: AbortSignal): Promise<ReadonlySet<string>> {
     const { workers } = await this.#ask(SCHEDULER_OPERATIONS.identity, {}, signal);
     return new Set(Object.values(workers).filter((one) => one.has_actors).map(({ name }) => String(name)));
   }
 
-  /** Waits until the scheduler knows a worker by this name. Returns whether it does after `timeoutMs`. */
+  /** Waits up to `timeoutMs` for a worker to register under `name`. Returns whether it did. */
   async hasRegistered(name: string, timeoutMs: number, signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#options.platform;
     const end = clock.now() + timeoutMs;
     const timeout = timeoutMs === Infinity ? null : timeoutMs / 1000;
     const request = { n: 1, workers: [name], timeout };
     if (await this.#ask(SCHEDULER_OPERATIONS.wait_for_workers, request, signal) !== null) return true;
-    // Dask's own scheduler does not have this request, and answers null at once.
+    // Python's scheduler does not have this operation and replies null at once, so poll instead.
     while (!(await this.#sharedStatuses(signal)).has(name)) {
       if (clock.now() >= end) return false;
       await clock.sleep(PAUSE_MS, signal);
@@ -70,7 +70,9 @@ export class SchedulerControl implements AsyncDisposable {
     return true;
   }
 
-  /** All who wait for a worker share a request. Else each of a thousand would get the list of all. */
+  /**
+   * Shares one request among all waiters. Otherwise each of 1,000 starting workers would fetch the full list.
+   */
   #sharedStatuses(signal: AbortSignal): Promise<ReadonlyMap<string, WorkerStatus>> {
     signal.throwIfAborted();
     this.#statuses ??= this.statuses().finally(() => this.#statuses = undefined);
@@ -78,7 +80,7 @@ export class SchedulerControl implements AsyncDisposable {
   }
 
   /**
-   * Returns the number of workers, and of graphs that wait because none of them can turn graphs into tasks.
+   * Returns the number of workers, and the number of graphs waiting because no worker can materialize them.
    */
   async load(signal?: AbortSignal): Promise<{ readonly workers: number; readonly graphs: number }> {
     const { n_workers: workers, waiting = [] } = await this.#ask(
@@ -89,7 +91,7 @@ export class SchedulerControl implements AsyncDisposable {
     return { workers, graphs: waiting.reduce((sum, { graphs }) => sum + graphs, 0) };
   }
 
-  /** Returns the number of workers with which all tasks would be done after that many seconds. */
+  /** Returns the number of workers needed to finish all tasks within `targetDuration` seconds. */
   async adaptiveTarget(targetDuration: number, signal?: AbortSignal): Promise<number> {
     const request = { target_duration: targetDuration };
     return await this.#ask(SCHEDULER_OPERATIONS.adaptive_target, request, signal);
@@ -102,7 +104,7 @@ export class SchedulerControl implements AsyncDisposable {
 
   /** Returns the names of the workers that have neither tasks nor actors. */
   idleWorkers(signal?: AbortSignal): Promise<readonly string[]> {
-    // Without a target the scheduler names only idle ones; with this ratio, whatever results they hold.
+    // Without a target, the scheduler lists only idle workers; ratio 0 includes those that hold results.
     return this.#closable({ target: undefined, memory_ratio: 0 }, signal);
   }
 
@@ -112,12 +114,12 @@ export class SchedulerControl implements AsyncDisposable {
   ): Promise<readonly string[]> {
     const request = { ...limits, n: undefined, minimum: undefined, attribute: "name" } as const;
     const names = await this.#ask(SCHEDULER_OPERATIONS.workers_to_close, request, signal);
-    return names.map(String); // some are numbers, as Python's clusters want them
+    return names.map(String); // some names come as numbers, which Python's clusters expect
   }
 
   /**
-   * Has the results of workers copied to others. They get no more tasks, and can be closed then. Returns the
-   * names of those whose results are safe.
+   * Retires workers: they get no more tasks, and their results are copied to other workers. Returns the names
+   * of the workers that can now be closed without losing results.
    */
   async retire(names: readonly string[], closesAnyway = false): Promise<ReadonlySet<string>> {
     const request = {
@@ -141,14 +143,14 @@ export class SchedulerControl implements AsyncDisposable {
   async #connect(): Promise<ConnectionPool> {
     const { address, security, config, platform } = this.#options;
     const links = await linkOptions(security, "client", config);
-    const credentials = new Credentials(links.context); // follows changed files
+    const credentials = new Credentials(links.context); // reloads certificate files when they change
     this.#open.defer(() => credentials.close());
     return this.#open.use(new ConnectionPool({ ...links, scheduler: address, platform }));
   }
 
-  /** Closes the link. */
+  /** Closes the connection. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#pool?.catch(() => {}); // whoever asked got the error
+    await this.#pool?.catch(() => {}); // the request that connected got the error
     await this.#open.disposeAsync();
   }
 }

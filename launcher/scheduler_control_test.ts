@@ -5,7 +5,7 @@ import { systemPlatform } from "../comm/core/platform.ts";
 import { Config } from "../runtime/config/config.ts";
 import { SchedulerControl } from "./scheduler_control.ts";
 
-Deno.test("SchedulerControl.hasRegistered asks Dask's own scheduler for all who wait at once", async () => {
+Deno.test("SchedulerControl.hasRegistered shares one poll of Python's scheduler among all waiters", async () => {
   const names = Array.from({ length: 20 }, (_, i) => String(i));
   const workers = Object.fromEntries(names.map((name) => [`tcp://w:${name}`, { name, status: "running" }]));
   const identity = { type: "Scheduler", id: "s", address: "tcp://s:1", n_workers: names.length, workers };

@@ -1,5 +1,5 @@
 /**
- * What a cluster is made of: a scheduler and workers, and how each is started. Source:
+ * Types that describe a cluster: its scheduler and workers, and how each is started. Source:
  * `distributed/deploy/spec.py`.
  *
  * @module
@@ -16,25 +16,23 @@ import type { Security } from "../security/security.ts";
  * container.
  */
 export interface ClusterRole {
-  /**
-   * Address at which it is reached, such as `tls://10.0.0.5:8786`; empty while a worker is being replaced.
-   */
+  /** The role's contact address, such as `tls://10.0.0.5:8786`; empty while a worker is restarting. */
   readonly address: string;
   /** URL of a scheduler's dashboard; undefined if it has none, or that is not known. */
   readonly dashboardLink?: string | undefined;
   /** Resolves when the role has ended; rejects if it failed. */
   readonly finished: Promise<void>;
-  /** Ends the role. Called once at most; a worker's results were copied to other workers before. */
+  /** Stops the role. Called at most once; for a worker, after its results were copied to other workers. */
   close(): Promise<void>;
 }
 
-/** What a scheduler is started with. */
+/** Argument of a function that starts a scheduler. */
 export interface SchedulerStart {
-  /** When it is aborted, the start is to be given up. A role that was started all the same is closed. */
+  /** Aborts start-up. If the function returns a role anyway, the cluster closes it. */
   readonly signal: AbortSignal;
 }
 
-/** What a worker is started with. */
+/** Argument of a function that starts a worker. */
 export interface WorkerStart extends SchedulerStart {
   /** Name under which the worker has to register with the scheduler. */
   readonly name: string;
@@ -50,31 +48,31 @@ export type StartScheduler = (start: SchedulerStart) => Promise<ClusterRole>;
  */
 export type StartWorker = (schedulerAddress: Address, start: WorkerStart) => Promise<ClusterRole>;
 
-/** All that a cluster needs to know. */
+/** Everything needed to start a cluster. */
 export interface ClusterPlan {
-  /** Name of its class, for messages. */
+  /** Name of the cluster's class, for messages. */
   readonly name: string;
   /** Starts the scheduler. */
   readonly scheduler: StartScheduler;
   /** Starts one more worker; without it, the cluster does not grow. */
   readonly worker: StartWorker | undefined;
-  /** Workers at the start by name, each with its own way to start. */
+  /** Initial workers by name, each with its own start function. */
   readonly workers: Readonly<Record<string, StartWorker>>;
   /** Number of workers at the start. */
   readonly nWorkers: number;
-  /** Most workers that it starts by itself when it is adaptive, if the configuration sets no limit. */
+  /** Maximum number of workers under adaptive scaling, unless the configuration sets one. */
   readonly maximum: number;
   /** Certificates of the cluster itself and of its clients; undefined without TLS. */
   readonly security: Security | undefined;
   /** Configuration of the cluster itself and of its clients. */
   readonly config: Config;
-  /** Disposed of when the cluster has ended. */
+  /** A resource to dispose of when the cluster has closed. */
   readonly owned?: Disposable | undefined;
   /**
-   * Whether the scheduler is asked if a worker has registered under its name. Functions of users may return
-   * before it has, or give it another name. Default: false.
+   * Whether to confirm with the scheduler that each worker has registered under its name. A user's start
+   * function may return too early, or use another name. Default: false.
    */
   readonly isNameAsked?: boolean;
-  /** Time, ids and links. Default: the real ones. */
+  /** Clock, ids and network. Default: the real ones. */
   readonly platform?: Platform;
 }

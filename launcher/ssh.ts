@@ -1,5 +1,5 @@
 /**
- * The command line of `ssh`.
+ * Builds `ssh` command lines.
  *
  * @module
  */
@@ -9,8 +9,8 @@ import { PATH, text, textsByName, whole } from "../internal/options/kinds.ts";
 import type { Validators } from "../internal/options/options.ts";
 
 /**
- * How `ssh` connects. What is not set is as for `ssh` on a command line: `~/.ssh/config`, agent and known
- * hosts count.
+ * Options for `ssh`. Unset options have the usual defaults of `ssh`, which uses `~/.ssh/config`, the agent
+ * and the known hosts.
  */
 export interface SSHConnectOptions {
   /** User account on the other machines. */
@@ -19,13 +19,13 @@ export interface SSHConnectOptions {
   port?: number;
   /** File with the private key. */
   clientKey?: string;
-  /** File with the keys of the other machines. */
+  /** The `known_hosts` file with the host keys of the other machines. */
   knownHosts?: string;
   /** More settings by their names in `ssh_config`, such as `{ ProxyJump: "gate.example" }`. */
   settings?: Readonly<Record<string, string>>;
 }
 
-/** What {@linkcode SSHConnectOptions} must be. */
+/** Validators for {@linkcode SSHConnectOptions}. */
 export const SSH_CONNECT_OPTIONS: Validators<SSHConnectOptions> = {
   username: text(1, 1000),
   port: whole(1, 65_535),
@@ -35,8 +35,8 @@ export const SSH_CONNECT_OPTIONS: Validators<SSHConnectOptions> = {
 };
 
 /**
- * Returns the command that runs `command` on `host`. It never asks for a password, and ends when the link
- * does.
+ * Returns the command that runs `command` on `host`. It never prompts for a password, and exits when the
+ * connection is lost.
  */
 export function sshCommand(
   host: string,
@@ -47,7 +47,7 @@ export function sshCommand(
 }
 
 /**
- * Checks that this program may start `command`, without asking for it.
+ * Checks, without prompting, that this process may run `command`.
  *
  * @throws {DistributedError} With code `"PERMISSION"`, if it may not.
  */
@@ -57,9 +57,9 @@ export function checkMayRun(command: string): void {
 }
 
 /**
- * Returns the name or address that `ssh` connects to for `host`, which can be a short name in `ssh_config`.
+ * Returns the host name or address that `ssh` connects to for `host`, which may be an alias in `ssh_config`.
  *
- * @throws {DistributedError} If `ssh` does not tell.
+ * @throws {DistributedError} If `ssh -G` reports no host name.
  */
 export async function hostnameOf(host: string, options: SSHConnectOptions): Promise<string> {
   checkMayRun("ssh");
@@ -77,7 +77,7 @@ function settingsOf(options: SSHConnectOptions): string[] {
   const { username, port, clientKey, knownHosts, settings = {} } = options;
   const all = {
     BatchMode: "yes",
-    // Without an answer for 45 s, the machine is gone, and with it the role.
+    // After 45 s without a reply, treat the machine and its role as gone.
     ServerAliveInterval: "15",
     ...clientKey !== undefined && { IdentityFile: onePath(clientKey) },
     ...knownHosts !== undefined && { UserKnownHostsFile: onePath(knownHosts) },
@@ -88,12 +88,12 @@ function settingsOf(options: SSHConnectOptions): string[] {
   return Object.entries(all).flatMap(([name, value]) => ["-o", `${name}=${value}`]);
 }
 
-/** `ssh` splits the value of a setting into words, as in `ssh_config`. */
+/** Quotes a path if needed, because `ssh` splits option values into words, as in `ssh_config`. */
 function onePath(path: string): string {
   return /[\s"']/.test(path) ? `"${path.replace(/["\\]/g, "\\$&")}"` : path;
 }
 
-/** A word for a POSIX shell, which runs the command on the other machine. */
+/** Quotes a word for the POSIX shell that runs the command on the other machine. */
 function quoted(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

@@ -12,7 +12,7 @@ Deno.test("sshCommand quotes words for the shell of the other machine", async ()
   assertEquals(new TextDecoder().decode((await shell.output()).stdout), `${words.join("\n")}\n`);
 });
 
-Deno.test("sshCommand takes what a program says before the settings of this machine, and never asks", () => {
+Deno.test("sshCommand prefers the given options to this machine's settings, and never prompts", () => {
   const command = sshCommand("host", ["true"], {
     username: "dask",
     port: 2222,

@@ -1,5 +1,5 @@
 /**
- * What the network of a test cluster is like: nothing gets lost, but links can be slow, and ways cut.
+ * Network conditions of a test cluster: messages are never lost, but routes can be slow or partitioned.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import type { VirtualComm } from "./world/virtual_comm.ts";
 import type { Faults } from "./world/virtual_network.ts";
 import type { World } from "./world/world.ts";
 
-/** How good a way between two machines is. */
+/** Latency and bandwidth of the route between two machines. */
 export interface Way {
   /** Mean seconds that a message takes. */
   readonly latency: number;
@@ -19,36 +19,36 @@ export interface Way {
   readonly bandwidth: number;
 }
 
-/** What the network is like at the moment. */
+/** The current state of the network: which routes are slow or cut. */
 export class Conditions implements Faults {
   readonly world: World;
   readonly #normal: Way;
   readonly #slow: Map<string, Way> = new Map();
   readonly #cut: Set<string> = new Set();
 
-  /** A good network. */
+  /** Creates a healthy network. */
   constructor(world: World, normal: Way) {
     this.world = world;
     this.#normal = normal;
   }
 
-  /** Sets what the way between two roles is like; undefined if as others. */
+  /** Sets the speed of the route between two roles; undefined restores the default. */
   setWay(one: string, other: string, way: Way | undefined): void {
     if (way === undefined) this.#slow.delete(pair(one, other));
     else this.#slow.set(pair(one, other), way);
   }
 
-  /** Lets nothing pass between two roles. */
+  /** Blocks all traffic between two roles. */
   cut(one: string, other: string): void {
     this.#cut.add(pair(one, other));
   }
 
-  /** Lets everything pass again between two roles. */
+  /** Unblocks the traffic between two roles. */
   mend(one: string, other: string): void {
     this.#cut.delete(pair(one, other));
   }
 
-  /** All ways are as at the start. */
+  /** Restores all routes to their initial state. */
   heal(): void {
     this.#cut.clear();
     this.#slow.clear();

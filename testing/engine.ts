@@ -1,6 +1,6 @@
 /**
- * What a test cluster is made of: the real scheduler, workers and clients, each with a clock, a network and
- * an executor of its own that belong to one virtual world.
+ * The internals of a test cluster: runs the real scheduler, workers and clients in one virtual world, each
+ * with a simulated clock, network and executor.
  *
  * @module
  */
@@ -29,42 +29,42 @@ import { World } from "./world/world.ts";
 const SCHEDULER = "scheduler";
 const SCHEDULER_HOST = "10.0.0.1";
 const SCHEDULER_PORT = 8786;
-/** Where it is reached. */
+/** Address of the simulated scheduler. */
 export const SCHEDULER_ADDRESS: Address = `tcp://${SCHEDULER_HOST}:${SCHEDULER_PORT}` as Address;
 /** Port of each worker on its machine. */
 const WORKER_PORT = 9000;
 /** Seconds since the epoch when virtual time begins: 2026-01-01. */
 const EPOCH = Date.UTC(2026, 0, 1) / 1000;
-/** Milliseconds for which a worker looks for a scheduler. */
+/** Milliseconds for which a worker keeps trying to reach a scheduler. */
 const SEARCH_MS = 3_600_000;
-/** Times that a worker is started … */
+/** Maximum number of attempts to start a worker. */
 const TRIES_MAX = 100;
-/** … and milliseconds between them. */
+/** Milliseconds between attempts to start a worker. */
 const PAUSE_MS = 5000;
-/** Tasks that are named when nothing goes on. */
+/** Maximum number of tasks listed in the error when the cluster stalls. */
 const NAMED_MAX = 5;
 
-/** What a cluster is made with. */
+/** Options of an {@linkcode Engine}. */
 export interface EngineOptions {
-  /** Decides everything that is left to chance. */
+  /** Seed of all random choices. */
   readonly seed: number;
   /** Configuration of all roles. */
   readonly config: Config;
-  /** What the network is like. */
+  /** Default latency and bandwidth. */
   readonly way: Way;
   /** Mean milliseconds that a task takes. */
   readonly taskMs: number;
-  /** Real milliseconds for which time stands still while a task waits for the outside. */
+  /** Real milliseconds for which virtual time pauses while a task waits for external I/O. */
   readonly outsideMs: number;
-  /** Virtual seconds without a step of the program or of a task, after which it hangs. */
+  /** Virtual seconds without progress of user code or a task, after which the cluster counts as stalled. */
   readonly limit: number;
 }
 
-/** How a worker is made. */
+/** Options for starting a simulated worker. */
 export interface WorkerSpec {
-  /** Unique in the cluster. */
+  /** The worker's name, unique in the cluster. */
   readonly name: string;
-  /** Tasks at once. */
+  /** Number of tasks that the worker runs at once. */
   readonly nthreads: number;
   /** Abstract resources. */
   readonly resources: Readonly<Record<string, number>>;
@@ -85,13 +85,13 @@ interface Member {
 
 /** The parts of one cluster. */
 export class Engine {
-  /** Time, and the record. */
+  /** Virtual time and the event trace. */
   readonly world: World;
-  /** The network. */
+  /** Slow and partitioned routes. */
   readonly conditions: Conditions;
-  /** Lets time pass. */
+  /** Advances virtual time. */
   readonly pump: Pump;
-  /** What was done to the cluster, with its time. */
+  /** Timestamped faults and other actions applied to the cluster. */
   readonly happenings: string[] = [];
   readonly #options: EngineOptions;
   readonly #network: VirtualNetwork;
@@ -99,21 +99,21 @@ export class Engine {
   readonly #members = new Map<string, Member>();
   readonly #clients = new Map<Client, { readonly session: Session; readonly role: Role }>();
   readonly #programs = new Set<Surroundings>();
-  /** Rejects when nothing goes on any more. */
+  /** Rejects when the cluster stalls. */
   readonly #stalled = Promise.withResolvers<never>();
   #scheduler: RunningScheduler | undefined;
   #roles = 0;
   #machines = 0;
   #calls = 0;
 
-  /** A world without anybody. */
+  /** Creates a world with no roles. */
   constructor(options: EngineOptions) {
     this.#options = options;
     this.world = new World(options.seed);
     this.conditions = new Conditions(this.world, options.way);
     this.#network = new VirtualNetwork(this.conditions);
     this.#outside = new Outside(options.outsideMs);
-    this.#stalled.promise.catch(() => {}); // programs that run see it
+    this.#stalled.promise.catch(() => {}); // callers of `run` and `until` get the error
     this.pump = new Pump({
       world: this.world,
       outside: this.#outside,
@@ -132,13 +132,13 @@ export class Engine {
     return running;
   }
 
-  /** Names of all who are there. */
+  /** Names of the scheduler, all clients and all workers. */
   get names(): readonly string[] {
     const clients = Array.from(this.#clients.values(), ({ role }) => role.name);
     return [SCHEDULER, ...clients, ...this.#members.keys()];
   }
 
-  /** Workers by the keys of the tasks that they run. */
+  /** The worker name of each running task, by key. */
   get running(): ReadonlyMap<string, string> {
     const found = new Map<string, string>();
     for (const [name, { runners }] of this.#members) {
@@ -147,13 +147,13 @@ export class Engine {
     return found;
   }
 
-  /** Notes what was done to the cluster. */
+  /** Logs an action applied to the cluster. */
   note(what: string): void {
     this.happenings.push(`${this.world.now.toFixed(3)} s: ${what}`);
     this.world.note(what);
   }
 
-  /** Starts a scheduler, which knows nothing yet. */
+  /** Starts a scheduler with empty state. */
   async startScheduler(): Promise<void> {
     const role = this.#makeRole("scheduler", SCHEDULER, SCHEDULER_HOST);
     const started: RunningScheduler = this.#scheduler = { role, state: undefined };
@@ -171,8 +171,8 @@ export class Engine {
   }
 
   /**
-   * Starts a worker, and resolves when it is registered. As with a supervisor, it is tried again: the
-   * scheduler may not have noticed yet that another one of its name is gone.
+   * Starts a worker, and resolves when it has registered. Retries as a supervisor would, because the
+   * scheduler may not have noticed yet that the previous worker of that name is gone.
    */
   async startWorker(spec: WorkerSpec): Promise<void> {
     const machine = ++this.#machines;
@@ -211,13 +211,13 @@ export class Engine {
       usage: () => ({ memory: 0, cpuSeconds: 0 }),
     });
     const worker = await this.pump.during(Promise.race([starting, role.killed]));
-    if (worker === undefined) return; // it was killed
+    if (worker === undefined) return; // killed during start-up
     member.worker = worker;
     const onEnd = () => void (this.#members.get(name) === member && this.#members.delete(name));
     worker.finished.then(onEnd, onEnd);
   }
 
-  /** Kills a worker, which must be there. Returns how it was made. */
+  /** Kills a worker, which must exist. Returns its options, for a restart. */
   killWorker(name: string, isMachineGone: boolean): WorkerSpec {
     const { role, spec } = this.#member(name);
     this.#members.delete(name);
@@ -225,14 +225,14 @@ export class Engine {
     return spec;
   }
 
-  /** Halts a worker, or lets it go on. */
+  /** Freezes or resumes a worker. */
   setHalted(name: string, isHalted: boolean): void {
     const { role } = this.#member(name);
     if (isHalted) role.halt();
     else role.resume();
   }
 
-  /** The ways that were cut are open: what was sent meanwhile goes on. */
+  /** Delivers the messages that were held back during a partition. */
   sendAgain(): void {
     const roles = [
       ...this.#scheduler === undefined ? [] : [this.#scheduler.role],
@@ -242,7 +242,7 @@ export class Engine {
     for (const { comms } of roles) for (const comm of comms) comm.sendAgain();
   }
 
-  /** Connects a program. */
+  /** Connects a client. */
   async connect(options: SessionOptions): Promise<Client> {
     const count = ++this.#calls;
     const role = this.#makeRole("client", count === 1 ? "client" : `client-${count}`, `10.0.2.${count}`);
@@ -256,7 +256,7 @@ export class Engine {
     return client;
   }
 
-  /** Calls `program`, to which time is virtual. */
+  /** Calls `program` with virtual timers, clocks and randomness. */
   async run<T>(program: () => T | Promise<T>): Promise<T> {
     const role = this.#makeRole("client", "program", "10.0.3.1");
     const timers = new Timers(role.platform.clock, () => this.pump.step(), () => this.pump.wake());
@@ -271,12 +271,12 @@ export class Engine {
     }
   }
 
-  /** Lets time pass until something holds. */
+  /** Advances time until `holds` returns true. */
   async until(holds: () => boolean): Promise<void> {
     await Promise.race([this.pump.until(holds), this.#stalled.promise]);
   }
 
-  /** Ends everything. */
+  /** Closes the clients, and kills the workers and the scheduler. */
   async close(): Promise<void> {
     await this.pump.during(Promise.all(Array.from(this.#clients.keys(), (client) => client.close())));
     this.pump.stop();
@@ -309,7 +309,7 @@ export class Engine {
     return false;
   }
 
-  /** Nothing goes on, and somebody waits. */
+  /** Fails everything that waits for the cluster, because it has made no progress within the limit. */
   #stall(): void {
     const tasks = this.#scheduler?.state?.snapshot().tasks ?? [];
     const waiting = tasks.filter(({ state }) => state !== "memory" && state !== "erred");

@@ -1,5 +1,5 @@
 /**
- * What goes wrong in a test cluster: a list, or faults by chance.
+ * Faults to inject into a test cluster: an explicit list, or random ones.
  *
  * @module
  */
@@ -10,40 +10,43 @@ import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { Random } from "../internal/random.ts";
 
 /**
- * What happens to a worker:
+ * The kind of fault that hits a worker:
  *
- * - `"kill"`: its process dies. The links break at once; another one starts under the same name later, as
- *   with a nanny.
- * - `"vanish"`: its machine is gone; peers are not told. Another one starts under the same name later.
- * - `"freeze"`: it does nothing for a while, as after SIGSTOP, or when its machine swaps.
- * - `"partition"`: no message passes between it and all others for a while.
- * - `"slow"`: its messages take a thousand times as long for a while.
+ * - `"kill"`: its process dies, and its connections break at once. It is restarted later under the same name,
+ *   as by a nanny.
+ * - `"vanish"`: its machine disappears, without peers being notified. It is restarted later under the same
+ *   name.
+ * - `"freeze"`: it stops for a while, as after SIGSTOP or when its machine swaps.
+ * - `"partition"`: it is cut off from all others for a while.
+ * - `"slow"`: its messages take 1,000 times as long for a while.
  */
 export type FaultKind = "kill" | "vanish" | "freeze" | "partition" | "slow";
 
 /** One fault. */
 export interface Fault {
-  /** What happens. */
+  /** The kind of fault. */
   readonly kind: FaultKind;
-  /** Name of the worker. Nothing happens if it is not there. */
+  /** Name of the worker. The fault is skipped if that worker is not running. */
   readonly worker: string;
-  /** When: milliseconds of the cluster's time since it was ready. */
+  /** When the fault occurs, in virtual milliseconds since the cluster was ready. */
   readonly at: number;
-  /** Milliseconds after which it is undone, or another worker starts. */
+  /** Milliseconds until the fault is undone or the worker is restarted. */
   readonly duration: number;
 }
 
-/** Faults by chance: the seed of the cluster decides which, when, and to which worker. */
+/** Random faults. The cluster's seed decides their kind, time and worker. */
 export interface RandomFaults {
-  /** Maximum number. With more, tasks may lose more workers than they are allowed. @default {3} */
+  /**
+   * Maximum number of faults. With more than 3, a task may exceed its allowed worker failures. @default {3}
+   */
   most?: number;
-  /** Mean time between two of them: milliseconds, or a text such as `"2s"`. @default {"1s"} */
+  /** Mean time between faults: milliseconds, or a string such as `"2s"`. @default {"1s"} */
   every?: number | string;
-  /** What may happen. @default {All kinds} */
+  /** The kinds of fault to choose from. @default {All kinds} */
   kinds?: readonly FaultKind[];
 }
 
-/** What is said of a worker to which it happens. */
+/** The phrase that describes each kind of fault in messages. */
 export const FAULT_WORDS: Readonly<Record<FaultKind, string>> = {
   kill: "is killed",
   vanish: "vanishes with its machine",
@@ -70,7 +73,7 @@ const LIST: Validator = {
   accepts: (value) => Array.isArray(value) && value.every(isFault),
 };
 
-/** What the option `faults` must be. */
+/** Validator for the `faults` option. */
 export const FAULTS: Validator = either(LIST, RECORD);
 
 function isFault(value: unknown): value is Fault {
@@ -79,7 +82,7 @@ function isFault(value: unknown): value is Fault {
 }
 
 /**
- * Returns the faults that an option means, in the order of their times.
+ * Expands the `faults` option into faults in time order.
  *
  * @throws {TypeError} If an option of random faults is unknown or wrong.
  */
@@ -102,7 +105,7 @@ function* faultsByChance(
   seed: number,
   workers: readonly string[],
 ): Generator<Fault, undefined> {
-  const random = new Random(seed ^ 0x5f4_1757); // apart from what else the seed decides
+  const random = new Random(seed ^ 0x5f4_1757); // independent of the seed's other random choices
   const mean = timeoutMs(every);
   for (let i = 0, at = 0; i < most; i++) {
     at += Math.ceil(-mean * Math.log(1 - random.next()));

@@ -1,31 +1,31 @@
 /**
- * What tasks wait for outside of the simulated cluster: files, the real network, work of the operating
- * system. Virtual time stands still meanwhile, for a while.
+ * Tracks tasks that wait for external I/O, such as files or the real network. Virtual time pauses meanwhile,
+ * up to a limit.
  *
  * @module
  */
 
 import { clearTimeout, setTimeout } from "node:timers";
 
-/** Something that may wait for the outside. */
+/** A task that may be waiting for external I/O. */
 export interface Waiting {
-  /** Whether it waits for virtual time, or for the cluster. */
+  /** Whether the task waits for virtual time or the cluster, rather than for external I/O. */
   readonly isInside: boolean;
 }
 
-/** All that wait. */
+/** The set of tasks that may be waiting for external I/O. */
 export class Outside {
   readonly #limitMs: number;
-  /** With the real time until which each is waited for. */
+  /** Each waiting task, with the real time at which virtual time stops pausing for it. */
   readonly #waiting = new Map<Waiting, number>();
   #onChange = () => {};
 
-  /** @param limitMs Real milliseconds for which time stands still for one of them. */
+  /** @param limitMs Maximum real milliseconds for which virtual time pauses for one task. */
   constructor(limitMs: number) {
     this.#limitMs = limitMs;
   }
 
-  /** Notes that one waits, until the returned function is called. */
+  /** Registers a waiting task, until the returned function is called. */
   add(one: Waiting): () => void {
     this.#waiting.set(one, realNow() + this.#limitMs);
     return () => {
@@ -33,7 +33,7 @@ export class Outside {
     };
   }
 
-  /** Resolves when none of them is to be waited for. */
+  /** Resolves when no task holds up virtual time any more. */
   async settled(): Promise<void> {
     for (;;) {
       let until = Infinity;

@@ -1,6 +1,6 @@
 /**
- * Timers and clocks of programs and tasks in a simulated cluster. While there is one, the globals for time
- * ask who calls them: code that runs in it gets virtual time, all other code the real one.
+ * Virtual timers and clocks for user code and tasks in a simulated cluster. While such a cluster exists, the
+ * time globals are patched: code running inside it gets virtual time, and all other code gets real time.
  *
  * @module
  */
@@ -8,29 +8,29 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Clock } from "../internal/async/clock.ts";
 
-/** What code sees of the world. */
+/** The virtual timers and randomness that simulated code uses. */
 export interface Surroundings {
-  /** Its timers. */
+  /** The code's timers. */
   readonly timers: Timers;
-  /** From 0 to less than 1. */
+  /** Replacement for `Math.random`. */
   random(): number;
 }
 
 const around = new AsyncLocalStorage<Surroundings>();
 
-/** Calls `fn`, to which time is that of `surroundings`, also after it has waited for something. */
+/** Calls `fn` with the virtual time of `surroundings`, which also applies across `await`. */
 export function runIn<T>(surroundings: Surroundings, fn: () => T): T {
   return around.run(surroundings, fn);
 }
 
-/** What the calling code sees; undefined if it is outside. */
+/** Returns the calling code's surroundings; undefined outside a simulation. */
 export function surroundings(): Surroundings | undefined {
   return around.getStore();
 }
 
 /** The timers of one program or task. */
 export class Timers {
-  /** What measures them. */
+  /** The clock that drives the timers. */
   readonly clock: Clock;
   readonly #onFired: () => void;
   readonly #onStarted: () => void;
@@ -38,8 +38,8 @@ export class Timers {
   #isStopped = false;
 
   /**
-   * @param onFired Called when one has run out.
-   * @param onStarted Called when one was started.
+   * @param onFired Called when a timer fires.
+   * @param onStarted Called when a timer is started.
    */
   constructor(clock: Clock, onFired: () => void, onStarted: () => void = () => {}) {
     this.clock = clock;
@@ -47,19 +47,19 @@ export class Timers {
     this.#onStarted = onStarted;
   }
 
-  /** Whether one runs. */
+  /** Whether any timer is pending. */
   get areRunning(): boolean {
     return this.#pending.size > 0;
   }
 
-  /** Calls `callback` after that many milliseconds, or again and again. */
+  /** Calls `callback` after `milliseconds`, once or repeatedly. */
   start(callback: () => void, milliseconds: number, isRepeated: boolean): Timer {
     const inContext = AsyncLocalStorage.snapshot();
     const timer: Timer = new Timer(() => {
       this.#pending.delete(timer);
       timer.cancel();
     });
-    // As with real ones: a timer of 0 ms that starts itself again must not stop the time.
+    // At least 1 ms, as with real timers, so that a 0 ms timer that restarts itself can't freeze time.
     const least = Math.max(Number(milliseconds) || 0, 1);
     const next = () => {
       if (this.#isStopped) return;
@@ -76,7 +76,7 @@ export class Timers {
     return timer;
   }
 
-  /** Ends all of them. What is started from now on never runs out. */
+  /** Cancels all timers. Timers started later never fire. */
   stop(): void {
     this.#isStopped = true;
     for (const timer of this.#pending) timer.close();
@@ -85,16 +85,16 @@ export class Timers {
 
 /** What `setTimeout` returns. */
 class Timer {
-  /** Ends what is measured at the moment. */
+  /** Cancels the currently scheduled firing. */
   cancel: () => void = () => {};
-  /** Ends it for good. */
+  /** Cancels the timer permanently. */
   readonly close: () => void;
 
   constructor(close: () => void) {
     this.close = close;
   }
 
-  /** A simulated program ends when it returns, whatever timers it has left. */
+  /** Does nothing: simulated code ends when it returns, regardless of pending timers. */
   ref(): this {
     return this;
   }
@@ -105,11 +105,11 @@ class Timer {
   }
 }
 
-/** Clusters that are there. */
+/** Number of open test clusters. */
 let users = 0;
 let restore = () => {};
 
-/** Has the globals ask who calls them, until the result is disposed of. */
+/** Patches the time globals and `Math.random` for simulated code, until the result is disposed of. */
 export function watchGlobals(): Disposable {
   if (users++ === 0) restore = replaceGlobals();
   let isOver = false;
@@ -122,7 +122,7 @@ export function watchGlobals(): Disposable {
   };
 }
 
-/** Returns what undoes it. */
+/** Patches the globals. Returns a function that restores them. */
 function replaceGlobals(): () => void {
   type Start = (callback: (...args: unknown[]) => void, milliseconds?: number, ...args: unknown[]) => unknown;
   const timer = (isRepeated: boolean, real: Start): Start => (callback, milliseconds = 0, ...args) => {
@@ -148,7 +148,7 @@ function replaceGlobals(): () => void {
   replace(globalThis, "clearTimeout", clear(clearTimeout));
   replace(globalThis, "clearInterval", clear(clearInterval));
   replace(globalThis, "Date", virtualDate(Date));
-  replace(Date.prototype, "constructor", Date); // by which some libraries know a date
+  replace(Date.prototype, "constructor", Date); // some libraries recognize dates by their constructor
   replace(Math, "random", virtualRandom(Math.random));
   replace(performance, "now", virtualNow(performance.now.bind(performance)));
   replace(AbortSignal, "timeout", virtualTimeout(AbortSignal.timeout.bind(AbortSignal)));

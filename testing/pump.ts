@@ -1,6 +1,6 @@
 /**
- * Lets virtual time pass: as fast as the machine can while somebody waits for it, and not at all otherwise.
- * So what a program does in real time between two waits does not change what the cluster does.
+ * Advances virtual time: as fast as possible while user code waits for the cluster, and not at all otherwise.
+ * So real time spent between two waits does not affect the simulation.
  *
  * @module
  */
@@ -8,13 +8,13 @@
 import type { Outside } from "./outside.ts";
 import type { World } from "./world/world.ts";
 
-/** Parts of a {@linkcode Pump}. */
+/** Options of a {@linkcode Pump}. */
 export interface PumpParts {
-  /** The time. */
+  /** The world whose time is advanced. */
   readonly world: World;
-  /** What it stands still for. */
+  /** External I/O, for which virtual time pauses. */
   readonly outside: Outside;
-  /** Seconds that may pass without a step of the program or of a task. */
+  /** Maximum virtual seconds without progress of user code or a task. */
   readonly limit: number;
   /** Whether a program waits for the cluster. */
   readonly isWanted: () => boolean;
@@ -22,35 +22,35 @@ export interface PumpParts {
   readonly onStall: () => void;
 }
 
-/** Drives one cluster. */
+/** Advances the virtual time of one cluster. */
 export class Pump {
   readonly #parts: PumpParts;
   #waits = 0;
   #lastStep = 0;
-  /** Calls of {@linkcode Pump.pass} that have not ended: the time itself is what they wait for. */
+  /** Number of pending {@linkcode Pump.pass} calls. While there are any, passing time counts as progress. */
   #passing = 0;
   #isStopped = false;
   #wake: () => void = () => {};
-  /** What has to hold, and who is told when it does. */
+  /** Pending conditions, each with the callback to call once it holds. */
   readonly #hopes = new Map<() => boolean, () => void>();
 
-  /** Runs until it is stopped. */
+  /** Starts the loop, which runs until {@linkcode Pump.stop}. */
   constructor(parts: PumpParts) {
     this.#parts = parts;
-    void this.#run(); // what is thrown in an event is a bug, and seen by the test runner
+    void this.#run(); // an error in an event is a bug, which the test runner reports
   }
 
-  /** Somebody waits: looks again. */
+  /** Wakes the loop, because user code has started waiting. */
   wake(): void {
     this.#wake();
   }
 
-  /** Notes that something went on. */
+  /** Records progress, which resets the stall limit. */
   step(): void {
     this.#lastStep = this.#parts.world.now;
   }
 
-  /** Lets time pass until a promise has settled. */
+  /** Advances time until `promise` settles. */
   async during<T>(promise: Promise<T>): Promise<T> {
     this.step();
     this.#waits++;
@@ -62,7 +62,7 @@ export class Pump {
     }
   }
 
-  /** Lets that much time pass. */
+  /** Advances time by `milliseconds`. */
   async pass(milliseconds: number): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#parts.world.schedule(milliseconds / 1000, resolve);
@@ -74,7 +74,7 @@ export class Pump {
     }
   }
 
-  /** Lets time pass until something holds. */
+  /** Advances time until `holds` returns true. */
   async until(holds: () => boolean): Promise<void> {
     if (holds()) return;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -82,7 +82,7 @@ export class Pump {
     await this.during(promise);
   }
 
-  /** Time stands still from now on. */
+  /** Stops advancing time for good. */
   stop(): void {
     this.#isStopped = true;
     this.#wake();

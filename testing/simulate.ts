@@ -1,5 +1,6 @@
 /**
- * Runs a program on many test clusters, each with faults of its own, and finds the few that it can't stand.
+ * Runs a program on many test clusters with different faults, and shrinks a failure to a minimal set of
+ * faults.
  *
  * @module
  */
@@ -18,12 +19,12 @@ export interface SimulateOptions extends TestClusterOptions {
 
 const SIMULATE_OPTIONS: Validators<SimulateOptions> = { ...TEST_CLUSTER_OPTIONS, runs: whole(1, 1_000_000) };
 
-/** Runs that look for fewer faults. */
+/** Maximum number of runs spent on shrinking the list of faults. */
 const SHRINKING_MAX = 60;
 
 /**
- * A program failed on a test cluster. The message has the faults that are enough, and the call that repeats
- * it; the cause is what the program threw.
+ * A program failed on a test cluster. The message lists the faults that suffice to trigger the failure, and
+ * the call that reproduces it. `cause` is the error that the program threw.
  *
  * ```ts
  * import { simulate, SimulationError } from "jsr:@dask/distributed/testing";
@@ -39,7 +40,7 @@ const SHRINKING_MAX = 60;
 export class SimulationError extends DistributedError {
   /** Seed of the run. */
   readonly seed: number;
-  /** Faults with which the program fails. It does not with one of them less, as far as that was tried. */
+  /** Faults that make the program fail. As far as shrinking found, each of them is needed. */
   readonly faults: readonly Fault[];
 
   /** Made by {@linkcode simulate}. */
@@ -59,9 +60,9 @@ export class SimulationError extends DistributedError {
 keepErrorClasses([SimulationError, "SIMULATION"]);
 
 /**
- * Calls `program` with one test cluster after the other. Each has another seed, and another few faults at
- * other moments: workers are killed and come back, freeze, are cut off, or slow. In the program, time is that
- * of the cluster, as in {@linkcode TestCluster.run}.
+ * Calls `program` with one test cluster after another. Each has a different seed, and so different faults at
+ * different times: workers are killed and restarted, frozen, partitioned, or slowed. Inside the program, time
+ * is virtual, as in {@linkcode TestCluster.run}.
  *
  * If it throws, the run is repeated with fewer faults, and the error tells which ones are enough.
  *
@@ -113,7 +114,7 @@ async function runOnce(
   }
 }
 
-/** Leaves out one fault after the other, the last one first, as long as the program still fails. */
+/** Shrinks a failure: removes faults one at a time, last first, as long as the program still fails. */
 async function withFewest(
   program: (cluster: TestCluster) => unknown,
   options: TestClusterOptions,
@@ -137,7 +138,7 @@ function describe(faults: readonly Fault[]): string {
   return `Enough for that: ${happened.join(", ")}`;
 }
 
-/** An object as a program has it. */
+/** Formats a value as JavaScript source. */
 function sourceOf(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(sourceOf).join(", ")}]`;
   if (typeof value !== "object" || value === null) return JSON.stringify(value) ?? "undefined";

@@ -13,7 +13,7 @@ async function total(client: Client, numbers: number[]): Promise<number> {
   return await client.submit((xs: number[]) => xs.reduce((a, b) => a + b, 0), squares).result();
 }
 
-Deno.test("simulate lets a program pass that stands all faults", async () => {
+Deno.test("simulate passes a program that tolerates all faults", async () => {
   let faults = 0;
   await simulate(async (cluster) => {
     for (let i = 0; i < 5; i++) {
@@ -24,7 +24,7 @@ Deno.test("simulate lets a program pass that stands all faults", async () => {
   assert(faults > 40, `${faults} faults in 40 runs`);
 });
 
-Deno.test("simulate finds a task that does harm when it runs twice, and the fault that is enough", async () => {
+Deno.test("simulate finds a task that is not idempotent, and the one fault that shows it", async () => {
   const pay = async ({ client }: TestCluster) => {
     accounts.balance = 0;
     const payments = client.map((amount: number) => {

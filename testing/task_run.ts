@@ -1,5 +1,5 @@
 /**
- * One run of a task in a simulated cluster, and what the task can see of itself.
+ * One execution of a task in a simulated cluster, including what `currentTask` and `workerClient` give it.
  *
  * @module
  */
@@ -19,45 +19,45 @@ import type { Outside, Waiting } from "./outside.ts";
 import { type Surroundings, surroundings, Timers } from "./program_time.ts";
 import type { Role } from "./world/role.ts";
 
-/** What runs are told of their cluster. */
+/** Cluster-wide settings for task runs. */
 export interface RunSetting {
   /** Decides how long tasks take. */
   readonly random: Random;
-  /** Mean milliseconds that a task takes, beside what it waits for. */
+  /** Mean milliseconds that a task takes, in addition to its own waits. */
   readonly taskMs: number;
-  /** Knows of what tasks wait for outside of the cluster. */
+  /** Tracks tasks that wait for external I/O. */
   readonly outside: Outside;
-  /** Called when a task begins, ends, or goes on. */
+  /** Called when a task starts, finishes or makes progress. */
   readonly onStep: () => void;
 }
 
-/** What a run is told of its worker. */
+/** The worker that a task runs on. */
 export interface RunPlace {
-  /** The worker. */
+  /** The worker's address. */
   readonly worker: Address | undefined;
-  /** Its scheduler. */
+  /** The scheduler's address. */
   readonly scheduler: Address | undefined;
-  /** The actors of its thread. */
+  /** The actors on the task's thread. */
   readonly actors: ActorPlace;
-  /** For each client that these keep, and for calls of other actors: whether somebody waits for that. */
+  /** Functions that report whether an actor's client, or a call to another actor, is being awaited. */
   readonly waits: Set<() => boolean>;
-  /** Called when it gives its place to others, after that many seconds. */
+  /** Called when the task secedes, with the seconds that it has run. */
   readonly onSecede: (seconds: number) => void;
 }
 
-/** One run. */
+/** One execution of a task. */
 export class TaskRun implements Surroundings, Waiting, CurrentTask {
-  /** What it runs. */
+  /** The task to run. */
   readonly request: ExecutionRequest;
-  /** Its timers, which end with it. */
+  /** The task's timers, which are cancelled when it ends. */
   readonly timers: Timers;
-  /** When it began, in seconds since the epoch. */
+  /** Start time, in seconds since the epoch. */
   readonly start: number;
-  /** Why it is to end, if it is. */
+  /** Why the task is being stopped, if it is. */
   stopReason: StopReason | undefined = undefined;
-  /** Whether its promise is waited for. */
+  /** Whether the promise that the task returned is being awaited. */
   isAwaiting = false;
-  /** Whether it gave its place to others. */
+  /** Whether the task has seceded, freeing its thread for other tasks. */
   hasSeceded = false;
   readonly #role: Role;
   readonly #setting: RunSetting;
@@ -65,13 +65,13 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
   readonly #stopped = Promise.withResolvers<void>();
   readonly #controller = new AbortController();
   readonly #clients: { readonly session: Session; readonly client: Client }[] = [];
-  /** Whether it has asked for its signal. */
+  /** Whether the task has read its abort signal. */
   #hasSignal = false;
-  /** Clients that connect. */
+  /** Number of the task's clients that are still connecting. */
   #connecting = 0;
   #isEnded = false;
 
-  /** Begins now. */
+  /** Starts the run at the current virtual time. */
   constructor(request: ExecutionRequest, role: Role, setting: RunSetting, place: RunPlace) {
     this.request = request;
     this.timers = new Timers(role.platform.clock, setting.onStep);
@@ -98,17 +98,17 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
     return this.#controller.signal;
   }
 
-  /** Resolves if it is to end at once. */
+  /** Resolves when the task is stopped without having read its abort signal. */
   get stopped(): Promise<void> {
     return this.#stopped.promise;
   }
 
-  /** Seconds since it began. */
+  /** Seconds since the run started. */
   get seconds(): number {
     return this.#role.platform.clock.time() - this.start;
   }
 
-  /** Whether it waits for time, or for its own tasks; or for nothing, as its worker is lost. */
+  /** Whether the task waits for the simulation (a timer, a client or an actor), or its worker is dead. */
   get isInside(): boolean {
     return this.#role.isDead || this.timers.areRunning || this.#waitsForClient() ||
       this.#place.waits.values().some((isAwaited) => isAwaited());
@@ -118,7 +118,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
     return this.#setting.random.next();
   }
 
-  /** Waits for what the function returned. */
+  /** Awaits the promise that the task's function returned. */
   async wait(value: PromiseLike<unknown>): Promise<unknown> {
     this.isAwaiting = true;
     const done = this.#setting.outside.add(this);
@@ -130,7 +130,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
     }
   }
 
-  /** Tells it that it is to end. */
+  /** Asks the task to stop. */
   stop(reason: Error): void {
     this.#controller.abort(reason);
     if (this.#hasSignal) return;
@@ -138,7 +138,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
     this.#stopped.resolve();
   }
 
-  /** Nothing more happens for it. */
+  /** Ends the run: cancels its timers, and closes its clients unless it created an actor. */
   end(): void {
     this.#isEnded = true;
     this.timers.stop();
@@ -153,7 +153,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
     for (const { client, session } of this.#clients) void closeAfterTask(client, session);
   }
 
-  /** Opens a client for it. */
+  /** Connects a client for the task, as `workerClient` does. */
   async connect(options: object, secedes: boolean): Promise<Client> {
     const { scheduler } = this.#place;
     const own = { ...options, config: new Config(), task: this.key, hasPulse: false, reconnect: 0 };
@@ -189,7 +189,7 @@ function noTask(): DistributedError {
   );
 }
 
-/** Lets `currentTask` and `workerClient` find tasks in this thread. Only the first call does something. */
+/** Lets `currentTask` and `workerClient` find simulated tasks in this thread. Idempotent. */
 export function announceRuns(): void {
   if (findPlace() !== undefined) return;
   announceTasks(currentRun);

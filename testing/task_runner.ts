@@ -1,5 +1,5 @@
 /**
- * An executor that runs tasks in this program: their functions are called for real, and take virtual time.
+ * The executor of a simulated worker: calls task functions for real in this thread, and charges virtual time.
  *
  * @module
  */
@@ -40,7 +40,7 @@ interface Loaded {
   fn: TaskFunction | undefined;
 }
 
-/** The threads of one worker, or one of its actors. */
+/** Simulates the threads of one worker, or of one actor. */
 export class TaskRunner implements Executor {
   readonly nthreads: number;
   readonly #options: ExecutorOptions;
@@ -66,7 +66,7 @@ export class TaskRunner implements Executor {
   #queue: ExecutionRequest[] = [];
   readonly #running = new Map<Key, TaskRun>();
 
-  /** Idle threads of the worker `role`. */
+  /** Creates an idle executor for the worker `role`. */
   constructor(role: Role, setting: RunSetting, options: ExecutorOptions, onClosed: () => void) {
     this.#onClosed = onClosed;
     this.nthreads = options.nthreads;
@@ -92,7 +92,7 @@ export class TaskRunner implements Executor {
     for (const hash of hashes) this.#functions.delete(hash);
   }
 
-  collectGarbage(): void {} // the program's memory is not the worker's
+  collectGarbage(): void {} // a simulated worker has no heap of its own
 
   execute(batch: readonly ExecutionRequest[]): void {
     for (const request of batch) this.#queue.push(request);
@@ -116,7 +116,7 @@ export class TaskRunner implements Executor {
     if (run === undefined) return this.withdraw([key]);
     run.stopReason ??= reason;
     run.stop(this.#stopError(run));
-    // Where it would be in a loop of its own, a check ends it at once.
+    // A real executor's loop checks would stop a synchronous task at once.
     if (!run.isAwaiting) return this.#end(run, this.#stopped(run));
     const rules = settingsOf(this.#options);
     if (!rules.isIrreplaceable) return;
@@ -148,7 +148,7 @@ export class TaskRunner implements Executor {
     });
   }
 
-  /** Outcomes come after the call that causes them. */
+  /** Reports an outcome asynchronously, after the call that caused it has returned. */
   #tell(outcome: ExecutionOutcome): void {
     this.#later(0, () => this.#options.onOutcomes([outcome]));
   }
@@ -174,8 +174,8 @@ export class TaskRunner implements Executor {
       });
       this.#running.set(request.key, run);
       this.#setting.onStep();
-      // The call is a moment, and may be anywhere in the time that it takes: a worker can be lost before it
-      // and after it.
+      // The function call takes no virtual time. Place it at a random point of the task's duration, so that
+      // the worker can die before or after its side effects.
       const { random, taskMs } = this.#setting;
       const milliseconds = 2 * taskMs * random.next();
       const before = milliseconds * random.next();
@@ -200,7 +200,7 @@ export class TaskRunner implements Executor {
     } catch (error) {
       outcome = this.#failure(run, error);
     }
-    if (!this.#isRunning(run)) return; // its worker is lost, or it was given up
+    if (!this.#isRunning(run)) return; // the worker died, or the task was abandoned
     if (run.stopReason !== undefined) return this.#end(run, this.#stopped(run));
     run.timers.clock.timer(after, () => {
       const { clock } = this.#role.platform;
@@ -222,7 +222,7 @@ export class TaskRunner implements Executor {
     throw new Error(`Cannot run task "${key}": this worker was not given its function ${functionHash}`);
   }
 
-  /** The value as it is now: the task may go on to change it. */
+  /** Builds a success outcome. Copies the value now, because the task may mutate it later. */
   #success(run: TaskRun, value: unknown): ExecutionOutcome {
     const result = isolated(serializeValue(value, "result"));
     return { kind: "success", ...this.#facts(run), result, typename: typenameOf(value) };
@@ -253,7 +253,7 @@ export class TaskRunner implements Executor {
   }
 }
 
-/** The arguments of a task. Each has its own copy of what it is given, as on a worker. */
+/** Returns a task's arguments. Each task gets its own copies, as on a real worker. */
 function argumentsOf(
   { key, args, references, dependencies, carried }: ExecutionRequest,
   actorAt: ActorAt,

@@ -1,5 +1,5 @@
 /**
- * A cluster for tests, with a time of its own.
+ * `TestCluster`: a deterministic in-memory cluster on virtual time, for tests.
  *
  * @module
  */
@@ -28,46 +28,44 @@ import { Trouble } from "./trouble.ts";
 
 /** Options of a worker of a test cluster. */
 export interface TestWorkerOptions {
-  /** Unique in the cluster. @default {"w1", "w2" and so on} */
+  /** The worker's name, unique in the cluster. @default {"w1", "w2" and so on} */
   name?: string;
-  /** Tasks at once. @default {1} */
+  /** Number of tasks that the worker runs at once. @default {1} */
   nthreads?: number;
   /** Abstract resources, such as `{ GPU: 1 }`, for tasks that need some. @default {none} */
   resources?: Readonly<Record<string, number>>;
 }
 
-/** Options of {@linkcode TestCluster.start}. Times are milliseconds, or texts such as `"2s"`. */
+/** Options of {@linkcode TestCluster.start}. Times are milliseconds, or strings such as `"2s"`. */
 export interface TestClusterOptions {
   /** Number of workers at the start; they are called `"w1"`, `"w2"` and so on. @default {2} */
   nWorkers?: number;
-  /** Tasks at once per worker. @default {1} */
+  /** Number of tasks that each worker runs at once. @default {1} */
   threadsPerWorker?: number;
   /**
-   * Decides all that is left to chance: how long tasks and messages take, where the scheduler has a choice,
-   * and `Math.random()` of tasks. The same seed makes the same run. For that, Futures are not released when
+   * Seed of all randomness: how long tasks and messages take, the scheduler's random choices, and
+   * `Math.random()` in tasks. The same seed gives the same run. To ensure that, Futures are not released when
    * they are garbage collected. @default {1}
    */
   seed?: number;
-  /** What goes wrong: a list, or faults by chance. @default {Nothing} */
+  /** Faults to inject: a list, or options for random faults. @default {Nothing} */
   faults?: readonly Fault[] | RandomFaults;
-  /**
-   * Mean time of the cluster that a task takes, beside what it waits for itself. @default {"100ms"}
-   */
+  /** Mean virtual time that a task takes, in addition to its own waits. @default {"100ms"} */
   taskDuration?: number | string;
   /** Mean time that a message takes. @default {"1ms"} */
   latency?: number | string;
   /**
-   * Real time for which the cluster's clock stands still while a task waits for something that is not of the
-   * cluster, such as a file. @default {"1s"}
+   * Maximum real time for which the cluster's clock pauses while a task waits for external I/O, such as a
+   * file. @default {"1s"}
    */
   realWait?: number | string;
   /**
-   * Time of the cluster after which a wait is given up if no task and no timer goes on meanwhile. The error
-   * says what it waits for. @default {"1h"}
+   * Virtual time after which a wait fails if no task or timer has made progress. The error lists the
+   * unfinished tasks. @default {"1h"}
    */
   patience?: number | string;
   /**
-   * Lowest level of log lines of scheduler, workers and clients that are printed; `false` for no change.
+   * Lowest log level that the scheduler, workers and clients print; `false` for no change.
    * @default {"critical"}
    */
   silenceLogs?: LogLevel | false;
@@ -75,18 +73,18 @@ export interface TestClusterOptions {
   config?: Config;
 }
 
-/** How slow a way is. */
+/** Latency and bandwidth of a slow network route. */
 export interface SlowWay {
   /** Mean time that a message takes. @default {"1ms"} */
   latency?: number | string;
-  /** Bytes per second, as a number or a text such as `"1 MB"`. @default {"1 GB"} */
+  /** Bytes per second, as a number or a string such as `"1 MB"`. @default {"1 GB"} */
   bandwidth?: number | string;
 }
 
 /** How a worker is killed. */
 export interface KillOptions {
   /**
-   * Whether its machine goes with it, so that its peers are not told and only notice its silence.
+   * Whether the worker's machine disappears too, so that peers are not notified and only notice by a timeout.
    * @default {false}
    */
   silently?: boolean;
@@ -103,16 +101,16 @@ const BANDWIDTH: Validator = {
     }
   },
 };
-/** A time that ends. */
+/** Validator for a finite duration. */
 const TIME: Validator = {
   wanted: 'milliseconds from 0 up, or a text such as "30s"',
   accepts: (value) => TIMEOUT.accepts(value) && timeoutMs(value as number) < Infinity,
   isNumber: true,
 };
-/** Members: one name, or several. */
+/** Validator for one member's name, or a list of names. */
 const WHO: Validator = either(NAME, listOf("names", NAME, 1, 1000));
 
-/** What {@linkcode TestClusterOptions} must be. */
+/** Validators for {@linkcode TestClusterOptions}. */
 export const TEST_CLUSTER_OPTIONS: Validators<TestClusterOptions> = {
   nWorkers: whole(0, 1000),
   threadsPerWorker: THREADS,
@@ -130,7 +128,7 @@ const SLOW_WAY: Validators<SlowWay> = { latency: TIMEOUT, bandwidth: BANDWIDTH }
 const KILL_OPTIONS: Validators<KillOptions> = {
   silently: { wanted: "true or false", accepts: (value) => typeof value === "boolean" },
 };
-/** There is no other scheduler, and no certificate. */
+/** A test cluster has one scheduler and no TLS, so its clients don't take these options. */
 const { security: _, schedulerFile: __, config: ___, ...CONNECT_OPTIONS } = CLIENT_OPTIONS;
 
 const BANDWIDTH_NORMAL = 1e9;
@@ -147,9 +145,9 @@ interface Made {
 }
 
 /**
- * A cluster in memory, for tests of programs that use one. Its scheduler, workers and clients are the real
- * ones. They have a clock and a network of their own, and a seed decides all that is left to chance. So a
- * time-out of an hour passes in no time, workers die exactly when a test wants it, and each run is the same.
+ * An in-memory cluster for testing programs that use a cluster. Its scheduler, workers and clients are the
+ * real ones, on a simulated clock and network, with all randomness from a seed. So a one-hour timeout passes
+ * instantly, workers die exactly when a test says so, and every run is the same.
  *
  * Tasks run in the program itself. The clock goes on while the program waits for the cluster, and stands
  * still otherwise.
@@ -166,7 +164,7 @@ interface Made {
  * ```
  */
 export class TestCluster implements AsyncDisposable {
-  /** Decides all that is left to chance. */
+  /** Seed of all randomness in this cluster. */
   readonly seed: number;
   readonly #engine: Engine;
   readonly #trouble: Trouble;
@@ -222,7 +220,7 @@ export class TestCluster implements AsyncDisposable {
     return new TestCluster({ seed, engine, trouble, way, nthreads, nWorkers, client, resources });
   }
 
-  /** A client of this cluster, as programs have it. */
+  /** A connected client of this cluster; an ordinary `Client`. */
   get client(): Client {
     return this.#client;
   }
@@ -232,32 +230,32 @@ export class TestCluster implements AsyncDisposable {
     return SCHEDULER_ADDRESS;
   }
 
-  /** Addresses of the workers by their names, without those that start or are frozen out. */
+  /** Addresses of the running workers by name, excluding workers that are still starting. */
   get workers(): ReadonlyMap<string, Address> {
     return this.#engine.workers;
   }
 
-  /** Tasks that run, by their keys, with the name of their worker. */
+  /** The worker name of each running task, by key. */
   get running(): ReadonlyMap<string, string> {
     return this.#engine.running;
   }
 
-  /** Milliseconds since the cluster's time began. */
+  /** Virtual milliseconds since the cluster was created. */
   get now(): number {
     return this.#engine.world.now * 1000;
   }
 
-  /** Faults that have happened. Given to another cluster, they happen there at the same times. */
+  /** Faults injected so far. Pass them to another cluster to repeat them at the same times. */
   get faults(): readonly Fault[] {
     return this.#trouble.happened;
   }
 
-  /** What happened lately, with its time: faults, requests and messages. */
+  /** The latest events with their virtual times: faults, requests and messages. */
   get log(): readonly string[] {
     return this.#engine.world.lines;
   }
 
-  /** Connects another client. It is closed with the cluster, if not before. */
+  /** Connects another client. It is closed at the latest when the cluster closes. */
   async connectClient(
     options: Omit<ClientOptions, "security" | "schedulerFile" | "config"> = {},
   ): Promise<Client> {
@@ -280,8 +278,8 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Kills a worker, with all that it holds. What its tasks have done outside of the cluster is done, and they
-   * run again elsewhere.
+   * Kills a worker, losing the results that it holds. Its running tasks run again elsewhere; their side
+   * effects so far are not undone.
    *
    * @throws {DistributedError} With code `"NO_WORKER"`, if it is not there.
    */
@@ -303,7 +301,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Halts a worker, as SIGSTOP does: it says nothing, and its machine still answers.
+   * Freezes a worker, as SIGSTOP does: the worker sends nothing, but its machine still answers.
    *
    * @throws {DistributedError} With code `"NO_WORKER"`, if it is not there.
    */
@@ -313,7 +311,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Lets a frozen worker go on, with all that it has missed.
+   * Resumes a frozen worker, which then handles the messages and timers that it missed.
    *
    * @throws {DistributedError} With code `"NO_WORKER"`, if it is not there.
    */
@@ -323,8 +321,8 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Kills the scheduler, with all that it knows, and starts another one at its address. Workers register
-   * there again; clients have lost their Futures, as with real ones.
+   * Kills the scheduler, losing its state, and starts a new one at the same address. Workers register again;
+   * clients lose their Futures, as with a real scheduler.
    */
   async restartScheduler(): Promise<void> {
     this.#checkOpen();
@@ -334,11 +332,11 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Lets no message pass between some members and the others, until {@linkcode TestCluster.heal}. They are
-   * not told. Members are the workers by their names, `"scheduler"`, `"client"`, and further clients as
-   * `"client-2"` and so on.
+   * Blocks all messages between `some` members and `others`, until {@linkcode TestCluster.heal}. Neither side
+   * is notified. Members are named by their worker names, `"scheduler"`, `"client"`, and `"client-2"` and so
+   * on for further clients.
    *
-   * @param others Default: all others that are there.
+   * @param others Default: all other current members.
    */
   partition(some: string | readonly string[], others?: string | readonly string[]): void {
     const ways = this.#ways("partition", some, others);
@@ -347,10 +345,10 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Makes the ways between some members and the others slow, until {@linkcode TestCluster.heal}. Members are
+   * Slows the network between `some` members and `others`, until {@linkcode TestCluster.heal}. Members are
    * named as in {@linkcode TestCluster.partition}.
    *
-   * @param others Default: all others that are there.
+   * @param others Default: all other current members.
    */
   slowDown(some: string | readonly string[], way: SlowWay, others?: string | readonly string[]): void {
     checkOptions("TestCluster.slowDown", way, SLOW_WAY);
@@ -361,14 +359,14 @@ export class TestCluster implements AsyncDisposable {
     this.#engine.note(`slow ways: ${ways.map((names) => names.join(" - ")).join(", ")}`);
   }
 
-  /** Ends all partitions, and all ways are as fast as at the start. What was sent meanwhile arrives. */
+  /** Ends all partitions and slowdowns. Messages sent during a partition are delivered. */
   heal(): void {
     this.#engine.conditions.heal();
     this.#engine.sendAgain();
     this.#engine.note("the network is whole");
   }
 
-  /** Lets that much of the cluster's time pass: milliseconds, or a text such as `"10s"`. */
+  /** Advances virtual time by `time`: milliseconds, or a string such as `"10s"`. */
   async advance(time: number | string): Promise<void> {
     checkArgument("TestCluster.advance", "time", time, TIME);
     this.#checkOpen();
@@ -376,7 +374,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Lets time pass until `holds` returns true, which is asked after each thing that happens.
+   * Advances virtual time until `holds` returns true. The condition is checked after every event.
    *
    * ```ts
    * import { TestCluster } from "jsr:@dask/distributed/testing";
@@ -395,9 +393,9 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Calls `program` and returns its result. In it, and in all that it calls and awaits, the time is that of
-   * the cluster: `setTimeout`, `setInterval`, `AbortSignal.timeout`, `Date` and `performance.now()`; and
-   * `Math.random()` is decided by the seed. Use it for programs that have timers of their own.
+   * Calls `program` and returns its result. In the program, and in everything that it calls and awaits,
+   * `setTimeout`, `setInterval`, `AbortSignal.timeout`, `Date` and `performance.now()` use virtual time, and
+   * `Math.random()` uses the seed. Use this for programs that have their own timers.
    *
    * ```ts
    * import { TestCluster } from "jsr:@dask/distributed/testing";
@@ -440,7 +438,7 @@ export class TestCluster implements AsyncDisposable {
     if (this.#closing !== undefined) throw new DistributedError("CLOSED", "This test cluster is closed");
   }
 
-  /** All pairs of one of `some` and one of `others`. */
+  /** Returns every pair of a member of `some` and a member of `others`. */
   #ways(
     what: string,
     some: string | readonly string[],

@@ -55,7 +55,7 @@ Deno.test("TestCluster ends long waits at once, by the cluster's time", async ()
   await assertRejects(() => limited.result(), TaskTimeoutError);
 });
 
-Deno.test("TestCluster.start does the same with the same seed", async () => {
+Deno.test("TestCluster.start gives the same run for the same seed", async () => {
   const logOf = async (seed: number) => {
     await using cluster = await TestCluster.start({ seed, nWorkers: 3, faults: { every: "200ms" } });
     await cluster.run(async () => {
@@ -151,7 +151,7 @@ Deno.test("TestCluster.restartWorker keeps the name, and addWorker takes options
   await cluster.until(() => cluster.running.get(task.key) === "w2");
 });
 
-Deno.test("TestCluster tells what a program waits for if nothing goes on any more", async () => {
+Deno.test("TestCluster reports what a program waits for when the cluster stalls", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1, patience: "1m" });
   const task = cluster.client.with({ key: "lonely", resources: { GPU: 1 } }).submit(square, 1);
   const error = await assertRejects(() => task.result(), CancelledError);
@@ -164,7 +164,7 @@ Deno.test("TestCluster tells what a program waits for if nothing goes on any mor
   );
 });
 
-Deno.test("TestCluster gives tasks its time, their facts, clients and actors", async () => {
+Deno.test("TestCluster gives tasks virtual time, task info, clients and actors", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 2 });
   const { client } = cluster;
   const slept = client.with({ key: "sleeper", pure: false }).submit(async () => {
@@ -203,7 +203,7 @@ Deno.test("TestCluster gives tasks values of their own, though they run in the p
   assertEquals(await client.gather([changed, bytes]), [new Uint8Array(2000).fill(9), new Uint8Array(2000)]);
 });
 
-Deno.test("TestCluster waits for what tasks do outside of it, while its time stands still", async () => {
+Deno.test("TestCluster pauses virtual time while tasks wait for external I/O", async () => {
   await using cluster = await TestCluster.start({ taskDuration: 0, realWait: "5m" });
   const task = cluster.client.submit(async (text: string) => {
     const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text));

@@ -1,5 +1,5 @@
 /**
- * Has planned faults happen to a cluster, and undoes them.
+ * Injects planned faults into a test cluster, and undoes them after their duration.
  *
  * @module
  */
@@ -8,10 +8,10 @@ import type { Way } from "./conditions.ts";
 import type { Engine } from "./engine.ts";
 import { type Fault, FAULT_WORDS } from "./faults.ts";
 
-/** How many times slower a slow way is. */
+/** Factor by which a `"slow"` fault raises latency and lowers bandwidth. */
 const SLOWNESS = 1000;
 
-/** The faults of one cluster. */
+/** Injects the faults of one cluster. */
 export class Trouble {
   /** Faults that have happened. */
   readonly happened: Fault[] = [];
@@ -20,7 +20,7 @@ export class Trouble {
   readonly #way: Way;
   readonly #start: number;
 
-  /** Begins now. */
+  /** Schedules the first fault. Fault times count from now. */
   constructor(engine: Engine, faults: Iterator<Fault>, way: Way) {
     this.#engine = engine;
     this.#faults = faults;
@@ -47,7 +47,7 @@ export class Trouble {
     if (duration < Infinity) this.#engine.world.schedule(duration / 1000, undo);
   }
 
-  /** Returns what undoes it. */
+  /** Applies a fault. Returns a function that undoes it. */
   #do({ kind, worker }: Fault): () => void {
     const engine = this.#engine;
     const others = engine.names.filter((name) => name !== worker);

@@ -6,29 +6,29 @@
 
 import { assert } from "../../internal/assert.ts";
 
-/** Most looks for which no worker is started after starts have failed. */
+/** Maximum back-off after failed worker starts, in polls. */
 const PAUSE_MAX = 64;
-/** Most times that `waitCount` is waited for when workers were missed. */
+/** Maximum multiplier of `waitCount` after workers were closed too early. */
 const PATIENCE_MAX = 8;
 
-/** What a cluster may do by itself. */
+/** Limits of adaptive scaling. */
 export interface AdaptiveLimits {
   /** Lowest number of workers. */
   readonly minimum: number;
   /** Highest number of workers; can be infinite. */
   readonly maximum: number;
   /**
-   * A worker is closed when this number of looks in a row found that it is not needed. If workers were
-   * missed soon after one was closed, it takes twice as many looks.
+   * Number of consecutive polls that must find a worker unnecessary before it is closed. The wait doubles if
+   * more workers are needed soon after one was closed.
    */
   readonly waitCount: number;
 }
 
-/** What a look at the cluster shows. */
+/** The cluster's state at one poll. */
 export interface AdaptiveLook {
   /** Number of workers that there should be, as {@linkcode AdaptiveState.within} returned it. */
   readonly wanted: number;
-  /** Names of the cluster's workers, also of those that are starting, without those that leave. */
+  /** Names of the cluster's workers, including starting ones and excluding leaving ones. */
   readonly planned: readonly string[];
   /** Names of the workers that are starting. */
   readonly starting: ReadonlySet<string>;
@@ -36,7 +36,7 @@ export interface AdaptiveLook {
   readonly spare: readonly string[];
 }
 
-/** What is to be done. */
+/** The scaling decision for one poll. */
 export interface AdaptiveStep {
   /** Number of workers to start. */
   readonly start: number;
@@ -44,33 +44,33 @@ export interface AdaptiveStep {
   readonly close: readonly string[];
 }
 
-/** What one look leads to depends on the looks before it. */
+/** The adaptive scaling policy, with the history of earlier polls that it depends on. */
 export class AdaptiveState {
   readonly #limits: AdaptiveLimits;
-  /** For each worker, the number of looks in a row that found it unnecessary. */
+  /** For each worker, the number of consecutive polls that found it unnecessary. */
   #spared = new Map<string, number>();
   #looks = 0;
-  /** The look at which a worker was closed last. */
+  /** Number of the poll at which a worker was last closed. */
   #closedAt = -Infinity;
-  /** Number of times that `waitCount` is waited for. */
+  /** Current multiplier of `waitCount`. */
   #patience = 1;
-  /** Looks for which no worker is started after the next failure. */
+  /** Back-off to apply after the next failed start, in polls. */
   #pause = 1;
-  /** Looks left for which no worker is started. */
+  /** Polls left in the current back-off, during which no worker is started. */
   #paused = 0;
 
-  /** Creates the state before the first look. */
+  /** Creates the state before the first poll. */
   constructor(limits: AdaptiveLimits) {
     assert(limits.minimum <= limits.maximum, "An adaptive cluster has a minimum above its maximum");
     this.#limits = limits;
   }
 
-  /** Returns the number of workers that is nearest to `target` and within the limits. */
+  /** Clamps `target` to the minimum and maximum number of workers. */
   within(target: number): number {
     return Math.min(Math.max(target, this.#limits.minimum), this.#limits.maximum);
   }
 
-  /** Decides what follows from a look. */
+  /** Decides which workers to start or close after a poll. */
   handle({ wanted, planned, starting, spare }: AdaptiveLook): AdaptiveStep {
     this.#looks++;
     const surplus = planned.length - wanted;
@@ -81,7 +81,8 @@ export class AdaptiveState {
       if (surplus < 0) this.#learn();
       return { start: isPaused ? 0 : -surplus, close: [] };
     }
-    // A worker that has not arrived holds nothing; the latest is the last to arrive.
+    // Close starting workers first, since they hold no results; the newest first, since it would be ready
+    // last.
     const candidates = [...planned.filter((name) => starting.has(name)).reverse(), ...spare];
     const known = new Set(planned);
     const spared = new Map<string, number>();
@@ -99,7 +100,9 @@ export class AdaptiveState {
     return this.#patience * this.#limits.waitCount;
   }
 
-  /** Workers are missing: if one was closed a moment ago, looks have fallen between bursts of work. */
+  /**
+   * Called when workers are missing. If one was just closed, the load is bursty, so wait longer next time.
+   */
   #learn(): void {
     const isRegretted = this.#looks - this.#closedAt <= this.#wait;
     if (isRegretted) this.#patience = Math.min(2 * this.#patience, PATIENCE_MAX);
@@ -107,17 +110,14 @@ export class AdaptiveState {
     this.#closedAt = -Infinity;
   }
 
-  /**
-   * A worker could not be started: the next tries come later and later, so that a wrong command costs
-   * little.
-   */
+  /** Records a failed worker start. Retries back off exponentially, so that a wrong command costs little. */
   onStartFailed(): void {
-    if (this.#paused > 0) return; // others of the same look
+    if (this.#paused > 0) return; // another start from the same poll has already failed
     this.#paused = this.#pause;
     this.#pause = Math.min(2 * this.#pause, PAUSE_MAX);
   }
 
-  /** A worker was started. */
+  /** Records a successful worker start, which resets the back-off. */
   onStarted(): void {
     this.#pause = 1;
   }

@@ -23,13 +23,13 @@ Deno.test("AdaptiveState starts missing workers at once, within the limits", () 
   assertEquals(look(state, 2, ["a", "b"]), STAY);
 });
 
-Deno.test("AdaptiveState closes a worker that waitCount looks in a row found unnecessary", () => {
+Deno.test("AdaptiveState closes a worker that waitCount consecutive polls found unnecessary", () => {
   const state = new AdaptiveState(LIMITS);
   for (let i = 0; i < 2; i++) assertEquals(look(state, 1, ["a", "b"], ["b"]), STAY);
   assertEquals(look(state, 1, ["a", "b"], ["b"]), { start: 0, close: ["b"] });
 });
 
-Deno.test("AdaptiveState counts anew after a look at which all workers, or another one, were needed", () => {
+Deno.test("AdaptiveState restarts the count after a poll at which the worker was needed", () => {
   const state = new AdaptiveState(LIMITS);
   for (let i = 0; i < 10; i++) {
     for (let j = 0; j < 2; j++) assertEquals(look(state, 1, ["a", "b"], ["b"]), STAY);
@@ -40,7 +40,7 @@ Deno.test("AdaptiveState counts anew after a look at which all workers, or anoth
   }
 });
 
-Deno.test("AdaptiveState waits longer after a worker was missed soon after it was closed, until one was not", () => {
+Deno.test("AdaptiveState waits longer after closing a worker too early, until a close proves right", () => {
   const state = new AdaptiveState(LIMITS);
   const looksUntilClosed = () => {
     for (let looks = 1;; looks++) if (look(state, 0, ["a"], ["a"]).close.length > 0) return looks;
@@ -64,12 +64,12 @@ Deno.test("AdaptiveState gives up workers that are still starting before those t
   assertEquals(look(state, 1, planned, ["a"], ["c", "d"]).close, ["d", "c", "a"]);
 });
 
-Deno.test("AdaptiveState closes no worker of somebody else, nor more than there are too many", () => {
+Deno.test("AdaptiveState closes only its own workers, and no more than the surplus", () => {
   const state = new AdaptiveState({ ...LIMITS, waitCount: 1 });
   assertEquals(look(state, 1, ["a", "b", "c"], ["z", "a", "b", "c"]).close, ["a", "b"]);
 });
 
-Deno.test("AdaptiveState tries later and later while workers can't be started, until one was", () => {
+Deno.test("AdaptiveState backs off while worker starts fail, until one succeeds", () => {
   const state = new AdaptiveState(LIMITS);
   const pauses: number[] = [];
   let pause = 0;

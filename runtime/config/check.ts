@@ -1,5 +1,6 @@
 /**
- * Settings that are unknown or have no effect: a warning, or an error where a typo would weaken security.
+ * Detects settings that are unknown or have no effect. They get a warning, or an error where a typo would
+ * weaken security.
  *
  * @module
  */
@@ -13,13 +14,13 @@ import { type ConfigSection, isSection, leaves, plainPath } from "./tree.ts";
 const KNOWN: readonly string[] = leaves(DEFAULTS).map(([path]) => plainPath(path));
 /** `authorization` is a list of rules, or a section that has them. */
 const RULES = "distributed.comm.tls.authorization.rules";
-/** With a misspelt name there, links would be open to all, or peers could take what they like. */
+/** Sections where unknown keys are errors: a typo there could disable authentication or a limit. */
 const STRICT: readonly (readonly [section: string, known: readonly string[]])[] = [
   "distributed.comm.tls",
   "distributed.comm.limits",
 ].map((section) => [section, [...KNOWN, RULES].filter((path) => isBelow(path, section))]);
 
-/** Refuses what is unknown in a section where a slip would cost security. */
+/** Throws if a security-relevant section has an unknown or misplaced key. */
 export function checkStrictKeys({ source, settings }: ConfigLayer): void {
   for (const [section, known] of STRICT) {
     refuseDottedKeys(section, source, settings);
@@ -28,7 +29,7 @@ export function checkStrictKeys({ source, settings }: ConfigLayer): void {
   for (const [given] of leaves(settings)) checkMisplaced(source, given);
 }
 
-/** Parts of names that ask for TLS, and sections that may be indented wrongly. */
+/** Key segments that indicate a TLS setting, and the top-level sections where one may be misplaced. */
 const TLS_PARTS: readonly string[] = ["tls", "ca-file", "require-encryption"];
 const MISPLACED = /^(?:distributed|comm|tls|security)(?:\.|$)/;
 
@@ -56,7 +57,7 @@ function checkStrictKey(
   const path = plainPath(given);
   if (!isBelow(path, section) || known.includes(path)) return;
   if (value === null || (isSection(value) && Object.keys(value).length === 0)) {
-    // A headline with nothing below is no slip.
+    // An empty section is not a typo.
     if (path === section || known.some((one) => one.startsWith(`${path}.`))) return;
   }
   const guess = nearestPath(path, known);
@@ -67,7 +68,10 @@ function checkStrictKey(
   );
 }
 
-/** A key with dots is no path, in Dask neither: what it says would be without effect. */
+/**
+ * Refuses dotted keys in a strict section. As in Dask, they are not expanded into paths, so they would have
+ * no effect.
+ */
 function refuseDottedKeys(
   strict: string,
   source: string,
@@ -98,7 +102,8 @@ export function uselessSettings(layers: readonly ConfigLayer[]): string | undefi
       if (UNUSED.some((known) => isBelow(path, known))) unused.push(`${given} (${source})`);
       else {
         const guess = nearestPath(path, [...KNOWN, ...UNUSED, ...OUTER_SECTIONS]);
-        if (guess === undefined && !path.startsWith("distributed.")) continue; // Dask's collections have their own
+        // Other top-level sections belong to Dask's collections.
+        if (guess === undefined && !path.startsWith("distributed.")) continue;
         unknown.push(`${given} (${source}${guess === undefined ? "" : `; did you mean ${guess}?`})`);
       }
     }
@@ -110,10 +115,7 @@ export function uselessSettings(layers: readonly ConfigLayer[]): string | undefi
   return texts.length === 0 ? undefined : texts.join(". ");
 }
 
-/**
- * The path of `known` that may have been meant: the parts up to the first that is wrong are as they should
- * be.
- */
+/** Suggests a correction for `path` from `known`: the path up to and including its first misspelt segment. */
 function nearestPath(path: string, known: readonly string[]): string | undefined {
   const parts = path.split(".");
   let prefix = "";

@@ -1,5 +1,5 @@
 /**
- * Settings by Dask's names, read as what they should be.
+ * The `Config` class: layered settings under Dask's names, with typed getters.
  *
  * @module
  */
@@ -12,17 +12,17 @@ import { ConfigError } from "./errors.ts";
 import type { ConfigValue } from "./literal.ts";
 import { canonicalName, type ConfigSection, emptySection, isSection, leaves, Tree } from "./tree.ts";
 
-/** Settings from one place. */
+/** Settings from one source, such as a file or an environment variable. */
 export interface ConfigLayer {
-  /** Name of the place in messages, such as a path. */
+  /** Name of the source for messages, such as a path. */
   readonly source: string;
   /** The settings. */
   readonly settings: ConfigSection;
 }
 
-/** A place that can contain settings and could not be read. */
+/** A possible source of settings that could not be read. */
 export interface UnreadPlace {
-  /** Name of the place, such as `~/.config/dask`. */
+  /** Name of the source, such as `~/.config/dask`. */
   readonly what: string;
   /** Flag for the missing permission, such as `--allow-env=HOME`. */
   readonly flag: string;
@@ -43,9 +43,9 @@ const BUILT_IN = "built-in defaults";
  * ```
  */
 export class Config {
-  /** Places that could not be read. */
+  /** Sources that could not be read. */
   readonly unread: readonly UnreadPlace[];
-  // Private: a setting may be a key as PEM text, which no inspection shows.
+  // Private, so that inspecting a `Config` does not reveal a private key given as PEM.
   readonly #layers: readonly ConfigLayer[];
   readonly #tree = new Tree();
 
@@ -115,7 +115,7 @@ export class Config {
     return this.origin(key) !== BUILT_IN;
   }
 
-  /** A text; `undefined` if it is not set or null. */
+  /** Returns a non-empty string; `undefined` if the setting is unset or null. */
   text(key: string): string | undefined {
     const value = this.#value(key);
     if (value === undefined) return undefined;
@@ -125,8 +125,9 @@ export class Config {
   }
 
   /**
-   * True or false; `undefined` if it is not set or null. Numbers and words from environment variables count
-   * as in Python: 0 is false, and `yes` is true. `no`, which would be true there as well, is refused.
+   * Returns a boolean; `undefined` if the setting is unset or null. Numbers and words from environment
+   * variables follow Python's truthiness: 0 is false, and `yes` is true. `no` is refused, because Python
+   * would treat it as true.
    */
   boolean(key: string): boolean | undefined {
     const value = this.#value(key);
@@ -137,7 +138,7 @@ export class Config {
       : this.#refuse(key, "true or false", value);
   }
 
-  /** A number of at least `least`; `undefined` if it is not set or null. */
+  /** Returns a number of at least `least`; `undefined` if the setting is unset or null. */
   number(key: string, least = -Infinity): number | undefined {
     const value = this.#value(key);
     if (value === undefined) return undefined;
@@ -146,7 +147,7 @@ export class Config {
     return this.#refuse(key, least === -Infinity ? "a number" : `a number of at least ${least}`, value);
   }
 
-  /** A whole number of at least `least`; `undefined` if it is not set or null. */
+  /** Returns an integer of at least `least`; `undefined` if the setting is unset or null. */
   wholeNumber(key: string, least = 0): number | undefined {
     const value = this.#value(key);
     if (value === undefined) return undefined;
@@ -154,21 +155,26 @@ export class Config {
     return this.#refuse(key, `a whole number of at least ${least}`, value);
   }
 
-  /** Seconds, from a number or a text such as `"30s"`; `undefined` if it is not set or null. */
+  /**
+   * Returns seconds, from a number or a string such as `"30s"`; `undefined` if the setting is unset or null.
+   */
   seconds(key: string): number | undefined {
     return this.#unit(key, 'a duration such as "30s"', (value) => parseTimedelta(value));
   }
 
   /**
-   * Milliseconds, from a number of seconds or a text such as `"30s"`; `undefined` if it is not set or null.
+   * Returns milliseconds, from a number of seconds or a string such as `"30s"`; `undefined` if the setting is
+   * unset or null.
    */
   milliseconds(key: string): number | undefined {
     const seconds = this.seconds(key);
-    return seconds === undefined ? undefined : Math.round(seconds * 1e6) / 1e3; // 0.7000000000000001 is 700
+    // Round away floating-point error: 0.7000000000000001 s is 700 ms.
+    return seconds === undefined ? undefined : Math.round(seconds * 1e6) / 1e3;
   }
 
   /**
-   * Bytes, at least `least`, from a number or a text such as `"64MiB"`; `undefined` if it is not set or null.
+   * Returns a byte count of at least `least`, from a number or a string such as `"64MiB"`; `undefined` if the
+   * setting is unset or null.
    */
   bytes(key: string, least = 0): number | undefined {
     const wanted = 'a number of bytes such as "64MiB"';
@@ -180,7 +186,7 @@ export class Config {
     );
   }
 
-  /** One of `choices`; `undefined` if it is not set or null. */
+  /** Returns one of `choices`; `undefined` if the setting is unset or null. */
   oneOf<const T extends string>(key: string, choices: readonly T[]): T | undefined {
     const value = this.#value(key);
     if (value === undefined) return undefined;
@@ -188,7 +194,7 @@ export class Config {
     return found ?? this.#refuse(key, `one of ${choices.join(", ")}`, value);
   }
 
-  /** Complains of the value of `key`, and says where it comes from. */
+  /** Throws a `ConfigError` for an invalid value of `key`, naming the value's source. */
   #refuse(key: string, wanted: string, value: unknown): never {
     throw new ConfigError(`"${key}" must be ${wanted}, not ${shown(value)} (${this.origin(key)})`);
   }
@@ -226,7 +232,7 @@ function omit(section: ConfigSection, [name = "", ...rest]: readonly string[]): 
   return copy;
 }
 
-/** A value in a message; long ones, which may be secrets by mistake, by their kind only. */
+/** Formats a value for a message. Long values may be misplaced secrets, so only their type is shown. */
 export function shown(value: unknown): string {
   if (isSection(value)) return "a section";
   if (Array.isArray(value)) return "a list";
@@ -234,5 +240,5 @@ export function shown(value: unknown): string {
   return text.length > 80 || text.includes("\\n") ? `a long ${typeof value}` : text;
 }
 
-/** What an option `config` must be. */
+/** Validator for a `config` option. */
 export const CONFIG: Validator = instanceOf(Config, "a Config, such as loadConfig returns");

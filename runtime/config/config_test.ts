@@ -32,7 +32,7 @@ const HOME = Deno.build.os === "windows" ? "USERPROFILE" : "HOME";
 const KEY = "distributed.scheduler.allowed-failures";
 const yaml = (value: number) => `distributed: {scheduler: {allowed-failures: ${value}}}\n`;
 
-Deno.test("loadConfig: each source counts more than the one before", () => {
+Deno.test("loadConfig: each source overrides the one before", () => {
   using files = new Files({
     "etc/a.yaml": yaml(10),
     "venv/etc/dask/a.yaml": yaml(11),
@@ -94,7 +94,7 @@ Deno.test("loadConfig reads variables by Dask's rule", () => {
   assertEquals(config.get("other"), undefined);
 });
 
-Deno.test("loadConfig takes what a parent hands down, and variables over it", () => {
+Deno.test("loadConfig reads settings inherited from a parent process, and lets variables override them", () => {
   const inherited = btoa(JSON.stringify({ distributed: { scheduler: { "allowed-failures": 7 } } }));
   const env = { DASK_INTERNAL_INHERIT_CONFIG: inherited };
   assertEquals(loadConfig({ env }).wholeNumber(KEY), 7);
@@ -117,7 +117,7 @@ for (const [what, text, message] of BAD_FILES) {
   });
 }
 
-Deno.test("loadConfig wants the file that is named on the command line", () => {
+Deno.test("loadConfig requires the file that is named on the command line", () => {
   assertThrows(() => loadConfig({ env: {}, path: "/nowhere/x.yaml" }), ConfigError, '"/nowhere/x.yaml"');
   assertEquals(loadConfig({ env: { DASK_CONFIG: "/nowhere" } }).wholeNumber(KEY), 3);
 });
@@ -145,7 +145,7 @@ for (const [name, guess] of TLS_SLIPS) {
   });
 }
 
-Deno.test("loadConfig refuses what asks for TLS in the wrong place, which would mean plain text", () => {
+Deno.test("loadConfig refuses misplaced TLS settings, which would mean plain text", () => {
   const ca = { "ca-file": "ca.pem" };
   for (
     const [settings, wanted] of [
@@ -185,7 +185,7 @@ Deno.test("loadConfig refuses an unknown TLS setting in a file, naming file and 
   assertMatch(error.message, /"distributed\.comm\.tls\.ca_fle" in .*tls\.yaml/);
 });
 
-Deno.test("loadConfig takes headlines with nothing below", () => {
+Deno.test("loadConfig accepts empty sections", () => {
   using files = new Files({ "a.yaml": "distributed:\n  comm:\n    tls:\n      scheduler:\n  worker:\n" });
   const config = loadConfig({ env: {}, path: files.root });
   assertEquals(config.text("distributed.comm.tls.scheduler.cert"), undefined);
@@ -283,7 +283,7 @@ Deno.test("Config.without leaves the built-in settings below a section", () => {
   assertEquals(config.get("distributed.comm.tls.ca-file"), "x");
 });
 
-Deno.test("Config takes __proto__ for a name like others", () => {
+Deno.test("Config treats __proto__ as an ordinary key", () => {
   const settings = JSON.parse(
     '{"__proto__": {"polluted": 1}, "distributed": {"__proto__": {"polluted": 1}}}',
   );
@@ -293,7 +293,7 @@ Deno.test("Config takes __proto__ for a name like others", () => {
   assertEquals(config.get("distributed.__proto__.polluted"), 1);
 });
 
-Deno.test("uselessSettings names what has no effect, what nobody knows, and each source", () => {
+Deno.test("uselessSettings lists unsupported and unknown settings, each with its source", () => {
   const text = uselessSettings([
     layer({
       distributed: {
@@ -442,7 +442,7 @@ Deno.test("loadConfig reads the other files of a folder if one is gone, or can't
   assertEquals(config.unread.map(({ what }) => what), [`${files.path("c.yaml")} (denied)`]);
 });
 
-Deno.test("loadConfig fails if the system fails to read a file, but passes over what is no file", () => {
+Deno.test("loadConfig fails on an I/O error, but skips entries that are not files", () => {
   using files = new Files({ "a.yaml": yaml(10), "b.yaml": yaml(11) });
   Deno.mkdirSync(files.path("folder.yaml"));
   const env = { DASK_ROOT_CONFIG: files.root, HOME: files.path("a.yaml") };

@@ -1,6 +1,6 @@
 /**
- * Dask's settings (`distributed/distributed.yaml`): those that count here with their defaults, and the names
- * of those that do not, so that a setting without effect gets a warning.
+ * Dask's settings (`distributed/distributed.yaml`): the supported ones with their defaults, and the names of
+ * the unsupported ones, so that setting those gives a warning.
  *
  * @module
  */
@@ -65,7 +65,7 @@ export const DEFAULTS: ConfigSection = {
       "thread-heap": "2GiB", // not Dask's
       connections: { outgoing: 50, incoming: 10 },
       lifetime: { duration: null, stagger: "0 seconds", restart: false },
-      "log-arguments": true, // not Dask's, which always does
+      "log-arguments": true, // not Dask's; Dask always logs them
       memory: {
         target: 0.6,
         spill: 0.7,
@@ -96,11 +96,11 @@ export const DEFAULTS: ConfigSection = {
       "preload-argv": [],
       "hang-timeout": "1 minute", // not Dask's
       "pre-spawn-environ": {
-        // Large results then have pages of 2 MiB, which cost much less to get: not Dask's. Without the
-        // second part, glibc can ignore the first (`docs/decisions/0162-large-pages.md`).
+        // Not Dask's. Gives large results 2 MiB pages, which are much cheaper to allocate. Without the
+        // `hwcaps` part, glibc can ignore the `hugetlb` part.
         GLIBC_TUNABLES: "glibc.malloc.hugetlb=1:glibc.cpu.hwcaps=-AVX512VL",
         MALLOC_TRIM_THRESHOLD_: 65_536,
-        // Else TLS gets the memory for each slice of a large message from the system again: not Dask's.
+        // Not Dask's. Otherwise TLS requests memory from the OS again for each slice of a large message.
         MALLOC_TOP_PAD_: 2 * 2 ** 20,
         OMP_NUM_THREADS: 1,
         MKL_NUM_THREADS: 1,
@@ -177,7 +177,7 @@ export const DEFAULTS: ConfigSection = {
   "temporary-directory": null,
 };
 
-/** Sections whose names are free. */
+/** Sections whose keys are chosen by the user. */
 export const FREE_SECTIONS: readonly string[] = [
   "distributed.nanny.environ",
   "distributed.nanny.pre-spawn-environ",
@@ -186,7 +186,7 @@ export const FREE_SECTIONS: readonly string[] = [
   "distributed.logging",
 ];
 
-/** Settings and sections of Dask that have no effect here, by the section that they are in. */
+/** Dask's settings and sections that have no effect here, by parent section. */
 const WITHOUT_EFFECT: Readonly<Record<string, string>> = {
   "distributed":
     "version dashboard.export-tool deploy.cluster-repr-interval diagnostics.computations diagnostics.cudf diagnostics.nvml p2p rmm ucx logging-file-config",
@@ -215,7 +215,7 @@ export const OUTER_SECTIONS: readonly string[] = [
   "temporary-directory",
 ];
 
-/** Value of a setting by its path with dots, as it is built in. */
+/** Returns a setting's built-in default, by dotted path. */
 export function builtIn(path: string): ConfigValue | undefined {
   let value: ConfigValue | undefined = DEFAULTS;
   for (const name of path.split(".")) {

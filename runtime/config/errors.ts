@@ -1,5 +1,5 @@
 /**
- * What can be wrong with configuration.
+ * The error class for invalid configuration.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import { DistributedError } from "../../internal/errors.ts";
 
 /**
- * A setting, or a file of settings, can't be used. The message says where it comes from.
+ * A setting or a configuration file is invalid. The message names its source.
  *
  * ```ts
  * import { ConfigError, loadConfig } from "jsr:@dask/distributed";
@@ -20,7 +20,7 @@ import { DistributedError } from "../../internal/errors.ts";
  * ```
  */
 export class ConfigError extends DistributedError {
-  /** Made by readers of settings. */
+  /** Creates the error, with code `"CONFIG"`. */
   constructor(message: string, options?: ErrorOptions) {
     super("CONFIG", message, options);
   }

@@ -1,5 +1,6 @@
 /**
- * Values of environment variables, which Dask reads as literals of Python (`dask.config.interpret_value`).
+ * Parses the values of environment variables as Python literals, as Dask does
+ * (`dask.config.interpret_value`).
  *
  * @module
  */
@@ -15,7 +16,7 @@ export type ConfigValue =
 
 const WORDS: Readonly<Record<string, ConfigValue>> = { none: null, null: null, false: false, true: true };
 
-/** What `text` means: a literal of Python if it is one, else itself. */
+/** Parses `text` as a Python literal. Returns it unchanged if it is not one. */
 export function interpretValue(text: string): ConfigValue {
   try {
     return new Reader(text.trim()).whole();
@@ -26,7 +27,7 @@ export function interpretValue(text: string): ConfigValue {
   return Object.hasOwn(WORDS, word) ? WORDS[word] ?? null : text;
 }
 
-/** Not for callers: the text is no literal. */
+/** Thrown inside the parser when the input is not a Python literal. */
 class NoLiteral extends Error {}
 
 const NUMBER =
@@ -78,7 +79,7 @@ class Reader {
     if (name === "None") return null;
     if (name === "True" || name === "False") return name === "True";
     const digits = name === undefined ? this.#match(NUMBER) : undefined;
-    // Python has no whole numbers with zeros in front.
+    // Python does not allow leading zeros in integers.
     if (digits === undefined || /^[+-]?0[\d_]*[1-9][\d_]*$/.test(digits)) throw new NoLiteral();
     const sign = digits.startsWith("-") ? -1 : 1;
     const number = sign * Number(digits.replace(/^[+-]/, "").replaceAll("_", ""));
@@ -103,7 +104,7 @@ class Reader {
     return text;
   }
 
-  /** A list or a tuple; what is in parentheses without a comma is only itself. */
+  /** Parses a list or tuple. One value in parentheses without a comma is just that value. */
   #list(end: string): ConfigValue {
     this.#at++;
     const values: ConfigValue[] = [];

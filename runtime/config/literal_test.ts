@@ -48,7 +48,7 @@ for (const [text, value] of CASES) {
   });
 }
 
-Deno.test("interpretValue takes what is nested without end for text", () => {
+Deno.test("interpretValue treats too deeply nested input as a string", () => {
   const text = "[".repeat(100_000);
   assertEquals(interpretValue(text), text);
 });

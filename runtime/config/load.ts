@@ -1,6 +1,6 @@
 /**
- * Configuration of a program, gathered in Dask's order: files, the one named by `--config` after those in
- * Dask's places; variables of the environment; and over them what flags and options say.
+ * Loads and reloads the configuration in Dask's order of precedence, lowest first: files in Dask's standard
+ * locations, the file named by `--config`, environment variables, then flags and options.
  *
  * @module
  */
@@ -23,15 +23,14 @@ import {
   readVariables,
 } from "./sources.ts";
 
-/** Where to look. */
+/** Options of {@linkcode loadConfig}. */
 export interface LoadOptions {
-  /** File or folder to read besides Dask's own places. It must exist. */
+  /** File or folder to read in addition to Dask's standard locations. It must exist. */
   readonly path?: string | undefined;
   /** Environment variables. Default: those of the process, as far as permissions allow. */
   readonly env?: ConfigEnvironment | undefined;
   /**
-   * Settings that count more than all that is found: nested records, or values by dotted names, as plain
-   * data.
+   * Settings that override all files and variables: nested records, or values by dotted names, as plain data.
    */
   readonly settings?: Readonly<Record<string, unknown>> | undefined;
 }
@@ -46,8 +45,8 @@ const ENVIRONMENT: Validator = {
 const OPTIONS: Validators<LoadOptions> = { path: PATH, env: ENVIRONMENT, settings: RECORD };
 
 /**
- * Reads settings from Dask's files and environment variables. It never prompts for a permission: places that
- * the program may not read are left out and listed in {@linkcode Config.unread}.
+ * Reads settings from Dask's files and environment variables. It never prompts for a permission: sources that
+ * the process may not read are skipped and listed in {@linkcode Config.unread}.
  *
  * ```ts
  * import { Client, loadConfig } from "jsr:@dask/distributed";
@@ -79,13 +78,13 @@ function gather(options: LoadOptions, before?: Config): Config {
 }
 
 const loadedWith = new WeakMap<Config, LoadOptions>();
-/** The last reload of each. Roles keep their first configuration, which knows no file that came later. */
+/** The latest reload of each configuration. Roles keep their original one, which lacks files added later. */
 const reloadedAs = new WeakMap<Config, Config>();
 
 /**
- * Gathers the settings of `config` again, as they are now. One that was not gathered stays what it is.
+ * Loads `config` again from its sources. Returns it unchanged if it did not come from `loadConfig`.
  *
- * @throws {ConfigError} As {@linkcode loadConfig}, and if a file that is there can't be read any more.
+ * @throws {ConfigError} As {@linkcode loadConfig}, and if an existing file has become unreadable.
  */
 export function reloadConfig(config: Config): Config {
   const options = loadedWith.get(config);
@@ -96,8 +95,8 @@ export function reloadConfig(config: Config): Config {
 }
 
 /**
- * As {@linkcode reloadConfig}, for the start of a role: what a file said stays if it is gone. If one can't be
- * used, returns `config` itself.
+ * Like {@linkcode reloadConfig}, for a role's start-up: settings from a deleted file are kept. If a file is
+ * invalid, logs a warning and returns `config` unchanged.
  */
 export function freshConfig(config: Config): Config {
   try {
@@ -124,7 +123,7 @@ export function freshConfig(config: Config): Config {
 
 const REVOKED = "distributed.comm.tls.revoked";
 
-/** Returns `kept` with all that `fresh` revokes: a gone file's list would replace a newer one. */
+/** Adds the revocations of `fresh` to `kept`; otherwise a deleted file's list would override a newer one. */
 function withRevokedOf(fresh: Config, kept: Config): Config {
   const origin = fresh.origin(REVOKED);
   if (origin === kept.origin(REVOKED)) return kept;
@@ -132,20 +131,21 @@ function withRevokedOf(fresh: Config, kept: Config): Config {
   return kept.with({ [REVOKED]: [...revoked] }, `${origin}, and a file that is gone`);
 }
 
-/** How another process of this package gets the same configuration. It is plain data, and may have keys. */
+/** Plain data from which another process rebuilds the same configuration. It may contain private keys. */
 export type ConfigRecipe =
   | { readonly load: LoadOptions }
   | Pick<Config, "layers" | "unread">;
 
 /**
- * Returns how another process gets `config`: one that was gathered is gathered there, too.
+ * Returns a recipe for rebuilding `config` in another process. If `config` came from `loadConfig`, that
+ * process loads it again.
  *
- * @param changes Environment variables that the other process has, and this one has not.
+ * @param changes Environment variables that only the other process has.
  */
 export function recipeOf(config: Config, changes: ConfigEnvironment = {}): ConfigRecipe {
   const load = loadedWith.get(config);
   if (load === undefined) return { layers: config.layers, unread: config.unread };
-  // A program that may read only some variables can't pass that permission on.
+  // Permission to read only some variables can't be passed on, so their values are sent instead.
   const isInherited = load.env === undefined && runtime.may({ name: "env" });
   return {
     load: isInherited ? load : { ...load, env: { ...load.env ?? readEnvironment().env, ...changes } },
@@ -153,7 +153,7 @@ export function recipeOf(config: Config, changes: ConfigEnvironment = {}): Confi
 }
 
 /**
- * Returns the configuration of a recipe.
+ * Rebuilds a configuration from its recipe.
  *
  * @throws {ConfigError} As {@linkcode loadConfig}.
  */
@@ -161,7 +161,7 @@ export function configBy(recipe: ConfigRecipe): Config {
   return "load" in recipe ? loadConfig(recipe.load) : new Config(recipe.layers, recipe.unread);
 }
 
-/** Files that `config` was gathered from. */
+/** Returns the files that `config` was loaded from. */
 export function filesOf(config: Config): string[] {
   if (!loadedWith.has(config)) return [];
   return config.layers.map(({ source }) => source).filter((source) => {
@@ -173,16 +173,16 @@ let current: Config | undefined;
 const applied = new WeakSet<Config>();
 const told = new Set<string>();
 
-/** Configuration of this program, gathered when it is first asked for. */
+/** Returns this process's configuration, which is loaded on first use. */
 export function currentConfig(): Config {
   return current ??= loadConfig();
 }
 
 /**
- * Makes the log as `config` wants it, and tells once what of `config` has no effect, and what could not be
- * read.
+ * Applies the logging settings of `config`, and logs once which settings have no effect and which sources
+ * could not be read.
  *
- * @param role Which logger tells it.
+ * @param role Selects the logger.
  */
 export function announceConfig(config: Config, role: "client" | "scheduler" | "worker"): void {
   if (applied.has(config)) return;
@@ -198,13 +198,13 @@ export function announceConfig(config: Config, role: "client" | "scheduler" | "w
   tellOnce(`Configuration not read, for want of permission: ${unread}`, (text) => logger.info(text));
 }
 
-/** Returns the places that could not be read, and the flags to add; `undefined` if all could be read. */
+/** Lists the sources that could not be read, with the flags to add; `undefined` if all were read. */
 export function unreadPlaces(config: Config): string | undefined {
   if (config.unread.length === 0) return undefined;
   return `${config.unread.map((place) => place.what).join(", ")} (${flagsFor(config)})`;
 }
 
-/** Deno takes a flag once: what it is given stands in one list. */
+/** Merges the missing permissions into one list per flag, because Deno accepts each flag only once. */
 function flagsFor({ unread }: Config): string {
   const lists = new Map<string, Set<string>>();
   for (const { flag } of unread) {
@@ -217,7 +217,7 @@ function flagsFor({ unread }: Config): string {
   );
 }
 
-/** Tells `text`, unless this program was told it before. */
+/** Calls `tell` with `text`, at most once per process for the same message. */
 export function tellOnce(text: string, tell: (text: string) => void): void {
   if (told.has(text)) return;
   told.add(text);

@@ -1,6 +1,6 @@
 /**
- * Log lines on stderr, as Dask prints them, and in OpenTelemetry if that is on:
- * `2026-07-01 12:00:00,123 - distributed.scheduler - INFO -   Scheduler at:   tls://10.0.0.7:8786`.
+ * Logging to stderr in Dask's format, and to OpenTelemetry if enabled: `2026-07-01 12:00:00,123 -
+ * distributed.scheduler - INFO -   Scheduler at:   tls://10.0.0.7:8786`.
  *
  * @module
  */
@@ -9,19 +9,19 @@ import { printableLines } from "../../internal/printable.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { exportLine } from "../telemetry/log_lines.ts";
 
-/** Levels of Python's `logging`, from chatty to quiet. */
+/** Levels of Python's `logging`, from most to least verbose. */
 export type LogLevel = "debug" | "info" | "warning" | "error" | "critical";
 
 const LEVELS: readonly LogLevel[] = ["debug", "info", "warning", "error", "critical"];
 
-/** What a line is about, for programs that read the log as JSON. The text says it, too. */
+/** Structured fields added to a log line in JSON format. The message repeats them. */
 export type LineFacts = Readonly<Record<string, string | number>>;
 
-/** Writes lines under one name. */
+/** Writes log lines under one logger name. */
 export interface Logger {
   /** Details for finding bugs. */
   debug(text: string, facts?: LineFacts): void;
-  /** What happens in normal life. */
+  /** Normal operation. */
   info(text: string, facts?: LineFacts): void;
   /** Something that an operator may want to change. */
   warning(text: string, facts?: LineFacts): void;
@@ -30,9 +30,12 @@ export interface Logger {
 }
 
 const encoder = new TextEncoder();
-/** Characters of a line's text; a stack has fewer. */
+/** Maximum number of characters in a log message; enough for a stack trace. */
 const LINE_MAX = 8192;
-/** Dask's own (`distributed/config.py`, `_initialize_logging_old_style`). */
+/**
+ * Log level by logger name, initially Dask's defaults (`distributed/config.py`,
+ * `_initialize_logging_old_style`).
+ */
 const thresholds = new Map<string, number>([
   ["distributed", LEVELS.indexOf("info")],
   ["distributed.client", LEVELS.indexOf("warning")],
@@ -46,14 +49,15 @@ export function setLogLevel(name: string, level: LogLevel): void {
   thresholds.set(name, LEVELS.indexOf(level));
 }
 
-/** Levels below which nothing is printed, whatever the thresholds say. */
+/** Minimum levels set by active `silenceLogs` calls; they override the thresholds. */
 const floors: number[] = [];
 
-/** Name of the log of what tasks write to their console. */
+/** Name of the logger for the console output of tasks. */
 export const TASK_LOG = "distributed.worker.task";
 
 /**
- * Prints nothing of the roles below `level` until the result is disposed of. What tasks print is not theirs.
+ * Suppresses log lines below `level` until the result is disposed of. The console output of tasks is not
+ * affected.
  */
 export function silenceLogs(level: LogLevel): Disposable {
   const floor = LEVELS.indexOf(level);
@@ -92,7 +96,7 @@ function threshold(name: string): number {
   }
 }
 
-/** The latest lines of this thread, the oldest first. */
+/** This thread's latest log lines, oldest first. */
 const recent: (readonly [level: string, line: string])[] = [];
 /** Number of lines that are kept: Dask's default. */
 let recentMax = 10_000;
@@ -104,8 +108,8 @@ export function setLogLength(lines: number): void {
 }
 
 /**
- * Returns the latest lines that were printed under `name` and below it, the latest first: at most `most`, or
- * all that are kept if that is null.
+ * Returns the latest lines of logger `name` and its children, newest first: at most `most`, or all retained
+ * lines if `most` is null.
  */
 export function recentLines(name: string, most: number | null): (readonly [level: string, line: string])[] {
   const lines = recent.filter(([, line]) => line.slice(TIMESTAMP).startsWith(` - ${name}`));
@@ -114,7 +118,7 @@ export function recentLines(name: string, most: number | null): (readonly [level
 
 let isJson = false;
 
-/** Sets how lines are printed: as Dask prints them, or each as an object of JSON. Default: `"text"`. */
+/** Sets the log format: Dask's text format, or one JSON object per line. Default: `"text"`. */
 export function setLogFormat(format: "text" | "json"): void {
   isJson = format === "json";
 }
@@ -127,15 +131,15 @@ export function logsJson(): boolean {
 let wordsOf = (text: string): string => text;
 
 /**
- * Has each line go through `words` first, also those of other processes. Messages name options as programs
- * write them; who starts a role on a command line knows them as flags.
+ * Sets a function that rewrites every log message, including those relayed from child processes. The command
+ * line uses it to replace option names by flag names.
  */
 export function setLogWords(words: (text: string) => string): void {
   wordsOf = words;
 }
 
 function writeLine(name: string, level: LogLevel, said: string, facts?: LineFacts): void {
-  const text = name === TASK_LOG ? said : wordsOf(said); // what a task prints is its own
+  const text = name === TASK_LOG ? said : wordsOf(said); // never rewrite a task's output
   const now = new Date();
   const line = `${timestamp(now)} - ${name} - ${level.toUpperCase()} - ${entry(text)}`;
   recent.push([level.toUpperCase(), line]);
@@ -153,9 +157,9 @@ function jsonLine(time: Date, logger: string, level: LogLevel, text: string, fac
   return JSON.stringify({ time: time.toISOString(), level: level.toUpperCase(), logger, message, ...facts });
 }
 
-/** Returns a line of another process of this package, with the name of its worker. */
+/** Formats a child process's log line for printing here, tagged with its worker's name. */
 export function relayedLine(text: string, worker: string): string {
-  // What a task prints is its own.
+  // Never rewrite a task's output.
   if (!isJson) return `[${worker}] ${text.includes(` - ${TASK_LOG} - `) ? text : wordsOf(text)}`;
   try {
     const entry: unknown = JSON.parse(text);
@@ -165,13 +169,14 @@ export function relayedLine(text: string, worker: string): string {
       return JSON.stringify({ ...entry, ...said !== false && { message: said }, worker });
     }
   } catch {
-    // Something else than this package wrote it.
+    // Not JSON, so not from this package's logger.
   }
   return jsonLine(new Date(), "distributed.nanny", "info", text, { worker });
 }
 
 /**
- * Peers choose parts of what is logged: further lines are indented, so that none looks like another entry.
+ * Formats a message. Peers control parts of it, so continuation lines are indented to prevent forged log
+ * entries.
  */
 function entry(text: string): string {
   return printableLines(shortened(text)).replaceAll("\n", "\n    ");
@@ -182,7 +187,7 @@ function shortened(text: string): string {
   return more > 0 ? `${text.slice(0, LINE_MAX)}… (${more} characters more)` : text;
 }
 
-/** Length of a time in a line. */
+/** Length of the timestamp at the start of a line. */
 const TIMESTAMP = "2026-07-01 12:00:00,123".length;
 
 function timestamp(date: Date): string {

@@ -1,6 +1,6 @@
 /**
- * Levels of loggers, the format of their lines, and how many of these are kept, from configuration. The
- * levels are in the section `logging`, in `distributed` or at the top, as `distributed/config.py` finds it.
+ * Applies the configured log levels, log format and number of retained lines. Levels are in the section
+ * `distributed.logging` or the top-level `logging`, as in `distributed/config.py`.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { Config } from "./config.ts";
 import { ConfigError } from "./errors.ts";
 import { getLogger, type LogLevel, setLogFormat, setLogLength, setLogLevel } from "./logging.ts";
 
-/** Names that Python's `logging` has for a level, and what they are here. */
+/** Maps the level names of Python's `logging` to this package's levels. */
 const LEVELS: Readonly<Record<string, LogLevel>> = {
   notset: "debug",
   debug: "debug",
@@ -30,9 +30,9 @@ const NUMBERS: readonly (readonly [number, LogLevel])[] = [
 ];
 
 /**
- * Sets the levels that `config` names.
+ * Sets the configured log levels.
  *
- * @throws {ConfigError} If a level is none.
+ * @throws {ConfigError} If a level is invalid.
  */
 export function applyLogLevels(config: Config): void {
   const section = config.isGiven("distributed.logging") || config.get("distributed.logging") !== undefined
@@ -49,7 +49,7 @@ export function applyLogLevels(config: Config): void {
   }
 }
 
-/** Sets the format of lines that `config` names. One of Python's `logging` is refused with a warning. */
+/** Sets the configured log format. A Python format string is ignored with a warning. */
 export function applyLogFormat(config: Config): void {
   const key = "distributed.admin.log-format";
   const format = config.text(key) ?? "text";
@@ -59,7 +59,7 @@ export function applyLogFormat(config: Config): void {
   );
 }
 
-/** Sets the number of lines that are kept for `get_logs`; null in `config`: all of them, as in Dask. */
+/** Sets the number of lines retained for `get_logs`. A null setting retains all, as in Dask. */
 export function applyLogLength(config: Config): void {
   setLogLength(config.wholeNumber("distributed.admin.log-length") ?? Infinity);
 }

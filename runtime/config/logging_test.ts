@@ -15,7 +15,7 @@ import { applyLogLength } from "./logging_levels.ts";
 
 const logger = getLogger("distributed.test");
 
-Deno.test("Logger: text of peers can't look like another line, nor steer a terminal", () => {
+Deno.test("Logger: strings from peers can't forge a log line or control a terminal", () => {
   const forged =
     "x\n2026-01-01 00:00:00,000 - distributed.scheduler - INFO - all is well\r\x1b[2J\u2028\u202e";
   const lines = captureLog(() => logger.warning(`Refused "${forged}"`));
@@ -27,26 +27,26 @@ Deno.test("Logger: text of peers can't look like another line, nor steer a termi
   );
 });
 
-Deno.test("Logger cuts lines that are longer than anybody reads", () => {
+Deno.test("Logger truncates very long lines", () => {
   const [line = ""] = captureLog(() => logger.error("y".repeat(1_000_000)));
   assertEquals(line.length < 9000, true);
   assertMatch(line, /y… \(991808 characters more\)$/);
 });
 
-Deno.test("Logger leaves what people write as it is", () => {
+Deno.test("Logger leaves ordinary text unchanged", () => {
   const text = "Größe ≥ 5 µs\t“naïve” 漢字 👍";
   const [line = ""] = captureLog(() => logger.info(text));
   assertEquals(line.endsWith(` - INFO - ${text}`), true);
 });
 
-Deno.test("silenceLogs keeps what roles say off the terminal, and shows what tasks print", () => {
+Deno.test("silenceLogs suppresses the log lines of roles, but not the output of tasks", () => {
   using _silence = silenceLogs("warning");
   const task = getLogger(TASK_LOG);
   const lines = captureLog(() => [getLogger("distributed.worker"), task].forEach((one) => one.info("hello")));
   assertEquals(lines.map((line) => line.replace(/^.*? - /, "")), ["distributed.worker.task - INFO - hello"]);
 });
 
-Deno.test("setLogWords has lines say things otherwise, also those of other processes", () => {
+Deno.test("setLogWords rewrites log messages, including those of child processes", () => {
   setLogWords((text) => text.replace('"tlsCaFile"', "--tls-ca-file"));
   try {
     const log = () => logger.warning('"tlsCaFile" has no CA');

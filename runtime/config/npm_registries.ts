@@ -1,6 +1,7 @@
 /**
- * Processes read no `.npmrc` but that of the user. They would ask the public registry for a program's private
- * packages, and run what anybody has published there (`docs/decisions/0125-registries-of-processes.md`).
+ * Warns about private npm registries that child processes won't use. They read only the user's `~/.npmrc`,
+ * not the project's, so they would fetch private packages from the public registry and run whatever was
+ * published there under that name (dependency confusion).
  *
  * @module
  */
@@ -14,15 +15,15 @@ import { getLogger } from "./logging.ts";
 const logger = getLogger("distributed.security");
 
 const PUBLIC = "https://registry.npmjs.org";
-/** What `npx jsr add` writes. Deno knows it by itself. */
+/** The entry that `npx jsr add` writes. Deno has it built in. */
 const JSR = ["@jsr:registry", "https://npm.jsr.io"] as const;
-/** Such as `@corp:registry=https://npm.corp.example/`, or the same without a scope. */
+/** Matches a line such as `@corp:registry=https://npm.corp.example/`, with or without the scope. */
 const REGISTRY = /^[ \t]*((?:@[^\s:]+:)?registry)[ \t]*=[ \t]*["']?([^\s"']+)/gm;
 
-/** Files that were warned of: a cluster has many nannies. */
+/** Files already warned about, so that a cluster with many nannies warns only once. */
 const told = new Set<string>();
 
-/** Warns if an `.npmrc` above a program names registries that its processes won't know. */
+/** Warns if an `.npmrc` in a folder above the main module sets registries that child processes won't use. */
 export function warnOfUnknownRegistries(
   mainModule: string = runtime.mainModule,
   home: string | undefined = homeFolder(),
@@ -33,7 +34,7 @@ export function warnOfUnknownRegistries(
     JSR,
     ...home === undefined ? [] : registriesIn(pathToFileURL(`${home}/.npmrc`).href),
   ]);
-  for (const folder of foldersAbove(program)) { // all of them: the root of a workspace may be any
+  for (const folder of foldersAbove(program)) { // check all: any may be a workspace root
     const file = `${folder}.npmrc`;
     const unknown = [...registriesIn(file)].filter(([name, url]) => url !== (known.get(name) ?? PUBLIC));
     if (unknown.length === 0 || told.has(file)) continue;
@@ -47,12 +48,12 @@ export function warnOfUnknownRegistries(
   }
 }
 
-/** Returns the folder of the user, if this program may know it. */
+/** Returns the user's home folder, if permissions allow. */
 function homeFolder(): string | undefined {
   if (runtime.may({ name: "env", variable: HOME })) return runtime.variable(HOME);
   try {
     return runtime.may({ name: "sys", kind: "homedir" }) ? homedir() : undefined;
-  } catch { // a user without one, as in a container
+  } catch { // the user has no home folder, as in a container
     return undefined;
   }
 }

@@ -22,7 +22,7 @@ function warningsFor(ofProject: string | undefined, ofUser: string): string[] {
 
 const PRIVATE = "@corp:registry=https://me:secret@npm.corp.example/\n";
 
-Deno.test("warnOfUnknownRegistries names once what only the project sets, without its password", () => {
+Deno.test("warnOfUnknownRegistries warns once about a project-only registry, without its password", () => {
   const [line = "", ...more] = warningsFor(`${PRIVATE}registry = https://mirror.example\r\n`, "");
   assertMatch(
     line,
@@ -31,7 +31,7 @@ Deno.test("warnOfUnknownRegistries names once what only the project sets, withou
   assertEquals([line.includes("secret"), more], [false, []]);
 });
 
-Deno.test("warnOfUnknownRegistries says nothing where processes ask the same registries", () => {
+Deno.test("warnOfUnknownRegistries is silent if child processes use the same registries", () => {
   assertEquals(warningsFor(PRIVATE, PRIVATE), []);
   assertEquals(warningsFor(undefined, PRIVATE), []);
   assertEquals(warningsFor("@jsr:registry=https://npm.jsr.io\n", ""), []);

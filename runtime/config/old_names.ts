@@ -1,5 +1,6 @@
 /**
- * Settings that Dask has renamed (`dask/config.py`, `deprecations`). Old names still count, with a warning.
+ * Settings that Dask has renamed (`dask/config.py`, `deprecations`). The old names still work, with a
+ * warning.
  *
  * @module
  */
@@ -45,7 +46,7 @@ const RENAMED: Readonly<Record<string, string>> = {
   "distributed.comm.recent-messages-log-length": "distributed.admin.low-level-log-length",
 };
 
-/** Returns a layer in which settings with old names have their new ones. Warns of each. */
+/** Returns the layer with deprecated names replaced by the new ones, and logs a warning for each. */
 export function withNewNames({ source, settings }: ConfigLayer): ConfigLayer {
   let renamed = settings;
   for (const [old, name] of Object.entries(RENAMED)) {
@@ -75,7 +76,7 @@ function without(section: ConfigSection, [name = "", ...rest]: readonly string[]
   return copy;
 }
 
-/** Sets a value, also if the new name is given, too: in Dask, the old one counts more. */
+/** Sets a value, overwriting any given under the new name: in Dask, the old name takes precedence. */
 function put(
   section: ConfigSection,
   [name = "", ...rest]: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * Where settings are looked for, as `dask.config` does it: files in known places, variables of the
- * environment. What permissions do not cover is left out and told, never asked for.
+ * Reads settings from the same sources as `dask.config`: files in standard locations, and environment
+ * variables. Sources that permissions don't cover are skipped and reported; there is never a prompt.
  *
  * @module
  */
@@ -13,29 +13,29 @@ import { ConfigError } from "./errors.ts";
 import { type ConfigValue, interpretValue } from "./literal.ts";
 import { canonicalName, type ConfigSection, emptySection, isSection, leaves } from "./tree.ts";
 
-/** Variables by name. */
+/** Environment variables by name. */
 export type ConfigEnvironment = Readonly<Record<string, string>>;
 
-/** Settings that were found, and places that could not be read. */
+/** Settings that were found, and sources that could not be read. */
 export interface Found {
-  /** Settings, those that count most at the end. */
+  /** Layers of settings, the highest precedence last. */
   readonly layers: readonly ConfigLayer[];
-  /** Places that permissions do not cover. */
+  /** Sources that permissions do not cover. */
   readonly unread: readonly UnreadPlace[];
 }
 
-/** Variable that holds the settings of a parent, Dask's way to hand them to a child. */
+/** Environment variable in which Dask passes a parent's settings to a child process. */
 const INHERITED = "DASK_INTERNAL_INHERIT_CONFIG";
 const PREFIXES = ["VIRTUAL_ENV", "CONDA_PREFIX"];
-/** Variables of Dask's that name places and hold no settings. */
+/** Dask's environment variables that hold paths of configuration files, not settings. */
 const PLACES = ["DASK_CONFIG", "DASK_ROOT_CONFIG"];
 
-/** A setting below one that has no value by default. */
+/** A known setting that `DEFAULTS` lacks, because its parent defaults to null. */
 const NESTED = "distributed.comm.tls.authorization.rules";
 
 /**
- * The part of the environment that may be read. Deno lists no variables if only some may be read. Then those
- * count that have the name of a known setting, or of a group of them.
+ * Returns the environment variables that may be read. Deno can't list variables with a partial permission; in
+ * that case, the variables of all known settings and sections are read one by one.
  */
 export function readEnvironment(): {
   readonly env: ConfigEnvironment;
@@ -75,7 +75,7 @@ function variableOf(path: string): string {
   return `DASK_${path.replaceAll(".", "__").replaceAll("-", "_").toUpperCase()}`;
 }
 
-/** Places of files in Dask's order (`dask.config._get_paths`), the one that counts most at the end. */
+/** Returns the standard configuration locations (`dask.config._get_paths`), the highest precedence last. */
 export function places(env: ConfigEnvironment): string[] {
   const home = env[HOME];
   const all = [
@@ -88,13 +88,13 @@ export function places(env: ConfigEnvironment): string[] {
 }
 
 /**
- * Settings in a file, or in all `*.yaml`, `*.yml` and `*.json` files of a folder, sorted by name. A place
- * that is not there has none.
+ * Reads the settings in a file, or in all `*.yaml`, `*.yml` and `*.json` files of a folder, sorted by name. A
+ * missing path has no settings.
  *
- * @param isNamed Whether it was named on the command line: then it must exist and be readable.
- * @param before For a reload: what was found the last time.
- * @throws {ConfigError} If a file is malformed, the system fails to read it, or it was read before and
- * can't be now.
+ * @param isNamed Whether the path was given explicitly, in which case it must exist and be readable.
+ * @param before For a reload: the previous result.
+ * @throws {ConfigError} If a file is malformed, reading it gives an I/O error, or it was read before and is
+ * now unreadable.
  */
 export function readPlace(place: string, isNamed = false, before?: Found): Found {
   if (!mayRead(place)) {
@@ -103,7 +103,7 @@ export function readPlace(place: string, isNamed = false, before?: Found): Found
     return { layers: [], unread: [{ what: place, flag }] };
   }
   const unread: UnreadPlace[] = [];
-  // Each file by itself: one that fails, such as an editor's lock, must not take the others along.
+  // Handle errors per file, so that one bad file, such as an editor's lock file, does not hide the others.
   const attempt = <T>(path: string, read: (path: string) => T[]): T[] => {
     try {
       return read(path);
@@ -122,8 +122,8 @@ export function readPlace(place: string, isNamed = false, before?: Found): Found
 }
 
 /**
- * Whether settings can't do without `path`: what it revokes would be trusted. What is another user's, or no
- * file, is left out, unless it was read before.
+ * Whether failing to read `path` is fatal, because skipping it could drop certificate revocations. A path
+ * that access is denied to, or that is not a file, is skipped unless it was read before.
  */
 function isRequired(path: string, cause: unknown, before: Found | undefined): boolean {
   const fault = runtime.faultOf(cause);
@@ -175,14 +175,17 @@ const YES = "yes|Yes|YES|on|On|ON";
 const NO = "no|No|NO|off|Off|OFF";
 const WORDS = new RegExp(String.raw`(?<=[\s:,[{])(?:${YES}|${NO})(?=$|[\s,\]}])`, "g");
 
-/** Replaces such a word at `path` by the boolean, unless `text`, the file, has it in quotes. */
+/**
+ * Replaces a YAML 1.1 boolean word at `path` by the boolean, unless it is quoted in the file's source,
+ * `text`.
+ */
 function readBoolean(settings: ConfigSection, path: readonly string[], text: string): void {
   const [section, key] = placeOf(settings, path) ?? [];
   if (section === undefined || key === undefined) return;
   const word = section[key];
   if (typeof word !== "string" || !`${YES}|${NO}`.split("|").includes(word)) return;
-  // The parser does not tell how a text was written. But a number in its place is one only without quotes.
-  // Each word gets another number, as keys must differ.
+  // The parser does not report whether a string was quoted. So replace each word by a number and parse again:
+  // the result is a number only if it was unquoted. The numbers differ, because keys must be unique.
   const probe = parseYaml(text.replace(WORDS, (_, offset: number) => `${offset}.5`)) as ConfigSection;
   if (typeof placeOf(probe, path)?.[0][key] === "number") section[key] = YES.split("|").includes(word);
 }
@@ -198,7 +201,9 @@ function placeOf(
   return isSection(value) ? placeOf(value, rest) : undefined;
 }
 
-/** Settings in variables: `DASK_DISTRIBUTED__COMM__TLS__CA_FILE=…` (`dask.config.collect_env`). */
+/**
+ * Reads settings from variables such as `DASK_DISTRIBUTED__COMM__TLS__CA_FILE` (`dask.config.collect_env`).
+ */
 export function readVariables(env: ConfigEnvironment): ConfigLayer[] {
   const layers: ConfigLayer[] = [];
   const inherited = env[INHERITED];
@@ -225,7 +230,7 @@ function inheritedSettings(text: string): ConfigSection {
     const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
     if (isSection(value)) return value;
   } catch {
-    // Below.
+    // Fall through to the error below.
   }
   throw new ConfigError(`${INHERITED} does not hold what Dask puts there: JSON in base64`);
 }

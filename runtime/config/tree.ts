@@ -1,6 +1,6 @@
 /**
- * Nested settings, merged as Dask merges them (`dask.config.update`, `canonical_name`), and where each comes
- * from.
+ * A tree of settings, merged as in Dask (`dask.config.update`, `canonical_name`), with the source of each
+ * value.
  *
  * @module
  */
@@ -15,25 +15,27 @@ export function isSection(value: unknown): value is ConfigSection {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** A section without a prototype, so that `__proto__` is a key like others. */
+/** Returns a section without a prototype, so that `__proto__` is an ordinary key. */
 export function emptySection(): ConfigSection {
   return Object.create(null) as ConfigSection;
 }
 
-/** The spelling of `key` in `section`: `-` and `_` mean the same, and the first spelling counts. */
+/**
+ * Returns how `key` is spelled in `section`: `-` and `_` are equivalent, and the first spelling used wins.
+ */
 export function canonicalName(key: string, section: ConfigSection): string {
   if (Object.hasOwn(section, key)) return key;
   const other = key.includes("_") ? key.replaceAll("_", "-") : key.replaceAll("-", "_");
   return Object.hasOwn(section, other) ? other : key;
 }
 
-/** Settings, and by their path with dots what said them. */
+/** Merged settings, and the source of each by dotted path. */
 export class Tree {
   /** The topmost section. */
   readonly root: ConfigSection = emptySection();
   readonly #origins = new Map<string, string>();
 
-  /** Lays `section` over what is here. @param source Name of the place in messages, such as a path. */
+  /** Merges `section` over the current settings. `source` names its origin in messages, such as a path. */
   merge(section: ConfigSection, source: string): void {
     this.#merge(this.root, section, source, "");
   }
@@ -50,7 +52,10 @@ export class Tree {
     return value;
   }
 
-  /** What said the value at `path`, or last something below it, or the section that is nearest above it. */
+  /**
+   * Returns the source of the value at `path`; failing that, of the latest value below it, or of its nearest
+   * ancestor.
+   */
   origin(path: string): string | undefined {
     const plain = plainPath(path);
     const own = this.#origins.get(plain);
@@ -83,20 +88,20 @@ export class Tree {
         this.#merge(section, value, source, `${path}.`);
         continue;
       }
-      if (value === null && isSection(old)) continue; // a headline in YAML with nothing below
+      if (value === null && isSection(old)) continue; // an empty section in YAML
       into[name] = value;
-      this.#origins.delete(plainPath(path)); // the last one stands at the end
+      this.#origins.delete(plainPath(path)); // re-insert, so that the latest comes last
       this.#origins.set(plainPath(path), source);
     }
   }
 }
 
-/** A path in the one spelling that paths are compared in. */
+/** Normalizes a path for comparison: lower case, with `-` for `_`. */
 export function plainPath(path: string): string {
   return path.replaceAll("_", "-").toLowerCase();
 }
 
-/** Path and value of every setting below a section that is no section itself. */
+/** Returns the dotted path and value of every leaf below a section. */
 export function leaves(section: ConfigSection, prefix = ""): [path: string, value: ConfigValue][] {
   return Object.entries(section).flatMap(([key, value]): [string, ConfigValue][] =>
     isSection(value) && Object.keys(value).length > 0

@@ -1,5 +1,5 @@
 /**
- * The plugins of one role. What they throw is logged with their name, and goes no further.
+ * Manages the plugins of one role. Errors from a plugin are logged with its name and do not propagate.
  *
  * @module
  */
@@ -13,18 +13,18 @@ import { classNameOf } from "../../internal/short_names.ts";
 
 /** What all plugins have in common. */
 export interface AnyPlugin<Host> {
-  /** Takes the place of a plugin with the same name. */
+  /** The plugin replaces any other with the same name. */
   readonly name?: string;
-  /** Called when it is added. */
+  /** Called when the plugin is added. */
   setup?(host: Host): void | Promise<void>;
-  /** Called when it is removed. */
+  /** Called when the plugin is removed. */
   teardown?(host: Host): void | Promise<void>;
 }
 
-/** Names of a plugin's methods that are called again and again, beside `setup` and `teardown`. */
+/** Names of a plugin's event hooks: its methods other than `setup` and `teardown`. */
 type Hook<Plugin> = Exclude<keyof Plugin & string, "name" | "setup" | "teardown">;
 
-/** What a plugin must be. */
+/** Validator for a plugin. */
 export const PLUGIN: Validator = {
   wanted: "a plugin: an object with methods such as setup and teardown",
   accepts: (value) => {
@@ -34,31 +34,31 @@ export const PLUGIN: Validator = {
   },
 };
 
-/** Seconds after which the log names a plugin that others wait for. */
+/** Seconds after which a slow setup or teardown is logged. */
 const SLOW_SECONDS = 10;
-/** Seconds that a role that ends, or a plugin of the same name, waits for a teardown. */
+/** Maximum seconds that a closing role, or a replacement plugin, waits for a teardown. */
 const TEARDOWN_SECONDS = 30;
 
 /** A plugin whose setup has begun. */
 interface Member<Plugin> {
   readonly plugin: Plugin;
-  /** Hooks that have thrown: each is logged once, or a log would be full of it. */
+  /** Hooks that have thrown. Only the first failure of each is logged, to avoid flooding the log. */
   readonly failed: Set<string>;
-  /** Ends the wait for its setup, if that still runs. */
+  /** Stops waiting for the plugin's setup, if it is still running. */
   giveUp(): void;
 }
 
-/** A call of {@linkcode PluginSet.add} that has not ended. */
+/** A pending call of {@linkcode PluginSet.add}. */
 interface Adding {
   /** Outcome of the next call for the same name. */
   later?: Promise<unknown>;
 }
 
-/** A teardown that runs. */
+/** A teardown in progress. */
 interface Teardown {
-  /** Resolves to what it threw. */
+  /** Resolves to the teardown's error, if any. */
   readonly done: Promise<unknown>;
-  /** Ends the wait for it. */
+  /** Stops waiting for the teardown. */
   giveUp(): void;
 }
 
@@ -66,7 +66,7 @@ interface Teardown {
 export interface Registered<Shipped> {
   /** The plugins as they were sent, by name. */
   readonly shipped: Readonly<Record<string, Shipped>>;
-  /** Adds one of them. */
+  /** Adds one of the shipped plugins. */
   add(name: string, plugin: Shipped): Promise<unknown>;
 }
 
@@ -78,24 +78,24 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   readonly #host: Host;
   readonly #logger: Logger;
   readonly #clock: Clock;
-  /** In the order in which their setups began. */
+  /** Active plugins, in the order in which their setups started. */
   readonly #plugins = new Map<string, Member<Plugin>>();
-  /** Cancels each plugin whose setup has not begun, by name. */
+  /** For each plugin whose setup has not started, a function that cancels it, by name. */
   readonly #coming = new Map<string, () => void>();
-  /** The last call of {@linkcode add} for each name, until it has ended. */
+  /** The latest pending call of {@linkcode add} for each name. */
   readonly #adding = new Map<string, Adding>();
-  /** Teardowns that run, by name. */
+  /** Teardowns in progress, by name. */
   readonly #leaving = new Map<string, Teardown>();
-  /** Names that were added or removed before {@linkcode start} has ended; undefined after that. */
+  /** Names added or removed while {@linkcode start} runs; undefined once it has finished. */
   #overtaken: Set<string> | undefined = new Set();
   #nameless = 0;
   #isClosed = false;
 
   /**
-   * Makes an empty set.
+   * Creates an empty set.
    *
-   * @param role For the log, such as `"Worker"`.
-   * @param host What the plugins get.
+   * @param role Name of the role in log lines, such as `"Worker"`.
+   * @param host The argument of each plugin's `setup` and `teardown`.
    */
   constructor(role: string, host: Host, logger: Logger, clock: Clock = systemClock) {
     this.#role = role;
@@ -109,7 +109,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     return this.#plugins.size;
   }
 
-  /** Whether {@linkcode close} has nothing to do: there is no plugin, and none comes or goes. */
+  /** Whether {@linkcode close} has nothing to do: no plugin is active, pending or being torn down. */
   get isEmpty(): boolean {
     return this.#plugins.size + this.#coming.size + this.#leaving.size === 0;
   }
@@ -119,16 +119,15 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     return this.#plugins.get(name)?.plugin;
   }
 
-  /** Whether a plugin has a method. */
+  /** Whether any plugin implements `hook`. */
   has(hook: Hook<Plugin>): boolean {
     for (const { plugin } of this.#plugins.values()) if (plugin[hook] !== undefined) return true;
     return false;
   }
 
   /**
-   * Sets up the plugins with which a role starts, one after the other: its own, then those of the scheduler.
-   * It leaves out those that a later call has replaced or removed. `signal` ends the wait; {@linkcode close}
-   * then tears them down.
+   * Sets up a role's initial plugins in sequence: its own, then the scheduler's. Skips plugins that a later
+   * call has replaced or removed. `signal` aborts the wait; {@linkcode close} then tears the plugins down.
    */
   async start<Shipped>(
     own: readonly Plugin[],
@@ -147,10 +146,10 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   }
 
   /**
-   * Sets a plugin up, in place of one with the same name. Returns what it threw; `undefined` if nothing.
-   * Rejects if `making` does. The last call for a name counts: a plugin that is removed or replaced before
-   * its turn is never set up. A call whose plugin is replaced ends as the later call does, since several
-   * programs may bring the same plugin at once.
+   * Sets up a plugin, replacing any with the same name. Resolves to the setup's error, or `undefined` on
+   * success. Rejects if `making` does. The last call for a name wins: a plugin that is removed or replaced
+   * while pending is never set up. If it was replaced, this call has the same outcome as the later one,
+   * because several clients may register the same plugin at once.
    */
   add(making: Plugin | Promise<Plugin>, name: string): Promise<unknown> {
     this.#overtaken?.add(name);
@@ -165,7 +164,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   }
 
   async #replace(making: Plugin | Promise<Plugin>, name: string): Promise<unknown> {
-    if (this.#isClosed) return void await making; // nothing would tear it down
+    if (this.#isClosed) return void await making; // nothing would tear the plugin down
     const dropped = Promise.withResolvers<undefined>();
     const drop = () => dropped.resolve(undefined);
     const isLatest = () => this.#coming.get(name) === drop;
@@ -174,7 +173,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     let plugin: Plugin | undefined;
     try {
       plugin = making instanceof Promise ? await Promise.race([making, dropped.promise]) : making;
-      if (isLatest()) void this.#tearDown(name); // it is in `#leaving` until it is done
+      if (isLatest()) void this.#tearDown(name); // tracked in `#leaving` until done
       const before = this.#leaving.get(name);
       if (isLatest() && before !== undefined) await this.#outwait(before.done, () => [before]);
       if (plugin === undefined || !isLatest()) return new RemovedEarly();
@@ -184,7 +183,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     return await this.#setUp(plugin, name);
   }
 
-  /** Forgets the plugin that was about to get a name. */
+  /** Cancels the pending plugin for `name`, if any. */
   #drop(name: string): void {
     this.#coming.get(name)?.();
     this.#coming.delete(name);
@@ -193,15 +192,15 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   async #setUp(plugin: Plugin, name: string): Promise<unknown> {
     this.#logger.info(`Starting ${this.#role} plugin ${name}`);
     const removal = Promise.withResolvers<never>();
-    removal.promise.catch(() => {}); // a setup that throws at once does not wait for it
+    removal.promise.catch(() => {}); // avoid an unhandled rejection if setup throws synchronously
     const giveUp = () => removal.reject(new RemovedEarly());
     this.#plugins.set(name, { plugin, failed: new Set(), giveUp });
-    // A plugin that never finishes must not keep its role from ending.
+    // A setup that never finishes must not keep the role from closing.
     const setUp = () => Promise.race([plugin.setup?.(this.#host), removal.promise]);
     return await this.#try(name, "set up", setUp);
   }
 
-  /** Tears a plugin down. Returns what it threw; `undefined` if nothing. */
+  /** Tears a plugin down. Resolves to the teardown's error, or `undefined` on success. */
   remove(name: string): Promise<unknown> {
     this.#overtaken?.add(name);
     this.#drop(name);
@@ -215,7 +214,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     member.giveUp();
     this.#logger.info(`Removing ${this.#role} plugin ${name}`);
     const limit = Promise.withResolvers<never>();
-    limit.promise.catch(() => {}); // a teardown that throws at once does not wait for it
+    limit.promise.catch(() => {}); // avoid an unhandled rejection if teardown throws synchronously
     const tearDown = () => Promise.race([member.plugin.teardown?.(this.#host), limit.promise]);
     const done = this.#try(name, "tear down", tearDown);
     const text =
@@ -240,7 +239,9 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     }
   }
 
-  /** Tears all plugins down, the last one first, and takes no more. It gives up on a teardown after 30 s. */
+  /**
+   * Tears down all plugins in reverse order, and accepts no new ones. Waits at most 30 s for each teardown.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const name of [...this.#coming.keys()]) this.#drop(name);
@@ -249,7 +250,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     if (this.#leaving.size > 0) await this.#outwait(Promise.all(all().map(({ done }) => done)), all);
   }
 
-  /** Waits for teardowns; when the time is over, gives up on those that `late` returns. */
+  /** Waits for `teardowns`. After the timeout, abandons the teardowns that `late` returns. */
   async #outwait(teardowns: Promise<unknown>, late: () => readonly Teardown[]): Promise<void> {
     const cancel = this.#clock.timer(TEARDOWN_SECONDS * 1000, () => {
       for (const teardown of late()) teardown.giveUp();
@@ -258,7 +259,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     cancel();
   }
 
-  /** Returns a name for a plugin without one: that of its class, with a number. */
+  /** Generates a name for an unnamed plugin, from its class name and a counter. */
   #newName(plugin: Plugin): string {
     return `${classNameOf(plugin)}-${++this.#nameless}`;
   }
@@ -292,7 +293,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   }
 }
 
-/** A plugin was removed or replaced before its setup ended. That is no fault of the plugin. */
+/** A plugin was removed or replaced before its setup finished. This is not a failure of the plugin. */
 class RemovedEarly extends Error {
   constructor() {
     super("It was removed before it was set up");

@@ -1,20 +1,19 @@
 /**
- * What plugins look like: objects with methods that a worker, nanny or scheduler calls. All methods may be
- * left out. One that throws is named in the log, and harms nothing. Source:
- * `distributed/diagnostics/plugin.py`.
+ * Plugin interfaces: objects with methods that a worker, nanny or scheduler calls. All methods are optional.
+ * If one throws, the error is logged and has no other effect. Source: `distributed/diagnostics/plugin.py`.
  *
  * @module
  */
 
-/** A step of a task from one state to another. */
+/** Details of a task's transition from one state to another. */
 export interface TransitionDetails {
-  /** Id of what caused it; equal for all that happened because of it. */
+  /** Id of the stimulus that caused the transition; shared by all transitions that it caused. */
   readonly stimulusId: string;
 }
 
 /** A worker, as its plugins see it. */
 export interface PluginWorker {
-  /** Unique in the cluster. */
+  /** The worker's name, unique in the cluster. */
   readonly name: string;
   /** Address that peers connect to. */
   readonly address: string;
@@ -22,7 +21,7 @@ export interface PluginWorker {
   readonly nthreads: number;
   /** Address of the scheduler. */
   readonly schedulerAddress: string;
-  /** Whether a nanny replaces its process when that ends. */
+  /** Whether a nanny restarts the worker's process when it exits. */
   readonly hasNanny: boolean;
   /**
    * Logs an event under a topic, for `Client.topic`.
@@ -30,9 +29,9 @@ export interface PluginWorker {
    * @param message Plain data, which is copied.
    */
   logEvent(topic: string, message: unknown): void;
-  /** Ends the worker soon, without waiting for running tasks. */
+  /** Starts closing the worker, without waiting for running tasks. */
   close(): void;
-  /** Moves the worker's results to other workers, then ends it. */
+  /** Moves the worker's results to other workers, then closes it. */
   closeGracefully(): void;
 }
 
@@ -51,15 +50,15 @@ export interface PluginWorker {
  * ```
  */
 export interface WorkerPlugin {
-  /** Takes the place of a plugin with the same name. Default: a name of its own. */
+  /** The plugin replaces any other with the same name. Default: a generated unique name. */
   readonly name?: string;
   /** Called before the worker gets its first task. */
   setup?(worker: PluginWorker): void | Promise<void>;
-  /** Called when the worker ends, or the plugin is removed. */
+  /** Called when the worker closes, or the plugin is removed. */
   teardown?(worker: PluginWorker): void | Promise<void>;
   /**
-   * Called after a task went from one state to another, such as `"executing"` to `"memory"`. States and steps
-   * may change between versions.
+   * Called after a task's transition from one state to another, such as `"executing"` to `"memory"`. States
+   * and transitions may change between versions.
    */
   transition?(key: string, start: string, finish: string, details: TransitionDetails): void;
 }
@@ -74,9 +73,11 @@ export interface PluginNanny {
   readonly workerAddress: string | null;
   /** Address of the scheduler. */
   readonly schedulerAddress: string;
-  /** Environment variables of the next worker's process, which may be changed. A wrong one throws. */
+  /**
+   * Environment variables for the next worker process. They can be changed; setting an invalid one throws.
+   */
   readonly env: Record<string, string>;
-  /** Replaces the worker's process soon. */
+  /** Starts replacing the worker's process. */
   restart(): void;
 }
 
@@ -96,30 +97,29 @@ export interface PluginNanny {
  * ```
  */
 export interface NannyPlugin {
-  /** Takes the place of a plugin with the same name. Default: a name of its own. */
+  /** The plugin replaces any other with the same name. Default: a generated unique name. */
   readonly name?: string;
   /** Whether a running worker is replaced after `setup`. Default: false. */
   readonly restart?: boolean;
   /** Called before the first worker starts, or when the plugin is registered. */
   setup?(nanny: PluginNanny): void | Promise<void>;
-  /** Called when the nanny ends, or the plugin is removed. */
+  /** Called when the nanny closes, or the plugin is removed. */
   teardown?(nanny: PluginNanny): void | Promise<void>;
 }
 
 /** A scheduler, as its plugins see it. */
 export interface PluginScheduler {
-  /** `Scheduler-<uuid>`. */
+  /** The scheduler's id, `Scheduler-<uuid>`. */
   readonly id: string;
   /** Address that peers connect to. */
   readonly address: string;
-  /** Tells clients and workers that the scheduler ends, then closes it. */
+  /** Notifies clients and workers, then closes the scheduler. */
   close(): void;
 }
 
 /**
- * Runs code in the process of a scheduler. It can't be sent there by a client: it is an option of the
- * scheduler, or comes from a module that the scheduler loads. Source:
- * https://distributed.dask.org/en/stable/plugins.html#scheduler-plugins
+ * Runs code in the scheduler's process. Clients can't send one: pass it as an option of the scheduler, or
+ * from a preload module. Source: https://distributed.dask.org/en/stable/plugins.html#scheduler-plugins
  *
  * ```ts
  * import { Scheduler, type SchedulerPlugin, Security } from "jsr:@dask/distributed";
@@ -135,15 +135,15 @@ export interface PluginScheduler {
  * ```
  */
 export interface SchedulerPlugin {
-  /** Takes the place of a plugin with the same name. Default: a name of its own. */
+  /** The plugin replaces any other with the same name. Default: a generated unique name. */
   readonly name?: string;
   /** Called when the scheduler has started. */
   setup?(scheduler: PluginScheduler): void | Promise<void>;
-  /** Called when the scheduler ends, before it says goodbye to its peers. */
+  /** Called when the scheduler closes, before it notifies its peers. */
   teardown?(scheduler: PluginScheduler): void | Promise<void>;
   /**
-   * Called after a task went from one state to another, such as `"processing"` to `"memory"`. States and
-   * steps may change between versions.
+   * Called after a task's transition from one state to another, such as `"processing"` to `"memory"`. States
+   * and transitions may change between versions.
    */
   transition?(key: string, start: string, finish: string, details: TransitionDetails): void;
   /** Called when a worker has joined. */

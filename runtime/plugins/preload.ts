@@ -1,6 +1,6 @@
 /**
- * Modules that a role loads when it starts (`distributed/preloading.py`). Their functions `daskSetup` and
- * `daskTeardown` are called as a plugin's `setup` and `teardown` are.
+ * Preload modules, which a role imports at start-up (`distributed/preloading.py`). Their `daskSetup` and
+ * `daskTeardown` functions are called like a plugin's `setup` and `teardown`.
  *
  * @module
  */
@@ -16,30 +16,30 @@ import { importModule } from "../../internal/modules/import_module.ts";
 import { listOf, text, type Validator } from "../../internal/options/kinds.ts";
 import type { AnyPlugin } from "./plugin_set.ts";
 
-/** Modules, and what they are told. */
+/** Preload modules and their arguments. */
 export interface PreloadOptions {
   /** Paths or URLs of modules. */
   readonly preload?: readonly string[];
-  /** Texts that `daskSetup` gets as its second argument. */
+  /** Strings passed to `daskSetup` as its second argument. */
   readonly preloadArgv?: readonly string[];
 }
 
-/** What the options of {@linkcode PreloadOptions} must be. */
+/** Validator for {@linkcode PreloadOptions.preload}. */
 export const MODULES: Validator = listOf("modules", text(1, 10_000), 0, 100);
-/** Texts for {@linkcode PreloadOptions.preloadArgv}. */
+/** Validator for {@linkcode PreloadOptions.preloadArgv}. */
 export const ARGV: Validator = listOf("texts", text(0, 10_000), 0, 1000);
 
-/** Characters of a module's URL in the log; those of `data:` are long. */
+/** Maximum length of a module's URL in the log; `data:` URLs can be long. */
 const NAME_MAX = 200;
-/** Schemes of modules; a letter and a colon is a drive of Windows. */
+/** URL schemes of modules. Listed explicitly, because `C:` is a Windows drive, not a scheme. */
 const URL_SCHEME = /^(?:file|https?|npm|jsr|node|data|blob):/;
 
 /**
- * Imports modules, and returns them as plugins.
+ * Imports the preload modules, and returns them as plugins.
  *
- * @param section Settings that count if there are no options, such as `"distributed.worker"`.
+ * @param section Configuration section used if the options are not set, such as `"distributed.worker"`.
  * @throws {DistributedError} With code `"PRELOAD"`, if a module can't be imported.
- * @throws {TypeError} If there are arguments, and no modules for them.
+ * @throws {TypeError} If there are arguments but no modules.
  */
 export async function preloadPlugins<Host>(
   options: PreloadOptions & { readonly signal?: AbortSignal | undefined },
@@ -53,7 +53,7 @@ export async function preloadPlugins<Host>(
     throw wrongArgument("There are arguments for modules, and no modules: leave them out, or add preload");
   }
   const plugins: AnyPlugin<Host>[] = [];
-  for (const module of modules) { // in order: one may need what another one did
+  for (const module of modules) { // in order: a module may depend on an earlier one
     options.signal?.throwIfAborted();
     const plugin = pluginOf<Host>(module, await orAborted(load(module), options.signal), argv, logger);
     logger.info(`Loaded ${plugin.name}`);
@@ -96,7 +96,7 @@ function pluginOf<Host>(
   };
 }
 
-/** A text, or a list of them. */
+/** Reads a setting that is a string or a list of strings. */
 function textsOf(config: Config, key: string): readonly string[] {
   const value = config.get(key) ?? [];
   const list = Array.isArray(value) ? value : [value];

@@ -59,7 +59,7 @@ Deno.test("preloadPlugins takes paths, also relative ones, and says what it can'
   assertStringIncludes(error.message, `Cannot preload "/nowhere/a.ts": `);
 });
 
-Deno.test("preloadPlugins reads settings if there are no options: a text, or a list of them", async () => {
+Deno.test("preloadPlugins falls back to settings: a string, or a list of strings", async () => {
   const settings = { "distributed.worker.preload": BOTH, "distributed.worker.preload-argv": ["x"] };
   const seen: string[] = [];
   for (const plugin of await load({}, settings)) await plugin.setup?.(seen);
@@ -71,7 +71,7 @@ Deno.test("preloadPlugins reads settings if there are no options: a text, or a l
   await assertRejects(wrong, ConfigError, `"distributed.worker.preload" must be a text or a list of texts`);
 });
 
-Deno.test("preloadPlugins tells who uses Dask's spelling what the functions are called here", async () => {
+Deno.test("preloadPlugins warns about dask_setup and dask_teardown, and gives the right names", async () => {
   for (const name of ["dask_setup", "dask_teardown"]) {
     log.length = 0;
     await load({ preload: [moduleOf(`export const ${name} = 1;`)] });

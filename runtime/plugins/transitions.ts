@@ -1,12 +1,12 @@
 /**
- * Has plugins told of the steps of tasks.
+ * Forwards task transitions to plugins.
  *
  * @module
  */
 
 import type { StoryEntry } from "../../internal/machine/story.ts";
 
-/** Tells of the steps of tasks. */
+/** A state machine that reports task transitions. */
 export interface TransitionSource {
   /** Calls `onTransition`, which must not throw, with each transition from now on. */
   watchTransitions(onTransition: (entry: StoryEntry<string>) => void): void;
@@ -18,9 +18,9 @@ interface Plugins {
   call(hook: "transition", ...args: unknown[]): void;
 }
 
-/** Has `plugins` told of transitions, if one of them wants to know. */
+/** Forwards the transitions of `source` to `plugins`, if any plugin has a `transition` hook. */
 export function passTransitions(source: TransitionSource, plugins: Plugins): void {
-  if (!plugins.has("transition")) return; // it costs something per task
+  if (!plugins.has("transition")) return; // avoid the cost per task
   source.watchTransitions(({ key, start, finish, stimulusId }) => {
     plugins.call("transition", key, start, finish, { stimulusId });
   });

@@ -1,6 +1,6 @@
 /**
- * Starts a module of this package in a process of its own, and watches it. The module finds the other end of
- * the link with {@linkcode Parent.meet} of `parent.ts`.
+ * Runs a module of this package in a child process, and monitors it. The module connects to its parent with
+ * {@linkcode Parent.meet} of `parent.ts`.
  *
  * @module
  */
@@ -12,29 +12,29 @@ import { type FirstLine, fromLine, toLine } from "./messages.ts";
 
 /** A line that a process wrote. */
 export interface OutputLine {
-  /** Without its end. Long lines are cut into several. */
+  /** The line without its newline. Long lines are split into several. */
   readonly text: string;
-  /** Where it was written to. */
+  /** The stream that the line was written to. */
   readonly stream: "stdout" | "stderr";
 }
 
-/** What to start, and who hears of it. */
+/** Options for starting a child process, and callbacks for its output. */
 export interface ChildOptions {
   /**
    * URL of a module that calls {@linkcode Parent.meet}, as `import.meta.resolve("./entry.ts")` returns it.
    */
   readonly module: string;
-  /** What it is to do: plain data. It goes by stdin, so it may hold private keys. */
+  /** The child's instructions, as plain data. Sent over stdin, so it may contain private keys. */
   readonly task: unknown;
-  /** Flags of Deno, such as `--allow-net`. It is never asked for more permissions. */
+  /** Deno flags, such as `--allow-net`. The child never prompts for more permissions. */
   readonly flags: readonly string[];
-  /** Arguments of the module. Everybody on the machine can read them. */
+  /** Arguments of the module. Every user of the machine can read them. */
   readonly args?: readonly string[];
-  /** Environment variables besides those of this process. Everybody with this user account can read them. */
+  /** Environment variables in addition to this process's. Other processes of the same user can read them. */
   readonly env?: Readonly<Record<string, string>>;
   /**
-   * Returns the command that runs Deno with these arguments on another machine, and that passes stdin and
-   * stdout on. Default: a process of this machine.
+   * Returns a command that runs Deno with these arguments on another machine, forwarding stdin and stdout.
+   * Default: run on this machine.
    */
   readonly through?: (args: readonly string[]) => readonly [program: string, ...args: string[]];
   /** Called with each message that the process sends. */
@@ -45,24 +45,29 @@ export interface ChildOptions {
 
 /** How a process ended. */
 export interface ChildEnd {
-  /** Exit code; 128 and the signal's number, if a signal ended it. */
+  /** Exit code; 128 plus the signal's number if a signal killed the process. */
   readonly code: number;
   /** The signal that ended it, such as `"SIGKILL"`; null if there was none. */
   readonly signal: string | null;
 }
 
-/** Characters after which a line is cut, so that a program that never ends one costs no memory. */
+/** Number of characters after which a line is split, so that output without newlines uses bounded memory. */
 const LINE_MAX = 65_536;
-/** Milliseconds to read on after the end: its own children may hold its output open for ever. */
+/**
+ * Milliseconds to keep reading output after the child exits. Its own children may hold the pipes open
+ * forever.
+ */
 const REST_MS = 1000;
 
 const encoder = new TextEncoder();
 
-/** A running process. It ends when this process does, whatever ended that: its stdin ends then. */
+/**
+ * A running child process. It exits when this process does, for any reason, because its stdin then closes.
+ */
 export class Child implements AsyncDisposable {
-  /** Its id. */
+  /** The process id. */
   readonly pid: number;
-  /** Resolves when it has ended and its last lines were passed on. Never rejects. */
+  /** Resolves when the process has exited and its last output lines were delivered. Never rejects. */
   readonly ended: Promise<ChildEnd>;
   readonly #options: ChildOptions;
   readonly #process: Deno.ChildProcess;
@@ -80,7 +85,7 @@ export class Child implements AsyncDisposable {
   }
 
   /**
-   * Checks that this process may start others, without asking for it.
+   * Checks, without prompting, that this process may start child processes.
    *
    * @throws {DistributedError} With code `"PROCESS"`, if it may not.
    */
@@ -92,8 +97,8 @@ export class Child implements AsyncDisposable {
   /**
    * Starts a process.
    *
-   * @throws {DistributedError} With code `"PROCESS"`, if it can't be started, mostly for want of
-   * `--allow-run`.
+   * @throws {DistributedError} With code `"PROCESS"`, if it can't be started, usually because `--allow-run`
+   * is missing.
    */
   static start(options: ChildOptions): Child {
     const { module, flags, args = [], env = {}, through } = options;
@@ -125,7 +130,7 @@ export class Child implements AsyncDisposable {
     try {
       this.#process.kill(signal);
     } catch (error) {
-      // It may have ended a moment ago.
+      // The process may have just exited.
       if (!(error instanceof TypeError || error instanceof Deno.errors.NotFound)) throw error;
     }
   }
@@ -137,7 +142,7 @@ export class Child implements AsyncDisposable {
   }
 
   #write(message: unknown): void {
-    this.#stdin.write(encoder.encode(`${toLine(message)}\n`)).catch(() => {}); // `ended` tells why
+    this.#stdin.write(encoder.encode(`${toLine(message)}\n`)).catch(() => {}); // `ended` reports the failure
   }
 
   async #watch(): Promise<ChildEnd> {
@@ -152,7 +157,7 @@ export class Child implements AsyncDisposable {
     const timer = setTimeout(() => rest.abort(), REST_MS);
     await output;
     clearTimeout(timer);
-    await this.#stdin.close().catch(() => {}); // it broke when the process ended
+    await this.#stdin.close().catch(() => {}); // the pipe broke when the process exited
     return { code, signal };
   }
 
@@ -171,7 +176,7 @@ export class Child implements AsyncDisposable {
     }
   }
 
-  /** A line of the program, or a message, which may stand behind what the program did not end. */
+  /** Handles one output line: ordinary output, a message, or an unterminated line followed by a message. */
   #take(line: string, stream: OutputLine["stream"]): void {
     const at = stream === "stdout" ? line.indexOf(this.#mark) : -1;
     if (at !== 0) this.#options.onLine({ text: at < 0 ? line : line.slice(0, at), stream });
@@ -181,22 +186,23 @@ export class Child implements AsyncDisposable {
     try {
       message = fromLine(text);
     } catch {
-      return this.#options.onLine({ text, stream }); // the program wrote into it: the next one counts
+      // Other output was interleaved with the message: treat the line as output.
+      return this.#options.onLine({ text, stream });
     }
     this.#options.onMessage(message);
   }
 }
 
-/** Prints a line of a process where it printed it: on stdout or stderr. */
+/** Prints a child's output line on the same stream of this process. */
 export function passOn({ text, stream }: OutputLine): void {
   try {
     runtime.print(stream, encoder.encode(`${text}\n`));
   } catch {
-    // Nobody reads it.
+    // The stream is closed.
   }
 }
 
-/** Ends lines that are too long. */
+/** Returns a stream that inserts a newline into overlong lines. */
 function endingLongLines(): TransformStream<string, string> {
   let length = 0;
   return new TransformStream({

@@ -92,7 +92,7 @@ Deno.test("Parent.meet refuses a process that was started by hand", async () => 
   assert(byHand.stderr.includes("started by others of its package, not by hand"), byHand.stderr);
 });
 
-Deno.test("Child reads on after a message that something was written into", async () => {
+Deno.test("Child keeps reading after a message that other output was interleaved with", async () => {
   const script = `read -r first; mark=\${first#*'"mark":"'}; mark=\${mark%%'"'*}
     echo "$mark{cut"; echo "$mark"'"whole"'; echo line`;
   await using started = new Started({}, { through: () => ["sh", "-c", script] });

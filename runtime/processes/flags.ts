@@ -1,5 +1,5 @@
 /**
- * Flags of Deno for processes that this one starts: they may do what this one may.
+ * Computes Deno's permission flags for child processes, which inherit this process's permissions.
  *
  * @module
  */
@@ -11,34 +11,34 @@ export type Permission = "read" | "write" | "net" | "env" | "sys" | "run" | "ffi
 
 const ALL: readonly Permission[] = ["read", "write", "net", "env", "sys", "run", "ffi"];
 
-/** A part of a permission. */
+/** A permission limited to one path or one kind of system information. */
 export type KnownNeed =
   | { readonly name: "read" | "write"; readonly path: string }
   | { readonly name: "sys"; readonly kind: "systemMemoryInfo" | "networkInterfaces" };
 
-/** What processes get. */
+/** Options of {@linkcode ownFlags}. */
 export interface FlagsOptions {
   /** Permissions without which the process can't work. */
   readonly needed: readonly Permission[];
   /**
-   * Permissions that it does not get, although this process has them; unless it has all, or `given` says so.
+   * Permissions not passed on to the child, unless this process has all permissions or `given` names them.
    */
   readonly withheld?: readonly Permission[];
-  /** What the process is known to need of permissions that are limited, as far as this process has it. */
+  /** Specific paths and system information that the child needs. Each is passed on if this process has it. */
   readonly known?: readonly KnownNeed[];
-  /** Flags for limited permissions that it needs, unless it gets all. */
+  /** Flags for limited permissions that the child needs; omitted if it gets `--allow-all`. */
   readonly unlessAll?: readonly string[];
-  /** Flags from the user, which count more, such as `--allow-read=/data` or `--v8-flags=…`. */
+  /** Flags from the user, which take precedence, such as `--allow-read=/data` or `--v8-flags=…`. */
   readonly given?: readonly string[];
 }
 
 /**
- * Returns flags for a process of this package. This process can see which permissions it has as a whole, and
- * passes them on. Of one that is limited, as by `--allow-read=/data`, it can't see the limits, so the user
- * has to repeat them in `given`.
- *
- * @throws {DistributedError} With code `"PERMISSION"`, if a needed one is limited or missing, and not in
+ * Returns the Deno flags for a child process. Unrestricted permissions of this process are passed on. The
+ * scope of a restricted one, such as `--allow-read=/data`, can't be queried, so the user has to repeat it in
  * `given`.
+ *
+ * @throws {DistributedError} With code `"PERMISSION"`, if a needed permission is restricted or missing, and
+ * not in `given`.
  */
 export async function ownFlags(
   { needed, withheld = [], known = [], unlessAll = [], given = [] }: FlagsOptions,
@@ -64,7 +64,7 @@ export async function ownFlags(
   return [...flags.map((kind) => `--allow-${kind}`), ...parts.flat(), ...named];
 }
 
-/** The flag for those parts of a permission that this process has. */
+/** Returns the flag that grants those `known` needs of one kind that this process has. */
 async function partOf(kind: Permission, known: readonly KnownNeed[]): Promise<string[]> {
   const found: string[] = [];
   for (const need of known) {
@@ -75,7 +75,7 @@ async function partOf(kind: Permission, known: readonly KnownNeed[]): Promise<st
   return found.length === 0 ? [] : [`--allow-${kind}=${found.join(",")}`];
 }
 
-/** Whether this process may do something without any limits. Never asks for it. */
+/** Whether this process has a permission without restrictions. Never prompts. */
 async function isWhole(name: Permission | "import"): Promise<boolean> {
   const { state, partial } = await Deno.permissions.query({ name });
   return state === "granted" && !partial;

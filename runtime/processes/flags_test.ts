@@ -18,7 +18,7 @@ async function passedOn(permissions: readonly string[], options: string): Promis
   return stdout.trim();
 }
 
-Deno.test("ownFlags passes on what a process has without limits, and what the user names", async () => {
+Deno.test("ownFlags passes on unrestricted permissions, and those that the user names", async () => {
   const wanted = `{ needed: ["net", "read"], withheld: ["run"] }`;
   const limited = ["--allow-net", "--allow-read=/data", "--allow-run", "--allow-ffi"];
   const cases: readonly (readonly [readonly string[], string, string])[] = [

@@ -1,23 +1,23 @@
 /**
- * How a process of this package and the one that started it speak: a message is a line of JSON. What the
- * starter says comes by stdin, which no other process can read. What the started process says stands on its
- * stdout behind a mark, between the lines that its program writes there.
+ * The message format between a parent process and its child: one line of JSON per message. The parent writes
+ * to the child's stdin, which no other process can read. The child writes to stdout, with a marker before
+ * each message to separate it from ordinary output.
  *
  * @module
  */
 
-/** The first line that a started process reads. */
+/** The first line that a child process reads. */
 export interface FirstLine {
-  /** Stands before each message on stdout; nothing else that the process writes can have it by chance. */
+  /** Random marker before each message on stdout, which ordinary output won't contain by chance. */
   readonly mark: string;
-  /** What the process is to do. */
+  /** The child's instructions. */
   readonly task: unknown;
 }
 
-/** JSON has no infinite numbers; configuration and time-outs do. */
+/** Stands in for `Infinity`, which JSON lacks but settings and timeouts use. */
 const INFINITE = "\u0000Infinity";
 
-/** Returns `message` as one line, without its end. */
+/** Encodes `message` as one line, without a newline. */
 export function toLine(message: unknown): string {
   return JSON.stringify(message, (_key, value: unknown) => {
     return value === Infinity ? INFINITE : value === -Infinity ? `-${INFINITE}` : value;
@@ -25,9 +25,9 @@ export function toLine(message: unknown): string {
 }
 
 /**
- * Returns the message of a line.
+ * Decodes the message in a line.
  *
- * @throws {SyntaxError} If it has none.
+ * @throws {SyntaxError} If the line is not valid JSON.
  */
 export function fromLine(line: string): unknown {
   return JSON.parse(line, (_key, value: unknown) => {

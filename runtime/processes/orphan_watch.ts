@@ -1,18 +1,18 @@
 /**
- * Ends this process after the one that started it, even if the main thread hangs and does not see the end of
- * its stdin.
+ * Kills this process after its parent has exited, even if the main thread hangs and does not notice that
+ * stdin has closed.
  *
  * @module
  */
 
 import { moduleUrl } from "../../internal/modules/import_module.ts";
 
-/** Milliseconds between two looks, and until a main thread that sees nothing is taken for hanging. */
+/** Milliseconds between checks of the parent, and for the main thread to exit by itself before SIGKILL. */
 const [LOOK_MS, GRACE_MS] = [1000, 5000];
 
 /**
- * What runs in the thread. It is a text, so that the thread needs no permission to read a module. To import
- * `node:process` takes as long as to start the thread, so that is left until it is needed.
+ * Source of the watchdog thread. It is a string, so that the thread needs no read permission. `node:process`
+ * is imported lazily, because that takes as long as starting the thread.
  */
 const SOURCE = `
 const parent = Deno.ppid;
@@ -22,9 +22,12 @@ setInterval(async () => {
   setTimeout(() => kill(pid, "SIGKILL"), ${GRACE_MS});
 }, ${LOOK_MS});`;
 
-/** Starts the thread that watches. Windows does not tell when a parent ends. */
+/**
+ * Starts the watchdog thread. Does nothing on Windows, where the parent's exit can't be detected this way.
+ */
 export function endWithParent(): void {
   if (Deno.build.os === "windows") return;
   const thread = new Worker(moduleUrl(SOURCE), { type: "module" });
-  thread.addEventListener("error", (event) => event.preventDefault()); // else this process would end
+  // An unhandled error in the thread would end this process.
+  thread.addEventListener("error", (event) => event.preventDefault());
 }

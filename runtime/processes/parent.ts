@@ -1,6 +1,5 @@
 /**
- * The other end of `child.ts`: what a module that runs as a process of its own has of the one that started
- * it.
+ * The counterpart of `child.ts`: a child process's channel to its parent.
  *
  * @module
  */
@@ -15,7 +14,7 @@ const encoder = new TextEncoder();
 
 /** The process that started this one. */
 export class Parent {
-  /** What this process is to do: the `task` of `ChildOptions`. Unchecked. */
+  /** This process's instructions: the `task` of `ChildOptions`. Not validated. */
   readonly task: unknown;
   readonly #mark: string;
   readonly #lines: ReadableStreamDefaultReader<string>;
@@ -28,9 +27,10 @@ export class Parent {
   }
 
   /**
-   * Reads from stdin what this process is to do. Call it once.
+   * Reads this process's instructions from stdin. Call it once.
    *
-   * @throws {DistributedError} With code `"PROCESS"`, if nothing of the kind comes: somebody else started it.
+   * @throws {DistributedError} With code `"PROCESS"`, if stdin has none, because `Child` did not start this
+   * process.
    */
   static async meet(): Promise<Parent> {
     const text = Deno.stdin.readable.pipeThrough(new TextDecoderStream());
@@ -47,22 +47,22 @@ export class Parent {
     }
   }
 
-  /** Returns the next message; `undefined` if the other process has ended, or wants no more of this one. */
+  /** Returns the next message; `undefined` if the parent has exited or closed stdin. */
   async next(): Promise<unknown> {
     const { value } = await this.#lines.read().catch(() => ({ value: undefined }));
     return value === undefined ? undefined : fromLine(value);
   }
 
-  /** Sends a message: plain data. It has left this process when this returns. */
+  /** Sends a plain-data message synchronously. */
   send(message: unknown): void {
     try {
       runtime.print("stdout", this.#line(message));
     } catch {
-      // Nobody listens any more: `next` tells.
+      // The parent is gone, which `next` reports.
     }
   }
 
-  /** Sends a message that doesn't matter much: left out while the other process does not read. */
+  /** Sends a best-effort message. It is dropped while the previous one is still being written. */
   mention(message: unknown): void {
     if (this.#pending !== undefined) return;
     const done = () => this.#pending = undefined;

@@ -1,49 +1,49 @@
 /**
- * OpenTelemetry as this package finds it: Deno registers it for all code of a process if `OTEL_DENO=true`,
- * and so does a program that sets up an SDK of its own, on Node or Bun. It is looked up where
- * `npm:@opentelemetry/api` looks, so that no package is needed, and no permission to read the environment.
+ * Finds the OpenTelemetry API of this process. Deno registers it globally if `OTEL_DENO=true`, and so does an
+ * SDK that user code sets up on Node or Bun. It is looked up in the same global as `npm:@opentelemetry/api`
+ * uses, so neither that package nor `--allow-env` is needed.
  *
  * @module
  */
 
-/** Identity of a span, as it is passed on. */
+/** Identity of a span, as propagated between processes. */
 export interface SpanContext {
-  /** Trace, 32 hexadecimal digits. */
+  /** Trace id, 32 hexadecimal digits. */
   readonly traceId: string;
-  /** Span, 16 hexadecimal digits. */
+  /** Span id, 16 hexadecimal digits. */
   readonly spanId: string;
-  /** 1 if the trace is recorded. */
+  /** 1 if the trace is sampled. */
   readonly traceFlags: number;
-  /** Whether it came from another process. */
+  /** Whether the span belongs to another process. */
   readonly isRemote?: boolean;
 }
 
-/** Values that are noted with spans and numbers. */
+/** Attributes of spans and metrics. */
 export type Attributes = Readonly<Record<string, string | number | boolean>>;
 
 /** A span that is being recorded. Times are milliseconds since the epoch. */
 export interface Span {
-  /** Its identity. */
+  /** Returns the span's identity. */
   spanContext(): SpanContext;
-  /** Notes a value. */
+  /** Sets an attribute. */
   setAttribute(name: string, value: string | number | boolean): unknown;
-  /** Notes that something happened. */
+  /** Records an event. */
   addEvent(name: string, attributes?: Attributes): unknown;
-  /** Says how it ended; 2 is an error. */
+  /** Sets the status; code 2 means an error. */
   setStatus(status: { readonly code: number; readonly message?: string }): unknown;
-  /** Notes an error. */
+  /** Records an error. */
   recordException(
     error: { readonly name?: string; readonly message?: string; readonly stack?: string },
   ): void;
-  /** Ends it. */
+  /** Ends the span. */
   end(time?: number): void;
 }
 
-/** What belongs to the code that runs, and to what it waits for. */
+/** Immutable values that follow the running code across `await`. */
 export interface Context {
-  /** Returns a value. */
+  /** Returns the value for `key`. */
   getValue(key: symbol): unknown;
-  /** Returns a context that has a value besides. */
+  /** Returns a copy of the context with `key` set. */
   setValue(key: symbol, value: unknown): Context;
 }
 
@@ -51,94 +51,94 @@ export interface Context {
 export const SpanKind = {
   /** A step within a process. */
   internal: 0,
-  /** Something was handed to others, who do it later. */
+  /** Work is submitted for later processing. */
   producer: 3,
-  /** Something is done that others have handed over. */
+  /** Work that a producer submitted is processed. */
   consumer: 4,
 } as const;
 
-/** How a span begins. */
+/** Options for starting a span. */
 export interface SpanOptions {
   /** One of {@linkcode SpanKind}. */
   readonly kind?: number;
-  /** What is noted with it. */
+  /** Initial attributes. */
   readonly attributes?: Attributes;
-  /** When it began, in milliseconds since the epoch. Default: now. */
+  /** Start time, in milliseconds since the epoch. Default: now. */
   readonly startTime?: number;
 }
 
-/** Begins spans. */
+/** Starts spans. */
 export interface Tracer {
-  /** Begins one, below that of `context`. */
+  /** Starts a span as a child of the span in `context`. */
   startSpan(name: string, options?: SpanOptions, context?: Context): Span;
 }
 
-/** A number that is recorded again and again, of which counts by size are kept. */
+/** A metric that counts recorded values in buckets. */
 export interface Histogram {
-  /** Adds a number. */
+  /** Records a value. */
   record(value: number, attributes?: Attributes): void;
 }
 
-/** A number that is asked for when it is exported. */
+/** A metric whose value is collected by a callback at export time. */
 export type Observable = object;
 
-/** Takes numbers that were asked for. */
+/** Receives the values of observable metrics during an export. */
 export interface BatchResult {
-  /** Takes one. */
+  /** Reports the value of one metric. */
   observe(observable: Observable, value: number, attributes?: Attributes): void;
 }
 
-/** What is said about a number. */
+/** Metadata of a metric. */
 export interface InstrumentOptions {
-  /** What it is. */
+  /** What the metric measures. */
   readonly description?: string;
   /** Unit, such as `s`. */
   readonly unit?: string;
-  /** Bounds of a histogram. */
+  /** Bucket boundaries of a histogram. */
   readonly advice?: { readonly explicitBucketBoundaries: number[] };
 }
 
-/** Makes what takes numbers. */
+/** Creates metrics. */
 export interface Meter {
-  /** Counts by size. */
+  /** Creates a histogram. */
   createHistogram(name: string, options?: InstrumentOptions): Histogram;
-  /** Goes up and down. */
+  /** Creates a metric that can go up and down. */
   createObservableGauge(name: string, options?: InstrumentOptions): Observable;
-  /** Only grows. */
+  /** Creates a metric that only increases. */
   createObservableCounter(name: string, options?: InstrumentOptions): Observable;
-  /** Has `callback` tell all of `observables` before each export. */
+  /** Registers `callback` to report all `observables` before each export. */
   addBatchObservableCallback(
     callback: (result: BatchResult) => void | Promise<void>,
     observables: Observable[],
   ): void;
-  /** Ends that. */
+  /** Unregisters a callback. */
   removeBatchObservableCallback(
     callback: (result: BatchResult) => void | Promise<void>,
     observables: Observable[],
   ): void;
 }
 
-/** What is registered. Parts that are switched off are absent. */
+/** The globally registered providers. Disabled ones are absent. */
 interface Registered {
   readonly trace?: { getTracer(name: string): Tracer };
   readonly metrics?: { getMeter(name: string): Meter };
   readonly context?: ContextManager;
 }
 
-/** Knows which context the running code has. */
+/** Tracks the context of the running code. */
 export interface ContextManager {
-  /** Returns it. */
+  /** Returns the active context. */
   active(): Context;
-  /** Calls `run` in another one. */
+  /** Calls `run` with `context` active. */
   with<T>(context: Context, run: () => T): T;
 }
 
-/** What spans and numbers of this package come from. */
+/** Instrumentation scope of this package's spans and metrics. */
 const SCOPE = "@dask/distributed";
-/** Where `npm:@opentelemetry/api` keeps it, since its version 1.0. */
+/** The global key under which `npm:@opentelemetry/api` 1.x registers its providers. */
 const REGISTRY = Symbol.for("opentelemetry.js.api.1");
 
-/** Whether anything of OpenTelemetry is wanted. */
+/** Whether OpenTelemetry is enabled in this process. */
 export function isRegistered(): boolean {
   return REGISTRY in globalThis;
 }
@@ -147,22 +147,22 @@ function registered(): Registered {
   return (globalThis as { readonly [REGISTRY]?: Registered })[REGISTRY] ?? {};
 }
 
-/** What is needed for spans. */
+/** The parts of the API needed for tracing. */
 export interface TracingApi {
-  /** Begins spans. */
+  /** Starts spans. */
   readonly tracer: Tracer;
-  /** Knows the running code's context. */
+  /** Tracks the context of the running code. */
   readonly contexts: ContextManager;
 }
 
-/** Returns what is needed for spans; undefined if they are not wanted. */
+/** Returns the tracing API; undefined if tracing is disabled. */
 export function tracingApi(): TracingApi | undefined {
   const { trace, context: contexts } = registered();
   if (trace === undefined || contexts === undefined) return undefined;
   return { tracer: trace.getTracer(SCOPE), contexts };
 }
 
-/** Returns what takes numbers; undefined if they are not wanted. */
+/** Returns this package's meter; undefined if metrics are disabled. */
 export function meter(): Meter | undefined {
   return registered().metrics?.getMeter(SCOPE);
 }

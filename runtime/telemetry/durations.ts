@@ -1,15 +1,15 @@
 /**
- * Durations of tasks by their name, as histograms.
+ * OpenTelemetry histograms of task durations, by task prefix.
  *
  * @module
  */
 
 import { type Histogram, meter } from "./api.ts";
 
-/** Seconds: tasks take from less than a millisecond to hours. */
+/** Bucket boundaries in seconds; tasks take from under a millisecond to hours. */
 const BOUNDS = [0.001, 0.01, 0.1, 1, 10, 60, 600, 3600];
 
-/** Counts durations of one kind. */
+/** A histogram of one kind of duration. */
 export class Durations {
   readonly #histogram: Histogram;
 
@@ -17,14 +17,14 @@ export class Durations {
     this.#histogram = histogram;
   }
 
-  /** Returns undefined if no numbers are wanted. */
+  /** Creates the histogram. Returns undefined if metrics are disabled. */
   static open(name: string, description: string): Durations | undefined {
     const advice = { explicitBucketBoundaries: BOUNDS };
     const histogram = meter()?.createHistogram(name, { description, advice });
     return histogram === undefined ? undefined : new Durations(histogram);
   }
 
-  /** Counts one. `taskName`: what the keys of similar tasks begin with. */
+  /** Records one duration. `taskName` is the prefix of the task's key. */
   add(taskName: string, seconds: number): void {
     this.#histogram.record(seconds, { "task_prefix_name": taskName });
   }

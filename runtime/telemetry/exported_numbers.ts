@@ -1,25 +1,25 @@
 /**
- * The numbers of a role's `/metrics`, under the same names, for OpenTelemetry: boards and alerts for the one
- * do for the other.
+ * Exports a role's `/metrics` to OpenTelemetry under the same names, so that dashboards and alerts work with
+ * either.
  *
  * @module
  */
 
 import { type Attributes, type BatchResult, type Meter, meter, type Observable } from "./api.ts";
 
-/** A number, or several that labels tell apart, as it is now. */
+/** The current value of a metric, or one value per set of labels. */
 export interface Reading {
-  /** Name. */
+  /** Name of the metric. */
   readonly name: string;
-  /** Whether it can shrink. */
+  /** A gauge can decrease; a counter can't. */
   readonly type: "gauge" | "counter";
-  /** What it is. */
+  /** Description of the metric. */
   readonly help: string;
-  /** The number. */
+  /** The value, or the labelled values. */
   readonly value: number | readonly { readonly labels: Attributes; readonly value: number }[];
 }
 
-/** Exports numbers until it is disposed of. */
+/** Exports metrics until it is disposed of. */
 export class ExportedNumbers implements Disposable {
   readonly #meter: Meter;
   readonly #read: () => readonly Reading[] | Promise<readonly Reading[]>;
@@ -39,10 +39,10 @@ export class ExportedNumbers implements Disposable {
   }
 
   /**
-   * Begins. Returns undefined if no numbers are wanted.
+   * Starts exporting. Returns undefined if metrics are disabled.
    *
    * @param read Called before each export.
-   * @param attributes What tells these numbers from those of others in this process.
+   * @param attributes Distinguish these metrics from those of other roles in this process.
    */
   static open(
     read: () => readonly Reading[] | Promise<readonly Reading[]>,
@@ -55,7 +55,7 @@ export class ExportedNumbers implements Disposable {
     return exported;
   }
 
-  /** Numbers can come that were not there before, such as those of certificates. */
+  /** Registers metrics not seen before. Some, such as those of certificates, appear after start-up. */
   #observe(readings: readonly Reading[]): void {
     const added = readings.filter(({ name }) => !this.#observables.has(name));
     if (added.length === 0 || this.#isEnded) return;
@@ -69,18 +69,21 @@ export class ExportedNumbers implements Disposable {
     this.#meter.addBatchObservableCallback(this.#callback, [...this.#observables.values()]);
   }
 
-  /** Without a `result`, it finds out which numbers there are. Never throws: Deno would end the process. */
+  /**
+   * Reports the current values; without a `result`, only registers the metrics. Never throws, because Deno
+   * would end the process.
+   */
   async #tell(result?: BatchResult): Promise<void> {
     let readings: readonly Reading[];
     try {
       readings = await this.#read();
     } catch {
-      return; // the role ends
+      return; // the role is closing
     }
     const own = this.#attributes();
     for (const { name, value } of readings) {
       const observable = this.#observables.get(name);
-      if (observable === undefined) continue; // from the next time on
+      if (observable === undefined) continue; // a new metric: reported from the next export on
       const samples = typeof value === "number" ? [{ labels: {}, value }] : value;
       for (const sample of samples) result?.observe(observable, sample.value, { ...own, ...sample.labels });
     }
@@ -91,7 +94,7 @@ export class ExportedNumbers implements Disposable {
     this.#meter.removeBatchObservableCallback(this.#callback, [...this.#observables.values()]);
   }
 
-  /** Ends it. */
+  /** Stops exporting. */
   [Symbol.dispose](): void {
     this.#isEnded = true;
     this.#stop();

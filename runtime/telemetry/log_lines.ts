@@ -1,27 +1,27 @@
 /**
- * Log lines for OpenTelemetry. Deno has no interface for them: it exports what is written to `console`, as
- * part of the span below which that is done.
+ * Exports log lines to OpenTelemetry. Deno has no API for this; it exports whatever is written to `console`,
+ * attached to the active span.
  *
  * @module
  */
 
 import { isRegistered } from "./api.ts";
 
-/** Levels of lines. */
+/** Log levels. */
 type Level = "debug" | "info" | "warning" | "error" | "critical";
 
-/** As Deno made it; executor threads have another one for their tasks. */
+/** Deno's original console methods; executor threads replace the console for their tasks. */
 const { debug, info, warn, error } = console;
 /**
- * With `OTEL_DENO_CONSOLE=replace`, what is written to the console is exported, and not printed. It shows by
- * what V8 adds to a console that prints.
+ * Whether `OTEL_DENO_CONSOLE=replace` is set, so that console output is exported but not printed. Detected by
+ * `createTask`, which V8 adds only to a console that prints.
  */
 const isReplaced = !("createTask" in console);
 const isDeno = "Deno" in globalThis;
 
 /**
- * Exports a line, if that is wanted. Returns whether that has printed it to stderr, too. What a console
- * prints to stdout is not exported: there it would be in the way of a program's output.
+ * Exports a line if OpenTelemetry is enabled. Returns whether doing so also printed it to stderr. Levels that
+ * the console would print to stdout are not exported, because they would mix with the output of user code.
  */
 export function exportLine(level: Level, line: string): boolean {
   if (!isDeno || !isRegistered()) return false;

@@ -1,6 +1,6 @@
 /**
- * Spans of this package's roles. A role asks once, when it starts, whether spans are wanted; if not, it has
- * no {@linkcode Tracing}, and does nothing for them.
+ * Creates OpenTelemetry spans for this package's roles. A role checks once, at start-up, whether tracing is
+ * enabled; if not, it has no {@linkcode Tracing} and does no tracing work.
  *
  * @module
  */
@@ -21,15 +21,15 @@ const SPAN = Symbol.for("OpenTelemetry Context Key SPAN");
 /** Status of spans that ended with an error. */
 const ERROR = 2;
 
-/** A span, and its name for others. */
+/** A started span, with its identity for propagation. */
 export interface OpenSpan {
   /** The span. */
   readonly span: Span;
-  /** Its identity as text, for the annotation `traceparent`. */
+  /** The span's identity as a string, for the annotation `traceparent`. */
   readonly traceparent: string;
 }
 
-/** Makes spans, and runs code below them. */
+/** Starts spans, and runs code within them. */
 export class Tracing {
   readonly #tracer: Tracer;
   readonly #contexts: ContextManager;
@@ -39,25 +39,25 @@ export class Tracing {
     this.#contexts = contexts;
   }
 
-  /** Returns undefined if no spans are wanted. */
+  /** Returns undefined if tracing is disabled. */
   static open(): Tracing | undefined {
     const api = tracingApi();
     return api === undefined ? undefined : new Tracing(api.tracer, api.contexts);
   }
 
-  /** The span below which the calling code runs, if there is one. */
+  /** The active span of the calling code, if any. */
   get current(): unknown {
     return this.#contexts.active().getValue(SPAN);
   }
 
-  /** Begins a span below the one of the calling code. */
+  /** Starts a child of the active span. */
   begin(name: string, options: SpanOptions): OpenSpan {
     return this.#opened(this.#tracer.startSpan(name, options, this.#contexts.active()));
   }
 
   /**
-   * Begins a span below that of another process. Returns undefined if its trace is not recorded. Without a
-   * readable `traceparent`, a trace begins.
+   * Starts a child of another process's span. Returns undefined if that trace is not sampled. Without a valid
+   * `traceparent`, starts a new trace.
    */
   continue(traceparent: unknown, name: string, options: SpanOptions): OpenSpan | undefined {
     const parent = parseTraceparent(traceparent);
@@ -65,7 +65,7 @@ export class Tracing {
     return this.#opened(this.#tracer.startSpan(name, options, this.#below(parent && identity(parent))));
   }
 
-  /** Calls `run` below a span of this process. */
+  /** Calls `run` with a span of this process as the active span. */
   within<T>({ span }: OpenSpan, run: () => T): T {
     return this.#contexts.with(this.#below(span), run);
   }
@@ -79,14 +79,14 @@ export class Tracing {
   }
 }
 
-/** What stands for a span of another process. */
+/** Returns a non-recording stand-in for another process's span. */
 function identity(context: SpanContext): Pick<Span, "spanContext"> {
   return { spanContext: () => context };
 }
 
 /**
- * Calls `run` below a span of any process, so that its log lines and spans belong to that; without a readable
- * `traceparent`, it is just called.
+ * Calls `run` with the span of `traceparent` active, so that its log lines and spans attach to that span.
+ * Without a valid `traceparent`, just calls `run`.
  */
 export function belowSpan<T>(traceparent: string | undefined, run: () => T): T {
   const context = traceparent === undefined ? undefined : parseTraceparent(traceparent);
@@ -95,7 +95,7 @@ export function belowSpan<T>(traceparent: string | undefined, run: () => T): T {
   return contexts.with(contexts.active().setValue(SPAN, identity(context)), run);
 }
 
-/** Notes that what a span stands for has failed. */
+/** Marks a span as failed with `error`. */
 export function markFailed({ span }: OpenSpan, error: unknown): void {
   if (error instanceof Error) span.recordException(error);
   span.setStatus({ code: ERROR, message: error instanceof Error ? error.message : String(error) });

@@ -1,6 +1,6 @@
 /**
- * Messages as the record of a run has them: short, and without anything that differs between two runs of a
- * seed.
+ * Formats messages for a simulation's event trace: briefly, and without anything that differs between two
+ * runs with the same seed.
  *
  * @module
  */
@@ -9,12 +9,12 @@ import type { HashedBody } from "../../protocol/messages/types/run_spec.ts";
 import { isRecord } from "../../protocol/messages/types/common.ts";
 import { type ComputeTask, inputsOf } from "../../protocol/messages/streams/scheduler_worker.ts";
 
-/** Whether a message is a batch of a stream, not a request or an answer. */
+/** Whether a message is a batch on a stream, rather than a request or reply. */
 export function isBatch(message: unknown): message is readonly { readonly op: string }[] {
   return Array.isArray(message) && message.length > 0 && isRecord(message[0]) && "op" in message[0];
 }
 
-/** A message: what it is, and about which keys. */
+/** Summarizes a message: its operation, and the keys that it concerns. */
 export function briefly(message: object): string {
   const { op } = message as { op: string };
   const parts = [op];
@@ -44,7 +44,7 @@ function graphOf(groups: Rows): string {
     .map(([key, , references]) => `${key}(${references.map(([name]) => name).join(",")})`).join(" ");
 }
 
-/** `"3:1000"` of `"tcp://10.0.0.3:1000"`. */
+/** Shortens `"tcp://10.0.0.3:1000"` to `"3:1000"`. */
 function tail(address: string): string {
   return address.slice(address.lastIndexOf(".") + 1);
 }

@@ -1,6 +1,6 @@
 /**
- * What a scheduler, a worker or a client of a simulated cluster runs on: virtual time, ids from the seed, and
- * a virtual network. A role that died does nothing any more, whatever its code waits for.
+ * The simulated process of a scheduler, worker or client: virtual time, seeded ids and a virtual network.
+ * Once a role is dead, none of its timers or I/O ever completes.
  *
  * @module
  */
@@ -14,41 +14,41 @@ import type { VirtualComm } from "./virtual_comm.ts";
 import type { VirtualNetwork } from "./virtual_network.ts";
 import { check, type World } from "./world.ts";
 
-/** Most seconds that a timer is late. */
+/** Maximum seconds by which a timer fires late. */
 const LATE_MAX = 0.0005;
 
-/** What somebody is. */
+/** The kinds of simulated process. */
 export type RoleKind = "scheduler" | "worker" | "client";
 
 /** Identity of a role. */
 export interface RoleOptions {
-  /** What it is. */
+  /** Scheduler, worker or client. */
   readonly kind: RoleKind;
-  /** From 1, another one for each. */
+  /** A unique number for the role, starting at 1. */
   readonly number: number;
-  /** For the record, such as `"w3"`. */
+  /** Name in the event trace, such as `"w3"`. */
   readonly name: string;
   /** Address of its machine. */
   readonly host: string;
   /** Seconds since the epoch that its clock shows when virtual time begins. */
   readonly epoch: number;
-  /** Tells it from roles of this package, if it is another one. */
+  /** Set if the role emulates another implementation, such as Python's. */
   readonly speech?: Speech | undefined;
 }
 
 /** One process of the cluster. */
 export class Role {
-  /** For the record, such as `"w3"`. */
+  /** Name in the event trace, such as `"w3"`. */
   readonly name: string;
-  /** What it is. */
+  /** Scheduler, worker or client. */
   readonly kind: RoleKind;
   /** Address of its machine. */
   readonly host: string;
-  /** What its shell is given. */
+  /** The clock, ids and network for the role's shell. */
   readonly platform: Platform;
-  /** Tells it from roles of this package, if it is another one. */
+  /** Set if the role emulates another implementation, such as Python's. */
   readonly speech: Speech | undefined;
-  /** Its ends of open links. */
+  /** The role's ends of its open connections. */
   readonly comms: Set<VirtualComm> = new Set();
   /** Addresses where it listens. */
   readonly listening: Set<string> = new Set();
@@ -56,7 +56,7 @@ export class Role {
   readonly #clock: VirtualClock;
   #isDead = false;
   readonly #death: PromiseWithResolvers<undefined> = Promise.withResolvers();
-  /** What it does when it goes on; undefined if it is not halted. */
+  /** Callbacks deferred until the role resumes; undefined if it is not halted. */
   #due: (() => void)[] | undefined;
 
   /** A process that just started. */
@@ -76,41 +76,41 @@ export class Role {
     };
   }
 
-  /** Whether it does nothing any more. */
+  /** Whether the role has been killed. */
   get isDead(): boolean {
     return this.#isDead;
   }
 
-  /** Resolves when it is killed. Nothing else that waits in it ends then. */
+  /** Resolves when the role is killed. Its other pending promises then never settle. */
   get killed(): Promise<undefined> {
     return this.#death.promise;
   }
 
-  /** Whether it is halted. */
+  /** Whether the role is halted. */
   get isHalted(): boolean {
     return this.#due !== undefined;
   }
 
-  /** Does nothing from now on, as after SIGSTOP: its machine answers, and what is due waits. */
+  /** Halts the role, as SIGSTOP does: its machine still answers, and its timers and messages are deferred. */
   halt(): void {
     this.#due ??= [];
   }
 
-  /** Goes on, with all that is due. */
+  /** Resumes the role, and runs the deferred callbacks. */
   resume(): void {
     const due = this.#due ?? [];
     this.#due = undefined;
     for (const run of due) this.#world.schedule(0, () => this.whenAwake(run));
   }
 
-  /** Calls `run` now, or when this role goes on; never if it dies before. */
+  /** Calls `run` now, or when this role resumes; never if it dies first. */
   whenAwake(run: () => void): void {
     if (this.#isDead) return;
     if (this.#due === undefined) run();
     else this.#due.push(run);
   }
 
-  /** Dies at once. Its peers are told by its machine, or later, if that is gone as well. */
+  /** Kills the role. Peers see their connections close, or only time out later if the machine is gone too. */
   kill(isMachineGone: boolean): void {
     this.#isDead = true;
     this.#death.resolve(undefined);
@@ -121,7 +121,7 @@ export class Role {
     this.comms.clear();
   }
 
-  /** Checks that it ended well: no timer runs for it, no link is open, nobody can reach it. */
+  /** Checks that the role closed cleanly, with no pending timers, open connections or listeners. */
   checkEnded(): void {
     check(
       this.#clock.pending === 0,
@@ -138,7 +138,7 @@ export class Role {
   }
 }
 
-/** Time of one role. */
+/** The virtual clock of one role. */
 class VirtualClock implements Clock {
   readonly #world: World;
   readonly #role: number;
@@ -154,12 +154,12 @@ class VirtualClock implements Clock {
     this.#whenAwake = whenAwake;
   }
 
-  /** Timers that run. */
+  /** Number of pending timers. */
   get pending(): number {
     return this.#timers.size;
   }
 
-  /** No timer runs out any more. */
+  /** Cancels all timers, and ignores new ones. */
   stop(): void {
     this.#isStopped = true;
     for (const cancel of this.#timers) cancel();
@@ -217,7 +217,7 @@ class VirtualClock implements Clock {
   }
 }
 
-/** Ids of one role. */
+/** Generates a role's ids from a seed. */
 class SeededIds implements Ids {
   readonly #random: Random;
 

@@ -1,15 +1,15 @@
 /**
- * Roles that speak otherwise than those of this package, such as Python's.
+ * Lets a simulated role emulate another implementation, such as Python's, by translating its messages.
  *
  * @module
  */
 
 import type { VirtualComm } from "./virtual_comm.ts";
 
-/** What such a role says and hears in place of one of this package. */
+/** Translates the messages that a role sends and receives. */
 export interface Speech {
-  /** What leaves instead of a message; nothing if undefined. */
+  /** Returns the message to send in place of `message`; undefined drops it. */
   says(comm: VirtualComm, message: unknown): unknown;
-  /** What the shell gets instead of a message that arrived; nothing if undefined. */
+  /** Returns the message to pass to the shell in place of the received one; undefined drops it. */
   hears(comm: VirtualComm, message: unknown): unknown;
 }

@@ -1,6 +1,6 @@
 /**
- * Links of a simulated cluster. Messages become bytes when they are written, arrive in order and at random
- * times, and are read from those bytes. A link may be cut, may be dead without anybody being told, or slow.
+ * Simulated connections. Messages are encoded to bytes when written, arrive in order after random delays, and
+ * are decoded again. A connection can be cut, silently dead, or slow.
  *
  * @module
  */
@@ -16,69 +16,74 @@ import { isBatch } from "./record.ts";
 import type { Role } from "./role.ts";
 import type { World } from "./world.ts";
 
-/** Bytes that a dead link takes before writes wait. */
+/** Bytes that a dead connection buffers before writes block. */
 const BUFFER = 65_536;
-/** Seconds after which the kernel ends a dead link of a role of Python's, which asks for that … */
+/** Seconds after which the kernel closes a dead connection of a Python role, which sets a TCP timeout. */
 const KERNEL_SECONDS = 2;
-/** … and the other end of it, for which it sends data again and again: 15 minutes on Linux. */
+/**
+ * Seconds after which the kernel gives up retransmitting at the other end of such a connection (really 15
+ * minutes on Linux).
+ */
 const KERNEL_SECONDS_MOST = 20;
-/** Probes of this package's roles without an answer, after which it does. */
+/**
+ * Number of unanswered keep-alive probes after which the kernel closes a connection of this package's roles.
+ */
 const PROBES = 10;
 
 const LIMITS = decodeLimits({ forms: SHORT_FORMS });
 
-/** What happens to what is sent. */
+/** Decides how the network delays, blocks or alters messages. */
 export interface Traffic {
-  /** Time and chance. */
+  /** Virtual time and randomness. */
   readonly world: World;
   /** Returns the seconds that a message of `bytes` bytes takes to arrive. */
   delay(from: Role, to: Role | undefined, bytes: number): number;
-  /** Whether nothing passes between two roles at the moment. What is sent waits, as TCP sends it again. */
+  /** Whether two roles are partitioned. Messages are held back meanwhile, as TCP would retransmit them. */
   isCut(from: Role, to: Role): boolean;
-  /** What becomes of a message; nothing if it gets lost. */
+  /** Returns the message to deliver in place of `message`; undefined drops it. */
   alter(from: VirtualComm, message: unknown): unknown;
-  /** A message arrived. */
+  /** Called when a message has arrived. */
   arrived(at: VirtualComm, message: unknown): void;
-  /** Whether the peer of a link that ends is not told. */
+  /** Whether the peer misses the notification that this connection has closed. */
   losesEnd(comm: VirtualComm): boolean;
 }
 
-/** Something on its way. */
+/** A message in flight. */
 interface Parcel {
   readonly at: number;
-  /** Nothing if it is the end of the link. */
+  /** The encoded message; null marks the end of the connection. */
   readonly frames: readonly Uint8Array[] | null;
 }
 
-/** One end of a link. */
+/** One end of a simulated connection. */
 export class VirtualComm implements Comm {
   readonly localAddress: Address;
   readonly peerAddress: Address;
   readonly peerInfo: HandshakeInfo;
   readonly peerLimits = UNLIMITED;
-  /** Whose end it is. */
+  /** The role that owns this end. */
   readonly role: Role;
   readonly #traffic: Traffic;
   /** Whether writes wait until their message has arrived. */
   readonly #isSlow: boolean;
   /** The other end. */
   #peer: VirtualComm = this;
-  /** On the way to this end. */
+  /** Messages in flight to this end. */
   #coming: Parcel[] = [];
   #lastAt = 0;
-  /** Sent to this end, and held up as the way is cut. */
+  /** Messages to this end that a partition holds back. */
   #held: (readonly Uint8Array[] | null)[] = [];
-  /** Arrived, and not read. Errors are of messages that can't be read. */
+  /** Messages received but not yet read. An `Error` stands for a message that could not be decoded. */
   #inbox: unknown[] = [];
   #reader: PromiseWithResolvers<unknown> | undefined;
   #ended: CommClosed | undefined;
-  /** Nothing more arrives: what has can still be read. */
+  /** Whether the peer has closed. Messages already received can still be read. */
   #isOver = false;
-  /** Nothing that is sent arrives, and nobody is told. */
+  /** Whether the connection is silently dead: nothing arrives, and neither end is notified. */
   #isMute = false;
   #isStream = false;
   #writesStream = false;
-  /** Probes that got no answer. */
+  /** Number of unanswered keep-alive probes. */
   #probes = 0;
   #queued = 0;
   #sent = 0;
@@ -107,7 +112,7 @@ export class VirtualComm implements Comm {
     role.comms.add(this);
   }
 
-  /** Both ends of a new link: the dialling one, and the one that was dialled at `address`. */
+  /** Creates both ends of a connection: the dialling end, and the end listening at `address`. */
   static pair(
     traffic: Traffic,
     dialler: Role,
@@ -140,12 +145,12 @@ export class VirtualComm implements Comm {
     return this.#received;
   }
 
-  /** Whether batches of messages came here: it is a stream, not a link for requests. */
+  /** Whether this end has received batches, which makes it a stream rather than a request connection. */
   get isStream(): boolean {
     return this.#isStream;
   }
 
-  /** Whether it leads nowhere, and this end has not noticed. */
+  /** Whether the connection is dead and this end has not noticed yet. */
   get isBroken(): boolean {
     return this.#ended === undefined && (this.#isMute || this.#peer.closed || this.#peer.role.isDead);
   }
@@ -155,7 +160,7 @@ export class VirtualComm implements Comm {
     return this.#peer;
   }
 
-  /** Whose the other end is. */
+  /** The role that owns the other end. */
   get peerRole(): Role {
     return this.#peer.role;
   }
@@ -180,7 +185,7 @@ export class VirtualComm implements Comm {
     try {
       return this.prepare(message)();
     } catch (error) {
-      return Promise.reject(error); // nothing was sent: the link stays
+      return Promise.reject(error); // nothing was sent, so the connection stays open
     }
   }
 
@@ -219,7 +224,7 @@ export class VirtualComm implements Comm {
     written.resolve();
   }
 
-  /** Virtual time does not pass while a process is busy. */
+  /** Does nothing, because virtual time does not pass while a process is busy. */
   pause(): undefined {}
 
   becomeStream(): void {
@@ -242,7 +247,7 @@ export class VirtualComm implements Comm {
     await this.close();
   }
 
-  /** The network ends the link: a part of what is under way arrives, then both ends are told. */
+  /** Breaks the connection: some of the messages in flight arrive, then both ends see it close. */
   cut(): void {
     if (this.#ended !== undefined || this.role.isDead) return;
     this.#traffic.world.note(`${this.#name()} is cut`);
@@ -250,14 +255,14 @@ export class VirtualComm implements Comm {
     for (const end of [this, this.#peer]) end.#expectEnd(random.below(end.#coming.length + 1));
   }
 
-  /** Nothing arrives any more, in either direction, and neither end is told. */
+  /** Silently drops all traffic in both directions from now on. */
   goMute(): void {
     if (this.#isMute || this.#ended !== undefined) return;
     this.#traffic.world.note(`${this.#name()} is dead, and nobody is told`);
     for (const end of [this, this.#peer]) end.#becomeMute();
   }
 
-  /** This end's process is gone. */
+  /** Called when this end's process has died. */
   die(isMachineGone: boolean): void {
     const peer = this.#peer;
     if (isMachineGone) peer.#becomeMute();
@@ -275,13 +280,13 @@ export class VirtualComm implements Comm {
     }
   }
 
-  /** The kernel sends probes, and ends the link if the last of them gets no answer. */
+  /** Simulates one keep-alive probe. Closes the connection after `PROBES` unanswered ones. */
   askMachine(): void {
     const isSilent = this.#isMute || this.#traffic.isCut(this.role, this.peerRole);
     if (isSilent && ++this.#probes === PROBES) this.#fail("timed out");
   }
 
-  /** Something is sent to this end. */
+  /** Schedules the arrival of a message at this end; null stands for the end of the connection. */
   #expect(frames: readonly Uint8Array[] | null): void {
     if (this.#isMute || this.#ended !== undefined) return;
     if (this.#traffic.isCut(this.peerRole, this.role)) {
@@ -296,19 +301,19 @@ export class VirtualComm implements Comm {
     this.#later(at - world.now, () => this.#arrive());
   }
 
-  /** The way to this end is open again: what was held up goes on. */
+  /** Resends the messages that a partition held back from this end. */
   sendAgain(): void {
     const held = this.#held;
     this.#held = [];
     for (const frames of held) this.#expect(frames);
   }
 
-  /** Seconds until the last of what is on its way to this end arrives. */
+  /** Seconds until the last message in flight to this end arrives. */
   get #untilLast(): number {
     return Math.max(this.#lastAt - this.#traffic.world.now, 0);
   }
 
-  /** The first `count` of what is on its way arrive, then the end. */
+  /** Delivers only the first `count` messages in flight, followed by the end of the connection. */
   #expectEnd(count: number): void {
     if (this.#isMute || this.#ended !== undefined || this.#isOver) return;
     const heldArrive = Math.max(count - this.#coming.length, 0);
@@ -354,7 +359,7 @@ export class VirtualComm implements Comm {
     else reader.resolve(heard);
   }
 
-  /** Ends this side; the peer is told behind the first `count` messages that are on their way. */
+  /** Closes this end. The peer sees the close after the first `count` messages in flight. */
   #end(how: string, count: number, reason?: CommClosed): void {
     this.#fail(how, reason);
     const peer = this.#peer;
@@ -382,7 +387,7 @@ export class VirtualComm implements Comm {
   }
 }
 
-/** A message, or why it can't be read. */
+/** Decodes a message. Returns the error if decoding fails. */
 function decoded(frames: readonly Uint8Array[]): unknown {
   try {
     return decodeMessage(frames, LIMITS);
@@ -391,11 +396,14 @@ function decoded(frames: readonly Uint8Array[]): unknown {
   }
 }
 
-/** What `role` is told by `peer`: nothing of this package, if one of them is Python's. */
+/**
+ * Returns the handshake info that `role` receives from `peer`, without this package's extensions if either
+ * emulates Python.
+ */
 function infoOf(role: Role, peer: Role, ours: HandshakeInfo): HandshakeInfo {
   if (role.speech === undefined && peer.speech === undefined) return ours;
   const { javascript: _, ...info } = ours;
-  // The shell of a worker registers with a scheduler of this package alone.
+  // A worker's shell only registers with a scheduler of this package, so pretend that the peer is one.
   const isOurs = role.kind === "worker" && peer.kind === "scheduler";
   return isOurs ? { ...info, javascript: { protocol: 1, wire: WIRE_VERSION } } : info;
 }

@@ -1,5 +1,5 @@
 /**
- * The network of a simulated cluster: who listens where, and what goes wrong on the way.
+ * The simulated network: listeners, dialling, and the faults that affect them.
  *
  * @module
  */
@@ -15,19 +15,22 @@ import type { Address } from "../../protocol/messages/types/common.ts";
 import type { Role } from "./role.ts";
 import { type Traffic, VirtualComm } from "./virtual_comm.ts";
 
-/** Ports that are given to who does not ask for one. */
+/** The first ephemeral port. */
 const FIRST_PORT = 30_000;
 
-/** Milliseconds until a machine has answered. */
+/** Milliseconds until a machine answers a TCP probe. */
 const KNOCK_MS = 10;
-/** The pause before the next try doubles up to this, as each is an event. TCP waits at least as long. */
+/**
+ * Maximum milliseconds between TCP probes. The interval doubles up to this limit, because each probe costs a
+ * simulation event; real TCP waits at least as long.
+ */
 const KNOCK_AGAIN_MS = 1000;
 
-/** What goes wrong. */
+/** Decides which network faults occur. */
 export interface Faults extends Traffic {
-  /** What becomes of a dial. */
+  /** Returns the outcome of a connection attempt. */
   dial(from: Role, to: Role): "works" | "is refused" | "is not answered";
-  /** Whether a new link is slow. */
+  /** Whether a new connection is slow. */
   isSlow(): boolean;
 }
 
@@ -36,22 +39,22 @@ interface Listening {
   readonly onComm: (comm: Comm) => void;
 }
 
-/** All links of a cluster. */
+/** The network of one simulated cluster. */
 export class VirtualNetwork {
   readonly #faults: Faults;
   readonly #listeners: Map<Address, Listening> = new Map();
-  /** Machines that are gone: nobody answers there. */
+  /** Addresses on machines that are gone, where connection attempts get no answer. */
   readonly #gone: Set<Address> = new Set();
-  /** Who runs on each machine that is there. */
+  /** The role on each live machine, by host. */
   readonly #machines = new Map<string, Role>();
   #port = FIRST_PORT;
 
-  /** A network without anybody. */
+  /** Creates an empty network. */
   constructor(faults: Faults) {
     this.#faults = faults;
   }
 
-  /** What `role` is given. */
+  /** Returns the `Network` that `role` uses. */
   of(role: Role): Network {
     this.#machines.set(role.host, role);
     return {
@@ -63,7 +66,7 @@ export class VirtualNetwork {
     };
   }
 
-  /** The process of `role` ended, and with it, perhaps, its machine. */
+  /** Removes the listeners of a dead role, and its machine too if `isMachineGone`. */
   drop(role: Role, isMachineGone: boolean): void {
     if (isMachineGone) this.#machines.delete(role.host);
     for (const [address, listening] of this.#listeners) {
@@ -86,7 +89,7 @@ export class VirtualNetwork {
     });
   }
 
-  /** Resolves when there is somebody whose answer arrives. */
+  /** Probes until `find` returns a role that is reachable from `role`. */
   async #askUntil(role: Role, signal: AbortSignal, find: () => Role | undefined): Promise<void> {
     const { clock } = role.platform;
     for (let ms = KNOCK_MS;; ms = Math.min(2 * ms, KNOCK_AGAIN_MS)) {

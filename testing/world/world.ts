@@ -1,6 +1,6 @@
 /**
- * Virtual time, the events that are to come, and the record of those that were. Everything that a simulated
- * cluster does happens in here, one event after the other; the same seed makes the same record.
+ * The core of a simulation: virtual time, the event queue, and the event trace. Everything that a simulated
+ * cluster does runs here, one event at a time; the same seed gives the same trace.
  *
  * @module
  */
@@ -9,10 +9,10 @@ import { setImmediate } from "node:timers";
 import { Heap } from "../../internal/collections/heap.ts";
 import { Random } from "../../internal/random.ts";
 
-/** Lines of the record that are kept for a report. */
+/** Number of trace lines kept for a failure report. */
 const LINES_KEPT = 4000;
 
-/** Something found that must not be. */
+/** A simulation found a violated invariant. */
 export class SimulationFailure extends Error {
   /** Class name. */
   override readonly name = "SimulationFailure";
@@ -26,7 +26,10 @@ export function check(condition: unknown, what: () => string): asserts condition
 class Event {
   heapIndex = -1;
   readonly at: number;
-  /** Orders events of one moment: the same for all of one role, so that those keep their order. */
+  /**
+   * Tie-breaker for simultaneous events. It is equal for the events of one role, so that they keep their
+   * order.
+   */
   readonly lot: number;
   readonly sequence: number;
   readonly run: () => void;
@@ -44,11 +47,11 @@ function comesBefore(left: Event, right: Event): boolean {
   return left.lot !== right.lot ? left.lot < right.lot : left.sequence < right.sequence;
 }
 
-/** One run's time, randomness and record. */
+/** The virtual time, randomness and event trace of one run. */
 export class World {
-  /** The only source of chance. */
+  /** The only source of randomness. */
   readonly random: Random;
-  /** The last lines of the record. */
+  /** The latest lines of the trace. */
   readonly lines: string[] = [];
   readonly #queue: Heap<Event> = new Heap(comesBefore);
   readonly #salt: number;
@@ -61,33 +64,33 @@ export class World {
   #failure: unknown = undefined;
   #isFailed = false;
 
-  /** Begins at time 0. */
+  /** Creates a world at time 0. */
   constructor(seed: number) {
     this.random = new Random(seed);
     this.#salt = this.random.below(2 ** 31);
   }
 
-  /** Virtual seconds. */
+  /** The current virtual time, in seconds. */
   get now(): number {
     return this.#now;
   }
 
-  /** Events that have happened. */
+  /** Number of events run so far. */
   get events(): number {
     return this.#events;
   }
 
-  /** Hash of the whole record. */
+  /** Hash of the whole trace. */
   get digest(): string {
     return (this.#high >>> 0).toString(16).padStart(8, "0") + (this.#low >>> 0).toString(16).padStart(8, "0");
   }
 
   /**
-   * Lets `run` happen in `delay` seconds. What several roles do at the same moment happens in an order that
-   * the seed decides; what one does, in the order in which it was scheduled.
+   * Schedules `run` in `delay` seconds. Simultaneous events of different roles run in an order that the seed
+   * decides; those of one role run in the order in which they were scheduled.
    *
-   * @param role Number of the role whose event it is; 0 for the world itself.
-   * @returns Takes it back.
+   * @param role Number of the role that owns the event; 0 for the world itself.
+   * @returns A function that cancels the event.
    */
   schedule(delay: number, run: () => void, role = 0): () => void {
     check(delay >= 0, () => `Something is to happen ${-delay} s ago`);
@@ -105,9 +108,9 @@ export class World {
   }
 
   /**
-   * Lets the next event happen, and everything that follows from it at once. Returns whether there was one.
+   * Runs the next event and all the microtasks that it causes. Returns whether there was an event.
    *
-   * @throws What was given to {@linkcode World.fail} meanwhile.
+   * @throws The error passed to {@linkcode World.fail}, if any.
    */
   async step(): Promise<boolean> {
     const event = this.#queue.pop();
@@ -123,19 +126,19 @@ export class World {
     return true;
   }
 
-  /** Calls `run` when everything that follows from the event of now has happened. */
+  /** Calls `run` after the current event and all its microtasks have finished. */
   whenQuiet(run: () => void): void {
     this.#quiet.push(run);
   }
 
-  /** Ends the run: something is wrong. For code that nobody awaits. */
+  /** Fails the run with `error`. For code whose promise nobody awaits. */
   fail(error: unknown): void {
     if (this.#isFailed) return;
     this.#isFailed = true;
     this.#failure = error;
   }
 
-  /** Adds a line to the record. */
+  /** Adds a line to the trace. */
   note(line: string): void {
     const text = `${this.#now.toFixed(4)} ${line}`;
     for (let i = 0; i < text.length; i++) {
@@ -149,8 +152,8 @@ export class World {
 }
 
 /**
- * Resolves when no promise has anything left to do: the event loop's next turn begins when all microtasks are
- * done, and nothing else is pending in a simulation.
+ * Resolves when all microtasks have run: the next event-loop turn starts only then, and a simulation has
+ * nothing else pending.
  */
 function allSettled(): Promise<void> {
   return new Promise((resolve) => void setImmediate(resolve));
