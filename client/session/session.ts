@@ -109,7 +109,7 @@ export class Session implements FutureOwner {
   #closing: Promise<void> | undefined;
   /** Aborted when the client closes. */
   readonly #closed = new AbortController();
-  /** Pending while requests are held back behind a message of `sendWithBarrier`. */
+  /** Pending while requests are held back behind a message of `sayAhead`. */
   #ahead: Promise<void> | undefined;
   /** Why the scheduler was lost or the session was halted; undefined until then. */
   #lost: Error | undefined;
@@ -133,7 +133,7 @@ export class Session implements FutureOwner {
       signal: this.#closed.signal,
       needsConnection: () => this.#needsConnection,
       hasUnconfirmedFireAndForget: () => this.#hasUnconfirmedFireAndForget(),
-      resubscribe: (message) => this.status === "running" && this.send(message),
+      resubscribe: (message) => this.status === "running" && this.say(message),
       onUnsendable: (message, error) => this.#onUnsendable(message, error),
       onLost: (cause, failure) => this.#end(cause, failure),
     });
@@ -331,7 +331,7 @@ export class Session implements FutureOwner {
 
   /** Has the scheduler run tasks to completion, even if no client wants their results. */
   runToEnd(states: readonly KeyState[]): void {
-    this.send({ op: "client-desires-keys", keys: states.map(({ key }) => key), client: FIRE_AND_FORGET });
+    this.say({ op: "client-desires-keys", keys: states.map(({ key }) => key), client: FIRE_AND_FORGET });
     this.#lastFireAndForget = this.#driver.handle([]).last;
   }
 
@@ -343,14 +343,14 @@ export class Session implements FutureOwner {
   }
 
   /** Sends a coordination message on the stream, after all earlier messages. */
-  send(message: SendMessage["message"]): void {
+  say(message: SendMessage["message"]): void {
     this.checkOpen();
     this.#driver.handleNow([{ op: "send", message }]);
   }
 
   /** Sends a message, and holds back later requests until it is acknowledged or the scheduler is gone. */
-  sendWithBarrier(message: SendMessage["message"]): void {
-    this.send(message);
+  sayAhead(message: SendMessage["message"]): void {
+    this.say(message);
     const ahead = this.#ahead = this.#driver.answered(this.#driver.handleNow([{ op: "beat" }]));
     void ahead.then(() => this.#ahead === ahead && (this.#ahead = undefined));
   }
@@ -359,10 +359,10 @@ export class Session implements FutureOwner {
   listen(topic: string, listener: TopicListener): () => void {
     const { listeners } = this.#driver;
     if (!this.isPython) listeners.checkRoom(topic);
-    if (listeners.add(topic, listener)) this.send({ op: "subscribe-topic", topic });
+    if (listeners.add(topic, listener)) this.say({ op: "subscribe-topic", topic });
     return () => {
       const wasLast = listeners.remove(topic, listener);
-      if (wasLast && this.status !== "closed") this.send({ op: "unsubscribe-topic", topic });
+      if (wasLast && this.status !== "closed") this.say({ op: "unsubscribe-topic", topic });
     };
   }
 
@@ -425,7 +425,7 @@ export class Session implements FutureOwner {
 
   /** Resolves when all reports that the scheduler has sent so far have arrived, or the scheduler is gone. */
   caughtUp(options: DeadlineOptions): Promise<void> {
-    this.send({ op: "client-desires-keys", keys: [] }); // a no-op with a sequence number
+    this.say({ op: "client-desires-keys", keys: [] }); // a no-op with a sequence number
     return this.answered(options);
   }
 

@@ -42,12 +42,12 @@ export interface SharedHost {
     what: string,
   ): Promise<Reply>;
   /** Sends a message on the client's stream, after all earlier messages. */
-  send(message: CoordinationMessage): void;
+  say(message: CoordinationMessage): void;
   /**
    * Sends a message, and holds back later requests until it is acknowledged. Requests use other connections,
    * and would overtake a message that is queued behind a large graph.
    */
-  sendWithBarrier(message: CoordinationMessage): void;
+  sayAhead(message: CoordinationMessage): void;
   /** Resolves when the scheduler has acknowledged all messages sent so far, or is gone. */
   answered(options: DeadlineOptions | undefined): Promise<void>;
   /** Registers a Future of a key that is on the cluster. */
@@ -187,6 +187,6 @@ export function sharedKey({ schedulerAddress }: SharedHost, future: Future<unkno
  */
 export function afterEarlierMessages(host: SharedHost): { readonly client: ClientId; readonly uid: string } {
   const uid = host.platform.ids.uuid();
-  host.send({ op: "publish_flush_batched_send", uid });
+  host.say({ op: "publish_flush_batched_send", uid });
   return { client: host.id, uid };
 }

@@ -46,7 +46,7 @@ Deno.test("Lease signals its loss one renewal before it can expire, and is still
     for (let i = 0; i < 10; i++) assertEquals(await renew(6, false), false);
     for (const isLost of [false, false, false, true]) assertEquals(await renew(6, answer), isLost);
     assertEquals(codeOf(lease.signal.reason), "LEASE_LOST");
-    assertMatch(messageOf(lease.signal.reason), /may have it now: .* no renewal for 24000 ms/);
+    assertMatch(messageOf(lease.signal.reason), /may hold it now: .* no renewal for 24000 ms/);
     await renew(6);
     assertEquals(answers.length, 15);
   }

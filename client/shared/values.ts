@@ -128,7 +128,7 @@ export class Variable<T extends PlainValue | Future<unknown>> {
     if (record.type === "msgpack") return record.value as T;
     const future = this.#host.future(this.#host.desire(record.value)) as T;
     const { value: key, token = "" } = record;
-    this.#host.send({ op: "variable-future-received-confirm", name, key, token });
+    this.#host.say({ op: "variable-future-received-confirm", name, key, token });
     return future;
   }
 
@@ -151,7 +151,7 @@ export class Variable<T extends PlainValue | Future<unknown>> {
 
   #giveUp(name: Key, token: string): void {
     try {
-      this.#host.send({ op: "variable-get-ended", name, token });
+      this.#host.say({ op: "variable-get-ended", name, token });
     } catch (error) {
       unlessClosed(error);
     }
@@ -161,7 +161,7 @@ export class Variable<T extends PlainValue | Future<unknown>> {
    * Deletes the variable. Later calls of this client see the deletion. A Future that was read stays valid.
    */
   delete(): void {
-    this.#host.sendWithBarrier({ op: "variable_delete", name: this.name as Key });
+    this.#host.sayAhead({ op: "variable_delete", name: this.name as Key });
   }
 }
 
@@ -304,7 +304,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     const name = this.name as Key;
     if (type === "msgpack") return value as T;
     const future = this.#host.future(this.#host.desire(value as Key)) as T;
-    this.#host.send({ op: "queue-future-release", name, key: value as Key });
+    this.#host.say({ op: "queue-future-release", name, key: value as Key });
     return future;
   }
 
@@ -322,7 +322,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
       // This must throw if the client is closing: the scheduler then puts the item back, even one that
       // arrived. An aborted wait must end on the scheduler before the next one starts, or it would take the
       // first item.
-      const method = !got && options?.signal?.aborted === true ? "sendWithBarrier" : "send";
+      const method = !got && options?.signal?.aborted === true ? "sayAhead" : "say";
       if (token !== undefined) this.#host[method]({ op: "queue-get-ended", name, token, got });
     }
   }
@@ -365,7 +365,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     this.#closed.abort(new DistributedError("QUEUE_CLOSED", text));
     if (this.#gets.size > 0) await Promise.allSettled(this.#gets); // the caller may close the client next
     try {
-      this.#host.sendWithBarrier({ op: "queue_release", name: this.name as Key });
+      this.#host.sayAhead({ op: "queue_release", name: this.name as Key });
     } catch (error) {
       unlessClosed(error);
     }

@@ -25,16 +25,16 @@ async function itemOnItsWay() {
   const answer = Promise.withResolvers<unknown>();
   const returned = Promise.withResolvers<unknown>();
   const heard: string[] = [];
-  const send = ({ op }: { op: string }) => heard.push(op);
+  const say = ({ op }: { op: string }) => heard.push(op);
   const ask = async ({ op }: { op: string }, { data }: { data: unknown }, limits?: DeadlineOptions) => {
-    send({ op });
+    say({ op });
     if (op === "queue_qsize") return 1;
     if (op === "queue_put") return returned.resolve(data);
     using deadline = new Deadline(limits, () => new TimeoutError("No answer"), clock);
     taken.resolve();
     return { type: "msgpack", value: await orAborted(answer.promise, deadline.signal) };
   };
-  const host = { ask, send, sendWithBarrier: send, isPython: true, platform: { clock } };
+  const host = { ask, say, sayAhead: say, isPython: true, platform: { clock } };
   const queue = new Queue(host as unknown as SharedHost, "q");
   const failure = assertRejects(
     () => queue.get({ signal: new AbortController().signal, timeout: 10 }),
@@ -78,12 +78,12 @@ Deno.test("Queue.get holds back later requests only after an aborted wait", asyn
       if (isAborted) abort.abort();
       return Promise.reject(new Error("no item"));
     };
-    const [send, sendWithBarrier] = ["send", "sendWithBarrier"].map((name) => () => said.push(name));
+    const [say, sayAhead] = ["say", "sayAhead"].map((name) => () => said.push(name));
     const queue = new Queue(
-      { ask, send, sendWithBarrier, platform: systemPlatform } as unknown as SharedHost,
+      { ask, say, sayAhead, platform: systemPlatform } as unknown as SharedHost,
       "q",
     );
     await assertRejects(() => queue.get({ signal: abort.signal }));
   }
-  assertEquals(said, ["send", "sendWithBarrier"]);
+  assertEquals(said, ["say", "sayAhead"]);
 });

@@ -601,9 +601,9 @@ export class ClientState {
   }
 
   /** Returns the key reference that a stimulus names, if it still has Futures and was not cancelled. */
-  #current({ key, keyRef }: KeyRefId): KeyRef | undefined { // hot: per task
-    assert(keyRef < this.#keyRefs, "A stimulus names a key reference that was never created");
-    return this.#keys.get(key)?.find(keyRef);
+  #current({ key, want }: KeyRefId): KeyRef | undefined { // hot: per task
+    assert(want < this.#keyRefs, "A stimulus names a key reference that was never created");
+    return this.#keys.get(key)?.find(want);
   }
 
   /**

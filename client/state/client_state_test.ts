@@ -531,9 +531,9 @@ Deno.test("ClientState accepts stimuli that went through JSON, as references are
   const client = new Client();
   const a = client.submit(INC, "a");
   client.flush();
-  const { key, keyRef } = a;
+  const { key, want } = a;
   const stimulus = JSON.parse(
-    JSON.stringify({ op: "release", keyRefs: [{ key, keyRef }] }),
+    JSON.stringify({ op: "release", keyRefs: [{ key, want }] }),
   ) as ClientStimulus;
   client.do(stimulus);
   assertEquals(client.state.snapshot().keys, []);
@@ -581,7 +581,7 @@ Deno.test("ClientState reports a change when a result is lost or moves, but not 
     const a = client.submit(INC, key);
     client.flush();
     assertEquals(client.told(inMemory, inMemory).changed, []);
-    assertEquals(change(client, a).changed.map(({ keyRef }) => keyRef), [a.keyRef], String(change));
+    assertEquals(change(client, a).changed.map(({ want }) => want), [a.want], String(change));
     assertEquals(client.do().changed, []);
   }
 });

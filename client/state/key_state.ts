@@ -17,7 +17,7 @@ export interface KeyRefId {
   /** Key of the task. */
   readonly key: Key;
   /** Number of the reference, unique within its client. */
-  readonly keyRef: number;
+  readonly want: number;
 }
 
 /**
@@ -47,7 +47,7 @@ export interface KeyState extends KeyRefId {
 
 /** One reference to a key; only `client/state/` mutates it. Later references to the key can outlive it. */
 export class KeyRef implements KeyState {
-  readonly keyRef: number;
+  readonly want: number;
   /** Sequence number of the message that requested the key, see {@linkcode Outbox}. */
   readonly since: number;
   /** Hash of the function that this client submitted the task with. */
@@ -58,10 +58,10 @@ export class KeyRef implements KeyState {
   futures = 1;
   ends = 0;
 
-  constructor(record: KeyRecord, keyRef: number, since: number, functionHash: FunctionHash | undefined) {
+  constructor(record: KeyRecord, want: number, since: number, functionHash: FunctionHash | undefined) {
     assert(since >= record.since, "A key reference is older than its record");
     this.record = record;
-    this.keyRef = keyRef;
+    this.want = want;
     this.since = since;
     this.functionHash = functionHash;
   }
@@ -191,7 +191,7 @@ export class KeyRecord {
   /** Returns the reference with that number, if this record has it. */
   find(number: number): KeyRef | undefined { // hot: per task
     const keyRef = this.#keyRefs[this.#indexOf(number)];
-    return keyRef?.keyRef === number && keyRef.record === this ? keyRef : undefined;
+    return keyRef?.want === number && keyRef.record === this ? keyRef : undefined;
   }
 
   /**
@@ -202,7 +202,7 @@ export class KeyRecord {
     let high = this.#keyRefs.length - 1;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((this.#keyRefs[middle] as KeyRef).keyRef < number) low = middle + 1;
+      if ((this.#keyRefs[middle] as KeyRef).want < number) low = middle + 1;
       else high = middle;
     }
     return low;

@@ -32,8 +32,8 @@ async function impatient(op: string) {
       if (operation.op === op) throw new DOMException("Given up just now", "AbortError");
       return reply;
     },
-    send: (message) => session.send(message),
-    sendWithBarrier: (message) => session.sendWithBarrier(message),
+    say: (message) => session.say(message),
+    sayAhead: (message) => session.sayAhead(message),
     desire: (key) => session.desire(key),
     future: (state) => session.future(state),
     listen: (topic, listener) => session.listen(topic, listener),

@@ -232,7 +232,7 @@ class Run {
 
   /** What nobody has is cancelled, too, and confirmed behind all that was said before. */
   #sync(): void {
-    for (const client of this.#clients) client.cancel([{ key: "nothing" as Key, keyRef: 0 }]);
+    for (const client of this.#clients) client.cancel([{ key: "nothing" as Key, want: 0 }]);
     this.#until(() => this.#clients.every(({ isConfirmed }) => isConfirmed), "a message");
   }
 

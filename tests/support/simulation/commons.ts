@@ -258,7 +258,7 @@ export class Member {
   endAll(): void {
     const { host } = this.#parts;
     new Variable(host, VARIABLE).delete();
-    for (let i = 0; i < this.#commons.openings; i++) host.send({ op: "queue_release", name: QUEUE });
+    for (let i = 0; i < this.#commons.openings; i++) host.say({ op: "queue_release", name: QUEUE });
   }
 }
 
