@@ -33,7 +33,7 @@ export { RunError } from "./client/run.ts";
 export { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./comm/core/errors.ts";
 export { ConfigError } from "./runtime/config/errors.ts";
 export { DistributedError, TimeoutError } from "./internal/errors.ts";
-export { MessageError } from "./protocol/messages/types/common.ts";
+export { MessageError } from "./protocol/messages/types/fields.ts";
 export { MessageTooLarge } from "./protocol/framing/message_limits.ts";
 export { SerializationError } from "./protocol/msgpack/serialized.ts";
 export { RpcError } from "./comm/rpc/errors.ts";

@@ -18,7 +18,7 @@ export { type Actor, type ActorMaker } from "./client/actors.ts";
 export { ActorLostError } from "./protocol/messages/requests/actor_handles.ts";
 export { Client } from "./client/client.ts";
 export type { ClientOptions } from "./client/session/client_options.ts";
-export { type MemoryManagerOrder, type RetireWorkersOptions } from "./client/cluster_control.ts";
+export { type MemoryManagerOrder, type RetireWorkersOptions } from "./client/cluster_admin.ts";
 export {
   type ClusterPlugin,
   environ,
@@ -28,7 +28,7 @@ export {
   type RegisterPluginOptions,
   workerPlugin,
 } from "./client/plugins.ts";
-export type { RebalanceOptions, ReplicateOptions } from "./client/copies.ts";
+export type { RebalanceOptions, ReplicateOptions } from "./client/replication.ts";
 export {
   type ClusterVersions,
   type DumpOptions,
@@ -43,7 +43,7 @@ export {
   type VersionsOptions,
   type WorkerLogsOptions,
   type WorkersOptions,
-} from "./client/cluster_view.ts";
+} from "./client/cluster_queries.ts";
 export { ClusterControl, ClusterView, Coordinator } from "./client/client_subsets.ts";
 export type {
   DurationRange,
@@ -61,7 +61,7 @@ export {
 } from "./client/diagnostics/memory_sampler.ts";
 export { performanceReport } from "./client/diagnostics/report.ts";
 export { getTaskStream, type TaskStream } from "./client/diagnostics/task_stream.ts";
-export type { WatchOptions } from "./client/diagnostics/which_client.ts";
+export type { WatchOptions } from "./client/diagnostics/client_option.ts";
 export {
   type AsCompleted,
   asCompleted,
@@ -101,8 +101,8 @@ export { MultiLock, type MultiLockOptions } from "./client/shared/multi_lock.ts"
 export type { Lease } from "./client/shared/lease.ts";
 export { Semaphore } from "./client/shared/semaphore.ts";
 export { type Subscription, type TaskLine, Topic, type TopicEntry } from "./client/shared/topic.ts";
-export type { PlainValue } from "./client/shared/plain.ts";
-export { Queue, Variable } from "./client/shared/values.ts";
+export type { PlainValue } from "./client/shared/plain_data.ts";
+export { Queue, Variable } from "./client/shared/variable_and_queue.ts";
 export { RunError } from "./client/run.ts";
 export { workerClient, type WorkerClientOptions } from "./client/worker_client.ts";
 export type { FutureStatus } from "./client/state/key_state.ts";
@@ -139,7 +139,7 @@ export type { LinkLimits } from "./comm/core/limits/limits.ts";
 export type { PeerCertificate, TlsInfo } from "./security/peer.ts";
 export type { ClientAccess, Grant } from "./protocol/messages/types/grant.ts";
 export { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./comm/core/errors.ts";
-export { MessageError } from "./protocol/messages/types/common.ts";
+export { MessageError } from "./protocol/messages/types/fields.ts";
 export { MessageTooLarge } from "./protocol/framing/message_limits.ts";
 export { RpcError } from "./comm/rpc/errors.ts";
 export { DistributedError, TimeoutError } from "./internal/errors.ts";
@@ -171,7 +171,7 @@ export type {
   DeprecatedFields,
   WithDeprecatedFields,
 } from "./protocol/messages/types/camel_case.ts";
-export type { Address, Brand, ClientId, Key, WorkerStatus } from "./protocol/messages/types/common.ts";
+export type { Address, Brand, ClientId, Key, WorkerStatus } from "./protocol/messages/types/fields.ts";
 export type {
   CertificateFacts,
   LinkFacts,
@@ -184,7 +184,7 @@ export type {
   WaitingFacts,
   WorkerIdentity,
   WorkerMetrics,
-} from "./protocol/messages/types/facts.ts";
+} from "./protocol/messages/types/cluster_info.ts";
 export type { MemoryMeasure } from "./protocol/messages/requests/diagnostics.ts";
 export type { Profile } from "./client/profile.ts";
 export { Nanny, type NannyOptions } from "./worker/nanny/nanny.ts";
@@ -197,7 +197,7 @@ export type {
   TransitionDetails,
   WorkerPlugin,
 } from "./runtime/plugins/plugins.ts";
-export type { RemoteErrorInfo } from "./protocol/values/remote_error.ts";
+export type { RemoteErrorInfo } from "./protocol/values/errors/remote_error.ts";
 export { SerializationError } from "./protocol/msgpack/serialized.ts";
 export {
   type DownscaleOptions,
@@ -211,6 +211,6 @@ export { type ExtraConnArgs, Security, type SecurityMakers } from "./security/se
 export type { TlsRole } from "./security/roles.ts";
 export type { TemporaryOptions } from "./security/material/temporary.ts";
 export { type CurrentTask, currentTask, Reschedule } from "./task.ts";
-export type { ExecutorChoice } from "./worker/driver/executors.ts";
+export type { ExecutorChoice } from "./worker/driver/executor_selection.ts";
 export type { HttpOptions } from "./comm/http/options.ts";
 export { Worker, type WorkerOptions } from "./worker/worker.ts";

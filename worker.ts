@@ -17,7 +17,7 @@ export type { PluginWorker, TransitionDetails, WorkerPlugin } from "./runtime/pl
 export { Security } from "./security/security.ts";
 export type { PermissionName, TaskPermissions } from "./protocol/messages/types/permissions.ts";
 export type { HttpOptions } from "./comm/http/options.ts";
-export type { ExecutorChoice } from "./worker/driver/executors.ts";
+export type { ExecutorChoice } from "./worker/driver/executor_selection.ts";
 export { Worker, type WorkerOptions } from "./worker/worker.ts";
 
 if (import.meta.main) await runRole("worker", startWorkers);

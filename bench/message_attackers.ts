@@ -13,7 +13,7 @@ import { encodeMsgpack } from "../protocol/msgpack/msgpack.ts";
 import { loadTlsContext, type TlsContext } from "../security/live/context.ts";
 import { flat } from "../tests/support/fuzz/corpus.ts";
 import { PYTHON_HANDSHAKE, RawPeer } from "../tests/support/links.ts";
-import type { RawMessage } from "../protocol/messages/types/common.ts";
+import type { RawMessage } from "../protocol/messages/types/fields.ts";
 import { fromTagged, loadVectors } from "../tests/support/vectors.ts";
 
 /** What to attack, and how. */
@@ -240,7 +240,7 @@ const REFERENCES = flat(encodeFrames([
   encodeMsgpack({ "num-sub-frames": 0, "x": Array(35_000).fill({}) }),
 ]));
 
-/** Strings that all have the same hash in V8 (`internal/collections/text_map.ts`). */
+/** Strings that all have the same hash in V8 (`internal/collections/string_map.ts`). */
 const COLLIDING = Array.from({ length: 9000 }, (_, i) => String(1_000_000_000 + 131_072 * i));
 
 const ATTACKS: Readonly<Record<string, () => Promise<void>>> = {

@@ -16,7 +16,7 @@ import {
 } from "../tests/support/pki/odd_certificates.ts";
 import { RuledPki, RULES } from "../tests/support/pki/rules.ts";
 import { runToEnd, startRole, type TestProcess } from "../tests/support/processes.ts";
-import { keyPem, makeKeys } from "../security/x509/issue.ts";
+import { keyPem, makeKeys } from "../security/x509/issue_certificate.ts";
 import type { MessageAttack } from "./message_attackers.ts";
 import { quantile } from "./report.ts";
 

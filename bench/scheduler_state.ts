@@ -15,9 +15,9 @@ import {
   parseClientStreamMessage,
   type TaskRow,
   type UpdateGraph,
-} from "../protocol/messages/streams/client_scheduler.ts";
-import type { Address, ClientId, FunctionHash, Key, RawMessage } from "../protocol/messages/types/common.ts";
-import type { TaskFinished } from "../protocol/messages/streams/worker_scheduler.ts";
+} from "../protocol/messages/streams/client_to_scheduler.ts";
+import type { Address, ClientId, FunctionHash, Key, RawMessage } from "../protocol/messages/types/fields.ts";
+import type { TaskFinished } from "../protocol/messages/streams/worker_to_scheduler.ts";
 import { schedulerSettings } from "../scheduler/driver/options.ts";
 import { standardState } from "../scheduler/driver/standard_state.ts";
 import type { SchedulerState } from "../scheduler/state/scheduler_state.ts";

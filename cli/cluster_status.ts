@@ -7,9 +7,9 @@
 import type { Comm } from "../comm/core/comm.ts";
 import { isPython } from "../comm/core/handshake.ts";
 import { type CamelCased, camelCased } from "../protocol/messages/types/camel_case.ts";
-import { type Address, isRecord, MessageError } from "../protocol/messages/types/common.ts";
-import type { LinkFacts, SchedulerIdentity } from "../protocol/messages/types/facts.ts";
-import { type Operation, untyped } from "../protocol/messages/types/operations.ts";
+import { type Address, isRecord, MessageError } from "../protocol/messages/types/fields.ts";
+import type { LinkFacts, SchedulerIdentity } from "../protocol/messages/types/cluster_info.ts";
+import { type Operation, untyped } from "../protocol/messages/types/operation_table.ts";
 import {
   isSchedulerIdentity,
   SCHEDULER_OPERATIONS,

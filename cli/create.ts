@@ -10,7 +10,7 @@ import { messageOf } from "../internal/errors.ts";
 import { needsDeno } from "../internal/runtime.ts";
 import { Authority, CA_LIFETIMES, type Pair } from "../security/material/authority.ts";
 import { parseCertificate } from "../security/x509/certificate.ts";
-import type { CertificateContent } from "../security/x509/issue.ts";
+import type { CertificateContent } from "../security/x509/issue_certificate.ts";
 import { type Flags, helpText, type ParsedFlags, parseFlags, UsageError, wholeNumber } from "./flags.ts";
 import { printText, VERSION } from "./run.ts";
 

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
-import { linkOptions } from "../comm/core/secure.ts";
-import type { Address, Key } from "../protocol/messages/types/common.ts";
+import { linkOptions } from "../comm/core/load_options.ts";
+import type { Address, Key } from "../protocol/messages/types/fields.ts";
 import { startCluster } from "../tests/support/clusters/cluster.ts";
 import { LogWatch } from "../tests/support/logs.ts";
 import { fetchDump, placeIn, readDump, storyIn } from "./dump.ts";

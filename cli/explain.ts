@@ -7,10 +7,10 @@
 import { isPython } from "../comm/core/handshake.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { printable } from "../internal/printable.ts";
-import type { Key } from "../protocol/messages/types/common.ts";
-import type { TaskExplanation, TaskReason } from "../protocol/messages/types/facts.ts";
+import type { Key } from "../protocol/messages/types/fields.ts";
+import type { TaskExplanation, TaskReason } from "../protocol/messages/types/cluster_info.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
-import { keyText } from "../protocol/msgpack/keys.ts";
+import { keyText } from "../protocol/msgpack/canonical_keys.ts";
 import { call } from "../comm/rpc/call.ts";
 import { type ClusterDump, keyIn, placeIn } from "./dump.ts";
 import { parseLook } from "./look.ts";

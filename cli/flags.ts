@@ -6,7 +6,7 @@
  */
 
 import { parseArgs } from "@std/cli/parse-args";
-import { editDistance } from "../internal/options/nearest.ts";
+import { editDistance } from "../internal/options/nearest_name.ts";
 import { parseTimedelta } from "../internal/units.ts";
 
 /** The command line is invalid; the process should end with exit code 2. */

@@ -5,9 +5,9 @@
  */
 
 import type { Comm } from "../comm/core/comm.ts";
-import { type Key, MessageError } from "../protocol/messages/types/common.ts";
+import { type Key, MessageError } from "../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
-import { keyText } from "../protocol/msgpack/keys.ts";
+import { keyText } from "../protocol/msgpack/canonical_keys.ts";
 import { call } from "../comm/rpc/call.ts";
 import { RpcError } from "../comm/rpc/errors.ts";
 

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { linkOptions } from "../comm/core/secure.ts";
-import type { Key } from "../protocol/messages/types/common.ts";
+import { linkOptions } from "../comm/core/load_options.ts";
+import type { Key } from "../protocol/messages/types/fields.ts";
 import { startCluster, type TestCluster } from "../tests/support/clusters/cluster.ts";
 import { fetchExplanation } from "./explain.ts";
 import { UsageError } from "./flags.ts";

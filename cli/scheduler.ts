@@ -7,7 +7,7 @@
 import { checkOptions } from "../internal/options/options.ts";
 import { SCHEDULER_OPTIONS, type SchedulerOptions } from "../scheduler/driver/options.ts";
 import { SchedulerShell } from "../scheduler/shell.ts";
-import { hasAuthority, seedTls } from "../security/live/seeding.ts";
+import { hasAuthority, seedTls } from "../security/live/tls_warm_up.ts";
 import {
   durationMs,
   type Flags,

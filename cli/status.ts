@@ -6,7 +6,7 @@
 
 import { printable } from "../internal/printable.ts";
 import { bytesText, durationText } from "../internal/units.ts";
-import type { LinkFacts } from "../protocol/messages/types/facts.ts";
+import type { LinkFacts } from "../protocol/messages/types/cluster_info.ts";
 import type { TlsInfo } from "../security/peer.ts";
 import { askStatus, type ClusterStatus } from "./cluster_status.ts";
 import { durationMs, type Flags, UsageError } from "./flags.ts";

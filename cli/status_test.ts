@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { linkOptions } from "../comm/core/secure.ts";
+import { linkOptions } from "../comm/core/load_options.ts";
 import { CommAuthError, Scheduler, Security, Worker } from "../mod.ts";
 import { startCluster } from "../tests/support/clusters/cluster.ts";
 import { TestCa } from "../tests/support/pki/pki.ts";

@@ -6,10 +6,10 @@
 
 import type { Comm } from "../comm/core/comm.ts";
 import { printable } from "../internal/printable.ts";
-import type { Key } from "../protocol/messages/types/common.ts";
+import type { Key } from "../protocol/messages/types/fields.ts";
 import type { StoryRow } from "../protocol/messages/requests/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
-import { keyText } from "../protocol/msgpack/keys.ts";
+import { keyText } from "../protocol/msgpack/canonical_keys.ts";
 import { call } from "../comm/rpc/call.ts";
 import { type ClusterDump, keyIn, placeIn, storyIn } from "./dump.ts";
 import { parseLook } from "./look.ts";

@@ -5,14 +5,14 @@
  */
 
 import { DEFAULT_PORT, formatAddress, parseAddress } from "../comm/core/address.ts";
-import type { LinkOptions } from "../comm/core/link_options.ts";
-import { defaultScheme } from "../comm/core/plain_text.ts";
+import type { LinkOptions } from "../comm/core/connection_options.ts";
+import { defaultScheme } from "../comm/core/plaintext_policy.ts";
 import { systemPlatform } from "../comm/core/platform.ts";
 import { type SchedulerPlace, schedulerPlace, SchedulerSearch } from "../comm/core/scheduler_search.ts";
-import { linkOptions } from "../comm/core/secure.ts";
+import { linkOptions } from "../comm/core/load_options.ts";
 import { announceConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
-import type { Address } from "../protocol/messages/types/common.ts";
+import type { Address } from "../protocol/messages/types/fields.ts";
 import { durationMs, type Flags, helpText, type ParsedFlags, parseFlags, UsageError } from "./flags.ts";
 import { CONFIG_FLAGS, configFromFlags } from "./config_flags.ts";
 import { printText, type RunningRole } from "./run.ts";

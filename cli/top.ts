@@ -9,7 +9,7 @@ import type { Comm } from "../comm/core/comm.ts";
 import { isPython } from "../comm/core/handshake.ts";
 import { sum } from "../internal/sum.ts";
 import { bytesText, durationText } from "../internal/units.ts";
-import type { Address } from "../protocol/messages/types/common.ts";
+import type { Address } from "../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../comm/rpc/call.ts";
 import { askStatus, type ClusterStatus } from "./cluster_status.ts";

@@ -5,12 +5,12 @@
  */
 
 import { withoutPort } from "../comm/core/address.ts";
-import { RESOURCES } from "../protocol/messages/types/names.ts";
-import { EXECUTOR_OPTIONS, type ExecutorChoice } from "../worker/driver/executors.ts";
-import type { Validator } from "../internal/options/kinds.ts";
+import { RESOURCES } from "../protocol/messages/types/name_validators.ts";
+import { EXECUTOR_OPTIONS, type ExecutorChoice } from "../worker/driver/executor_selection.ts";
+import type { Validator } from "../internal/options/validators.ts";
 import { MEMORY_LIMIT, MOVING_MS, THREAD_HEAP } from "../worker/driver/options.ts";
 import type { HttpOptions } from "../comm/http/options.ts";
-import { mayHaveNanny } from "../worker/nanny/may_have_nanny.ts";
+import { mayHaveNanny } from "../worker/nanny/permission_check.ts";
 import { Nanny } from "../worker/nanny/nanny.ts";
 import type { NannyOptions } from "../worker/nanny/options.ts";
 import { announceOwnProcess } from "../worker/registration/lost_threads.ts";

@@ -24,13 +24,13 @@ import {
   OUT_OF_REACH,
   type RelayedCalls,
 } from "../protocol/messages/requests/actors.ts";
-import type { Address, Key } from "../protocol/messages/types/common.ts";
-import type { FieldsOf } from "../protocol/messages/types/operations.ts";
+import type { Address, Key } from "../protocol/messages/types/fields.ts";
+import type { FieldsOf } from "../protocol/messages/types/operation_table.ts";
 import type { TaskArguments } from "../protocol/messages/types/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
-import type { ActorAddress } from "../protocol/pickle/clone_format.ts";
-import { decodeError } from "../protocol/values/remote_error.ts";
+import type { ActorAddress } from "../protocol/values/clone/format.ts";
+import { decodeError } from "../protocol/values/errors/remote_error.ts";
 import { serializeArguments } from "../protocol/values/values.ts";
 import { RpcError } from "../comm/rpc/errors.ts";
 import { isFailedDial, SHORT_DIAL } from "./fetch/worker_routes.ts";
@@ -39,7 +39,7 @@ import { taskError } from "./futures/task_error.ts";
 import { type Future, isReleased, keyOfFuture, markAwaited, stateOf } from "./futures/future.ts";
 import type { Session } from "./session/session.ts";
 import { extractFutures } from "./submit/arguments.ts";
-import { argumentsToSend } from "./submit/isolate.ts";
+import { argumentsToSend } from "./submit/argument_copies.ts";
 
 /**
  * Milliseconds for which replies are still accepted after an actor is reported lost. Replies use a different

@@ -1,6 +1,6 @@
 /**
  * The public `Client`. It documents the API, and delegates: tasks and values to `submitter.ts`, queries to
- * `cluster_view.ts`, administration to `cluster_control.ts`, and locks, queues and the like to `shared/`. All
+ * `cluster_queries.ts`, administration to `cluster_admin.ts`, and locks, queues and the like to `shared/`. All
  * of them work on one `Session` (`session/session.ts`).
  *
  * @module
@@ -10,21 +10,25 @@ import { CommClosed } from "../comm/core/errors.ts";
 import { currentConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { showAs } from "../internal/inspect.ts";
-import { FUNCTION, listOf, type Validator, whole } from "../internal/options/kinds.ts";
+import { FUNCTION, listOf, type Validator, whole } from "../internal/options/validators.ts";
 import { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError, TimeoutError, wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions } from "../internal/options/options.ts";
 import { needsDeno, refuseOldDeno, refuseOtherRealm } from "../internal/runtime.ts";
 import type { WithDeprecatedFields } from "../protocol/messages/types/camel_case.ts";
-import type { Address, ClientId, Key } from "../protocol/messages/types/common.ts";
-import type { LinkFacts, SchedulerIdentity, TaskExplanation } from "../protocol/messages/types/facts.ts";
-import { KEY, NAME, WORKER_COUNT } from "../protocol/messages/types/names.ts";
-import { CONSOLE_TOPIC } from "../protocol/messages/streams/scheduler_worker.ts";
-import { keyText } from "../protocol/msgpack/keys.ts";
+import type { Address, ClientId, Key } from "../protocol/messages/types/fields.ts";
+import type {
+  LinkFacts,
+  SchedulerIdentity,
+  TaskExplanation,
+} from "../protocol/messages/types/cluster_info.ts";
+import { KEY, NAME, WORKER_COUNT } from "../protocol/messages/types/name_validators.ts";
+import { CONSOLE_TOPIC } from "../protocol/messages/streams/scheduler_to_worker.ts";
+import { keyText } from "../protocol/msgpack/canonical_keys.ts";
 import { type AnyPlugin, PluginSet } from "../runtime/plugins/plugin_set.ts";
 import { preloadPlugins } from "../runtime/plugins/preload.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
-import { adviseAgainstSending } from "../protocol/values/unsendable.ts";
+import { adviseAgainstSending } from "../protocol/values/clone/serialization_advice.ts";
 import type { Security } from "../security/security.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import {
@@ -40,9 +44,9 @@ import type { ClusterRoles } from "../launcher/cluster_roles.ts";
 import type { GatherOptions } from "./fetch/gather.ts";
 import { Scatterer, type ScatterOptions } from "./fetch/scatter.ts";
 import { type Actor, type ActorMaker, existingActor } from "./actors.ts";
-import { rebalance, type RebalanceOptions, replicate, type ReplicateOptions } from "./copies.ts";
+import { rebalance, type RebalanceOptions, replicate, type ReplicateOptions } from "./replication.ts";
 import { CLIENT_OPTIONS, type ClientOptions, SCHEDULER } from "./session/client_options.ts";
-import { ClusterAdmin, type MemoryManagerOrder, type RetireWorkersOptions } from "./cluster_control.ts";
+import { ClusterAdmin, type MemoryManagerOrder, type RetireWorkersOptions } from "./cluster_admin.ts";
 import {
   ClusterQueries,
   type ClusterVersions,
@@ -56,7 +60,7 @@ import {
   type VersionsOptions,
   type WorkerLogsOptions,
   type WorkersOptions,
-} from "./cluster_view.ts";
+} from "./cluster_queries.ts";
 import type { PerformanceMetrics } from "./performance_metrics.ts";
 import type { ClusterPlugin, RegisterPluginOptions } from "./plugins.ts";
 import type { Profile } from "./profile.ts";
@@ -66,13 +70,13 @@ import { Metadata } from "./shared/metadata.ts";
 import { MultiLock } from "./shared/multi_lock.ts";
 import { Semaphore } from "./shared/semaphore.ts";
 import { type Subscription, type TaskLine, Topic } from "./shared/topic.ts";
-import type { PlainValue } from "./shared/plain.ts";
-import { Queue, Variable } from "./shared/values.ts";
-import { registerOpenClient } from "./session/lingering.ts";
-import "./own_errors.ts";
+import type { PlainValue } from "./shared/plain_data.ts";
+import { Queue, Variable } from "./shared/variable_and_queue.ts";
+import { registerOpenClient } from "./session/client_activity.ts";
+import "./error_registration.ts";
 import { Session } from "./session/session.ts";
 import type { KeyState } from "./state/key_state.ts";
-import { currentClient, noteCurrent, runAsCurrent } from "./submit/current.ts";
+import { currentClient, noteCurrent, runAsCurrent } from "./submit/current_client.ts";
 import type { Computed, Delayed, GraphOptions } from "./submit/delayed.ts";
 import type { MapStreamOptions, ResultStream } from "./submit/result_stream.ts";
 import type { TaskOptions } from "./submit/task_options.ts";

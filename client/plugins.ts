@@ -7,17 +7,17 @@
 
 import { TIMER_MAX_MS } from "../internal/async/clock.ts";
 import { DistributedError } from "../internal/errors.ts";
-import { BOOLEAN, FINITE, FUNCTION, oneOf, RECORD, TIMEOUT } from "../internal/options/kinds.ts";
+import { BOOLEAN, FINITE, FUNCTION, oneOf, RECORD, TIMEOUT } from "../internal/options/validators.ts";
 import { checkArgument, checkOptions, type Validators } from "../internal/options/options.ts";
 import { timeoutMs } from "../internal/async/deadline.ts";
-import { checkVariable } from "../internal/variables.ts";
+import { checkVariable } from "../internal/environment_variables.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
-import { isRecord } from "../protocol/messages/types/common.ts";
-import { NAME } from "../protocol/messages/types/names.ts";
-import { untyped } from "../protocol/messages/types/operations.ts";
+import { isRecord } from "../protocol/messages/types/fields.ts";
+import { NAME } from "../protocol/messages/types/name_validators.ts";
+import { untyped } from "../protocol/messages/types/operation_table.ts";
 import type { NannyPlugin, WorkerPlugin } from "../runtime/plugins/plugins.ts";
 import { encodeMsgpack } from "../protocol/msgpack/msgpack.ts";
-import { decodeError } from "../protocol/values/remote_error.ts";
+import { decodeError } from "../protocol/values/errors/remote_error.ts";
 import { SerializationError } from "../protocol/msgpack/serialized.ts";
 import { serializeArguments } from "../protocol/values/values.ts";
 import { functionBody } from "./functions/function_source.ts";

@@ -3,7 +3,7 @@ import { TIMER_MAX_MS } from "../internal/async/clock.ts";
 import type { PluginWorker, WorkerPlugin } from "../runtime/plugins/plugins.ts";
 import { decodeMsgpack } from "../protocol/msgpack/msgpack.ts";
 import { deserializeArguments } from "../protocol/values/values.ts";
-import { loadFunction } from "../worker/executor/guest/loading/load_function.ts";
+import { loadFunction } from "../worker/executor/guest/functions/load_function.ts";
 import { environ, killWorker } from "./plugins.ts";
 
 Deno.test("environ refuses variables with which no process can start, and does not show their values", () => {

@@ -6,20 +6,20 @@
 
 import type { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError, wrongArgument } from "../internal/errors.ts";
-import { FUNCTION } from "../internal/options/kinds.ts";
+import { FUNCTION } from "../internal/options/validators.ts";
 import { checkArgument } from "../internal/options/options.ts";
 import { sendActor } from "../protocol/messages/requests/actor_handles.ts";
-import { type Address, isRecord, type Key } from "../protocol/messages/types/common.ts";
+import { type Address, isRecord, type Key } from "../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
-import { decodeError } from "../protocol/values/remote_error.ts";
+import { decodeError } from "../protocol/values/errors/remote_error.ts";
 import { Serialized } from "../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeArguments } from "../protocol/values/values.ts";
 import { functionBody } from "./functions/function_source.ts";
 import { taskError } from "./futures/task_error.ts";
 import type { Session } from "./session/session.ts";
-import { noWorkersMessage, typescriptWorkers } from "./session/running_workers.ts";
+import { noWorkersMessage, typescriptWorkers } from "./session/wait_for_workers.ts";
 import { extractFutures } from "./submit/arguments.ts";
-import { argumentsToSend } from "./submit/isolate.ts";
+import { argumentsToSend } from "./submit/argument_copies.ts";
 import { annotationsOf, type TaskOptions } from "./submit/task_options.ts";
 
 /**

@@ -5,9 +5,9 @@
  */
 
 import { wrongArgument } from "../internal/errors.ts";
-import { FUNCTION, RECORD, text, type Validator } from "../internal/options/kinds.ts";
+import { FUNCTION, RECORD, text, type Validator } from "../internal/options/validators.ts";
 import { checkArgument, checkOptions } from "../internal/options/options.ts";
-import type { Address } from "../protocol/messages/types/common.ts";
+import type { Address } from "../protocol/messages/types/fields.ts";
 import { type Actor, type ActorMaker, actorOf } from "./actors.ts";
 import { gather, GATHER_OPTIONS, type GatherOptions } from "./fetch/gather.ts";
 import { SCATTER_OPTIONS, type Scatterer, type ScatterOptions } from "./fetch/scatter.ts";
@@ -26,7 +26,7 @@ import {
 } from "./submit/delayed.ts";
 import { delayedIn, GraphSubmission } from "./submit/graph.ts";
 import type { MapStreamOptions, ResultStream } from "./submit/result_stream.ts";
-import { pathText, replaceFutures, replaceHandles, WITHOUT_PATHS } from "./submit/structure.ts";
+import { pathText, replaceFutures, replaceHandles, WITHOUT_PATHS } from "./submit/nested_futures.ts";
 import { TaskSubmitter } from "./submit/submit.ts";
 import { timesOf } from "./submit/retry_policy.ts";
 import { checkTaskOptions, mergeOptions, type TaskOptions, withSignal } from "./submit/task_options.ts";

@@ -8,7 +8,7 @@
 import { CONFIG, type Config } from "../runtime/config/config.ts";
 import { currentConfig } from "../runtime/config/load.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { FUNCTION, RECORD, type Validator } from "../internal/options/kinds.ts";
+import { FUNCTION, RECORD, type Validator } from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import type { Security } from "../security/security.ts";

@@ -8,7 +8,7 @@ import { CONFIG, type Config } from "../runtime/config/config.ts";
 import { currentConfig } from "../runtime/config/load.ts";
 import type { LogLevel } from "../runtime/config/logging.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { listOf, RECORD, text, type Validator } from "../internal/options/kinds.ts";
+import { listOf, RECORD, text, type Validator } from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { needsPackageFiles, PACKAGE } from "../internal/modules/package_files.ts";
 import { needsDeno } from "../internal/runtime.ts";

@@ -10,7 +10,7 @@ import { getLogger } from "../runtime/config/logging.ts";
 import type { Clock } from "../internal/async/clock.ts";
 import { orAborted, timeoutMs } from "../internal/async/deadline.ts";
 import { messageOf, outOfRange } from "../internal/errors.ts";
-import { either, TIMEOUT, type Validator, whole } from "../internal/options/kinds.ts";
+import { either, TIMEOUT, type Validator, whole } from "../internal/options/validators.ts";
 import type { Validators } from "../internal/options/options.ts";
 import { type AdaptiveLimits, AdaptiveState } from "./state/adaptive_state.ts";
 import type { Member } from "./member.ts";

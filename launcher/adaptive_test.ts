@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { systemClock } from "../internal/async/clock.ts";
-import type { Address } from "../protocol/messages/types/common.ts";
+import type { Address } from "../protocol/messages/types/fields.ts";
 import { AdaptiveLoop } from "./adaptive.ts";
 import { Member } from "./member.ts";
 import type { StartWorker } from "./spec.ts";

@@ -10,7 +10,7 @@ import type { Config } from "../runtime/config/config.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { Deadline, type DeadlineOptions, orAborted } from "../internal/async/deadline.ts";
 import { DistributedError, messageOf, TimeoutError } from "../internal/errors.ts";
-import type { Address } from "../protocol/messages/types/common.ts";
+import type { Address } from "../protocol/messages/types/fields.ts";
 import type { Security } from "../security/security.ts";
 import { type Adaptive, AdaptiveLoop, adaptiveSettings, type AdaptOptions } from "./adaptive.ts";
 import { endLostWorkers, lostWorkerTimeout } from "./lost_workers.ts";

@@ -12,7 +12,7 @@ import { startNanny } from "../worker/nanny/nanny.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
 import { Security } from "../security/security.ts";
 import type { RemoteWorkerOptions } from "./remote_task.ts";
-import { processLimitsOf } from "../worker/driver/executors.ts";
+import { processLimitsOf } from "../worker/driver/executor_selection.ts";
 import { Worker } from "../worker/worker.ts";
 import { ClusterRoles } from "./cluster_roles.ts";
 import { type LocalClusterOptions, type LocalPlan, planOf } from "./options.ts";

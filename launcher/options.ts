@@ -9,11 +9,15 @@ import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options
 import { CONFIG, type Config } from "../runtime/config/config.ts";
 import { currentConfig } from "../runtime/config/load.ts";
 import type { LogLevel } from "../runtime/config/logging.ts";
-import { BOOLEAN, either, oneOf, RECORD, type Validator, whole } from "../internal/options/kinds.ts";
+import { BOOLEAN, either, oneOf, RECORD, type Validator, whole } from "../internal/options/validators.ts";
 import type { Validators } from "../internal/options/options.ts";
-import { RESOURCES } from "../protocol/messages/types/names.ts";
+import { RESOURCES } from "../protocol/messages/types/name_validators.ts";
 import { asksForTls, type Security } from "../security/security.ts";
-import { EXECUTOR_OPTIONS, type ExecutorChoice, executorWishes } from "../worker/driver/executors.ts";
+import {
+  EXECUTOR_OPTIONS,
+  type ExecutorChoice,
+  executorWishes,
+} from "../worker/driver/executor_selection.ts";
 import { MEMORY_LIMIT, THREADS } from "../worker/driver/options.ts";
 
 /** Options of {@linkcode LocalCluster.start}. */

@@ -8,7 +8,7 @@
 import { announceConfig } from "../runtime/config/load.ts";
 import { silenceLogs } from "../runtime/config/logging.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
-import { mayHaveNanny } from "../worker/nanny/may_have_nanny.ts";
+import { mayHaveNanny } from "../worker/nanny/permission_check.ts";
 import { startNanny } from "../worker/nanny/nanny.ts";
 import { Parent } from "../runtime/processes/parent.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";

@@ -4,13 +4,13 @@
  * @module
  */
 
-import { linkOptions } from "../comm/core/secure.ts";
+import { linkOptions } from "../comm/core/load_options.ts";
 import type { Platform } from "../comm/core/platform.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { orAborted } from "../internal/async/deadline.ts";
-import type { Address, WorkerStatus } from "../protocol/messages/types/common.ts";
+import type { Address, WorkerStatus } from "../protocol/messages/types/fields.ts";
 import { CLOSES_ANYWAY } from "../protocol/messages/requests/membership.ts";
-import type { FieldsOf, Operation } from "../protocol/messages/types/operations.ts";
+import type { FieldsOf, Operation } from "../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { ConnectionPool } from "../comm/rpc/pool.ts";
 import { Credentials } from "../security/live/credentials.ts";

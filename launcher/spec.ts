@@ -7,7 +7,7 @@
 
 import type { Platform } from "../comm/core/platform.ts";
 import type { Config } from "../runtime/config/config.ts";
-import type { Address } from "../protocol/messages/types/common.ts";
+import type { Address } from "../protocol/messages/types/fields.ts";
 import type { Security } from "../security/security.ts";
 
 /**

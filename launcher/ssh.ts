@@ -5,7 +5,7 @@
  */
 
 import { DistributedError } from "../internal/errors.ts";
-import { PATH, text, textsByName, whole } from "../internal/options/kinds.ts";
+import { PATH, text, textsByName, whole } from "../internal/options/validators.ts";
 import type { Validators } from "../internal/options/options.ts";
 
 /**

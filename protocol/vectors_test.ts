@@ -12,10 +12,10 @@ import { compressionSetting, decompress, maybeCompress } from "./framing/compres
 import { encodeFrames, FrameReader } from "./framing/frames.ts";
 import { decodeMessage, encodeMessage, MsgpackError } from "./framing/message.ts";
 import { decodeMsgpack, encodeMsgpack } from "./msgpack/msgpack.ts";
-import { SHARD_BYTES, splitFrame, splitPayload } from "./framing/payload.ts";
-import { decodePickle } from "./pickle/pickle.ts";
-import { plainFromPython } from "./values/python_values.ts";
-import { decodeError } from "./values/remote_error.ts";
+import { SHARD_BYTES, splitFrame, splitPayload } from "./framing/payload_shards.ts";
+import { decodePickle } from "./pickle/decode.ts";
+import { plainFromPython } from "./values/python/convert.ts";
+import { decodeError } from "./values/errors/remote_error.ts";
 import { Pickled, SerializationError, Serialized } from "./msgpack/serialized.ts";
 import { bytesPayload, deserializeValue } from "./values/values.ts";
 

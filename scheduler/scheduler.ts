@@ -6,14 +6,18 @@
 
 import { currentConfig } from "../runtime/config/load.ts";
 import { showAs } from "../internal/inspect.ts";
-import { BOOLEAN, FINITE } from "../internal/options/kinds.ts";
+import { BOOLEAN, FINITE } from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { needsDeno } from "../internal/runtime.ts";
-import type { Address } from "../protocol/messages/types/common.ts";
+import type { Address } from "../protocol/messages/types/fields.ts";
 import { camelCased, type WithDeprecatedFields } from "../protocol/messages/types/camel_case.ts";
-import type { LinkFacts, SchedulerIdentity, WorkerIdentity } from "../protocol/messages/types/facts.ts";
-import { ANY_PLACES, REASON, WORKER_COUNT } from "../protocol/messages/types/names.ts";
-import { whileSeeding } from "../security/live/seeding.ts";
+import type {
+  LinkFacts,
+  SchedulerIdentity,
+  WorkerIdentity,
+} from "../protocol/messages/types/cluster_info.ts";
+import { ANY_PLACES, REASON, WORKER_COUNT } from "../protocol/messages/types/name_validators.ts";
+import { whileSeeding } from "../security/live/tls_warm_up.ts";
 import type { Security } from "../security/security.ts";
 import { identities } from "./handlers/identity.ts";
 import { SCHEDULER_OPTIONS, type SchedulerOptions } from "./driver/options.ts";

@@ -7,7 +7,7 @@
 
 import { messageOf } from "../internal/errors.ts";
 import { getLogger } from "../runtime/config/logging.ts";
-import type { SchedulerIdentity } from "../protocol/messages/types/facts.ts";
+import type { SchedulerIdentity } from "../protocol/messages/types/cluster_info.ts";
 
 const logger = getLogger("distributed.scheduler");
 

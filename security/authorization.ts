@@ -7,9 +7,9 @@
 
 import type { ClientAccess, Grant } from "../protocol/messages/types/grant.ts";
 import { SecurityError } from "./material/errors.ts";
-import { nearest } from "../internal/options/nearest.ts";
+import { nearest } from "../internal/options/nearest_name.ts";
 import type { TlsRole } from "./roles.ts";
-import { hexFingerprints } from "./x509/twins.ts";
+import { hexFingerprints } from "./x509/malleable_signatures.ts";
 import { type Certificate, hexOf } from "./x509/certificate.ts";
 
 /**

@@ -7,7 +7,7 @@
 import type { TlsInfo } from "./peer.ts";
 import { cipherAllowed } from "./ciphers/ciphers.ts";
 import type { TlsRole } from "./roles.ts";
-import { policyRefusal, type TlsPeer } from "./verdict.ts";
+import { policyRefusal, type TlsPeer } from "./tls_errors.ts";
 import {
   type Certificate,
   certificateName,

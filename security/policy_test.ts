@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { TestCa } from "../tests/support/pki/pki.ts";
-import { TlsRefusedError } from "./verdict.ts";
+import { TlsRefusedError } from "./tls_errors.ts";
 import { checkPeer, type HandshakeResult } from "./policy.ts";
 import { parseCertificate } from "./x509/certificate.ts";
 

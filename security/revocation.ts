@@ -14,7 +14,7 @@ import { DerReader, Tag } from "./x509/der.ts";
 import { SecurityError } from "./material/errors.ts";
 import { blockError, isPemText, readBytes, sourceOf, textOf } from "./material/pem.ts";
 import { isSignedBy } from "./x509/signatures.ts";
-import { hexFingerprints } from "./x509/twins.ts";
+import { hexFingerprints } from "./x509/malleable_signatures.ts";
 import {
   type Certificate,
   fingerprint256,

@@ -7,8 +7,8 @@
 
 import type { Grant } from "../protocol/messages/types/grant.ts";
 import type { Rules } from "./authorization.ts";
-import type { RefusalKind } from "./verdict.ts";
-import { findPath, type PathRequirements } from "./x509/path.ts";
+import type { RefusalKind } from "./tls_errors.ts";
+import { findPath, type PathRequirements } from "./x509/path_validation.ts";
 import type { Revocation } from "./revocation.ts";
 
 import { type Certificate, certificateName } from "./x509/certificate.ts";

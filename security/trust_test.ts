@@ -3,7 +3,7 @@ import type { Grant } from "../protocol/messages/types/grant.ts";
 import { captureLog } from "../tests/support/logs.ts";
 import { TestCa } from "../tests/support/pki/pki.ts";
 import { type Authorization, Rules } from "./authorization.ts";
-import { OpenConnections } from "./live/living_links.ts";
+import { OpenConnections } from "./live/open_connections.ts";
 import { parseLists, Revocation } from "./revocation.ts";
 import { Trust } from "./trust.ts";
 import { parseCertificate } from "./x509/certificate.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isRecord } from "../protocol/messages/types/common.ts";
+import { isRecord } from "../protocol/messages/types/fields.ts";
 import { briefly, isBatch } from "./world/record.ts";
 import type { Role } from "./world/role.ts";
 import type { VirtualComm } from "./world/virtual_comm.ts";

@@ -6,16 +6,16 @@
  */
 
 import { type Client, clientOf, onceClosed } from "../client/client.ts";
-import type { SessionOptions } from "../client/session/opening.ts";
+import type { SessionOptions } from "../client/session/connect.ts";
 import { Session } from "../client/session/session.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { DistributedError } from "../internal/errors.ts";
-import type { Address } from "../protocol/messages/types/common.ts";
+import type { Address } from "../protocol/messages/types/fields.ts";
 import { SchedulerShell } from "../scheduler/shell.ts";
 import { standardState } from "../scheduler/driver/standard_state.ts";
 import type { SchedulerState } from "../scheduler/state/scheduler_state.ts";
 import { MemoryStore } from "../worker/memory/memory_store.ts";
-import { RejoiningWorker } from "../worker/rejoining.ts";
+import { RejoiningWorker } from "../worker/reconnect.ts";
 import { Conditions, type Way } from "./conditions.ts";
 import { Outside } from "./outside.ts";
 import { runIn, type Surroundings, Timers } from "./program_time.ts";

@@ -5,7 +5,15 @@
  */
 
 import { timeoutMs } from "../internal/async/deadline.ts";
-import { either, oneOf, RECORD, text, TIMEOUT, type Validator, whole } from "../internal/options/kinds.ts";
+import {
+  either,
+  oneOf,
+  RECORD,
+  text,
+  TIMEOUT,
+  type Validator,
+  whole,
+} from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../internal/options/options.ts";
 import { Random } from "../internal/random.ts";
 

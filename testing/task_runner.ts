@@ -6,22 +6,22 @@
 
 import { isPromiseLike } from "../internal/async/promise_like.ts";
 import type { ActorReplies } from "../protocol/messages/requests/actors.ts";
-import type { FunctionHash, Key } from "../protocol/messages/types/common.ts";
-import type { ActorAt } from "../protocol/pickle/clone_format.ts";
+import type { FunctionHash, Key } from "../protocol/messages/types/fields.ts";
+import type { ActorAt } from "../protocol/values/clone/format.ts";
 import { isolated } from "../protocol/framing/payload_copies.ts";
-import { encodeError, exceptionText, tracebackText } from "../protocol/values/remote_error.ts";
+import { encodeError, exceptionText, tracebackText } from "../protocol/values/errors/remote_error.ts";
 import {
   deserializeArguments,
   deserializeValue,
   serializeValue,
   typenameOf,
 } from "../protocol/values/values.ts";
-import { ActorPlace } from "../worker/executor/guest/loading/actor.ts";
-import { loadFunction, type TaskFunction } from "../worker/executor/guest/loading/load_function.ts";
-import { cleanStack } from "../worker/executor/guest/loading/positions.ts";
-import { placeCarried, placeInputs } from "../worker/executor/guest/loading/references.ts";
-import { TaskActors } from "../worker/executor/guest/task_actors.ts";
-import { settingsOf } from "../worker/executor/channel/task_rules.ts";
+import { ActorPlace } from "../worker/executor/guest/actors/actor_host.ts";
+import { loadFunction, type TaskFunction } from "../worker/executor/guest/functions/load_function.ts";
+import { cleanStack } from "../worker/executor/guest/functions/stack_positions.ts";
+import { placeCarried, placeInputs } from "../worker/executor/argument_paths.ts";
+import { TaskActors } from "../worker/executor/guest/actors/actor_handles.ts";
+import { settingsOf } from "../worker/executor/task_settings.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { RUN_CALL_PY } from "../client/submit/embedded.generated.ts";
-import { READ_COLUMNS_PY } from "../protocol/values/embedded.generated.ts";
-import { TEXT_ATTRIBUTE } from "../protocol/values/remote_error.ts";
+import { READ_COLUMNS_PY } from "../protocol/values/python/embedded.generated.ts";
+import { TEXT_ATTRIBUTE } from "../protocol/values/errors/remote_error.ts";
 import { declaration, staleModules } from "./embed.ts";
 
 async function exported(path: string, content: string): Promise<unknown> {

@@ -11,7 +11,7 @@ export const ISOLATED: readonly string[] = [
   "bench/allocations_test.ts",
   "protocol/framing/message_test.ts",
   "protocol/values/hostile_values_test.ts",
-  "worker/executor/guest/loading/fused_function_test.ts",
+  "worker/executor/guest/functions/fused_function_test.ts",
   "worker/executor/threads/thread_executor_test.ts",
 ];
 

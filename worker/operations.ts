@@ -12,14 +12,14 @@ import { sameHost } from "../comm/core/host.ts";
 import type { Comm } from "../comm/core/comm.ts";
 import { isPython } from "../comm/core/handshake.ts";
 import { ownVersions } from "../internal/versions.ts";
-import { type Address, type Key, MessageError } from "../protocol/messages/types/common.ts";
+import { type Address, type Key, MessageError } from "../protocol/messages/types/fields.ts";
 import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
-import type { LinkFacts, SecurityFacts, WorkerSelf } from "../protocol/messages/types/facts.ts";
-import { CONFIRMATION } from "../protocol/messages/types/operations.ts";
+import type { LinkFacts, SecurityFacts, WorkerSelf } from "../protocol/messages/types/cluster_info.ts";
+import { CONFIRMATION } from "../protocol/messages/types/operation_table.ts";
 import type { GetData, GetDataReply, UpdateWorkerDataReply } from "../protocol/messages/requests/results.ts";
 import type { Run, RunReply, WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
 import { tooLarge } from "../protocol/framing/message_limits.ts";
-import { errorReply } from "../protocol/values/remote_error.ts";
+import { errorReply } from "../protocol/values/errors/remote_error.ts";
 import type { Serialized } from "../protocol/msgpack/serialized.ts";
 import { toInline } from "../protocol/values/payload_kinds.ts";
 import { payloadForPython } from "../protocol/values/python_payloads.ts";
@@ -28,7 +28,7 @@ import type { Diagnostics } from "./monitoring/diagnostics.ts";
 import { TRANSFER_SHARE } from "./memory/memory_pressure.ts";
 import type { Held, Store } from "./memory/store.ts";
 import { daskRequests, type DaskWorker } from "./python/dask_requests.ts";
-import { LARGE_BYTES, Transfers } from "./driver/transfers.ts";
+import { LARGE_BYTES, Transfers } from "./driver/outgoing_transfers.ts";
 import type { WorkerPlugins } from "./worker_plugins.ts";
 
 /** Answer to `ping`. */

@@ -7,35 +7,35 @@
  */
 
 import type { Comm, Listener } from "../comm/core/comm.ts";
-import type { LinkOptions } from "../comm/core/link_options.ts";
+import type { LinkOptions } from "../comm/core/connection_options.ts";
 import { CommClosed } from "../comm/core/errors.ts";
 import type { Platform } from "../comm/core/platform.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Deadline } from "../internal/async/deadline.ts";
 import { messageOf } from "../internal/errors.ts";
-import { AsyncTaskGroup } from "../internal/async/scope.ts";
+import { AsyncTaskGroup } from "../internal/async/async_task_group.ts";
 import { sum } from "../internal/sum.ts";
 import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
-import type { Address, Key, WorkerStatus } from "../protocol/messages/types/common.ts";
-import type { LinkFacts, SecurityFacts } from "../protocol/messages/types/facts.ts";
+import type { Address, Key, WorkerStatus } from "../protocol/messages/types/fields.ts";
+import type { LinkFacts, SecurityFacts } from "../protocol/messages/types/cluster_info.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
-import { CONSOLE_TOPIC, RESTART } from "../protocol/messages/streams/scheduler_worker.ts";
+import { CONSOLE_TOPIC, RESTART } from "../protocol/messages/streams/scheduler_to_worker.ts";
 import {
   type Run,
   type RunReply,
   WORKER_OPERATIONS,
 } from "../protocol/messages/requests/worker_operations.ts";
-import { keyText } from "../protocol/msgpack/keys.ts";
+import { keyText } from "../protocol/msgpack/canonical_keys.ts";
 import type { PluginWorker, WorkerPlugin } from "../runtime/plugins/plugins.ts";
 import { getDataInParts } from "../comm/rpc/gather_from_workers.ts";
-import { sayGoodbye } from "../comm/rpc/goodbye.ts";
-import { linksOf } from "../comm/rpc/links.ts";
+import { sayGoodbye } from "../comm/rpc/graceful_close.ts";
+import { linksOf } from "../comm/rpc/connection_info.ts";
 import { ConnectionPool } from "../comm/rpc/pool.ts";
 import { SCHEDULER_TIMEOUT_FACTOR } from "../comm/rpc/liveness.ts";
 import type { Server } from "../comm/rpc/server.ts";
 import type { Credentials } from "../security/live/credentials.ts";
 import type { WorkerCredentials } from "./driver/credentials.ts";
-import { Commands } from "./driver/commands.ts";
+import { Commands } from "./driver/scheduler_commands.ts";
 import type {
   ConsoleLine,
   ExecutionOutcome,
@@ -50,24 +50,24 @@ import { reasonToEnd } from "./registration/lost_threads.ts";
 import { type LeaveOptions, moveResults } from "./registration/retirement.ts";
 import type { WorkerMemory } from "./memory/worker_memory.ts";
 import type { Store } from "./memory/store.ts";
-import { processUsage, usageWith } from "./monitoring/metrics.ts";
+import { processUsage, usageWith } from "./monitoring/heartbeat_metrics.ts";
 import { ActorRoutes } from "./actors/actor_routes.ts";
 import { ownThreadsBeside } from "./actors/actor_threads.ts";
 import { Actors } from "./actors/actors.ts";
 import type { ServedWorker } from "./operations.ts";
 import { MOVING_MS, type WorkerOptions, type WorkerSettings } from "./driver/options.ts";
 import type { SystemMonitor } from "./driver/system_monitor.ts";
-import { WorkerDriver } from "./driver/performer.ts";
+import { WorkerDriver } from "./driver/driver.ts";
 import type { WorkerNumbers } from "./monitoring/prometheus.ts";
-import { RunThreads } from "./actors/run_threads.ts";
+import { RunThreads } from "./actors/client_run_threads.ts";
 import { SchedulerStream } from "./registration/scheduler_stream.ts";
-import { SelfReport } from "./registration/self_report.ts";
+import { SelfReport } from "./registration/worker_info.ts";
 import type { DaskWorker } from "./python/dask_requests.ts";
-import { Status } from "./driver/status.ts";
+import { Status } from "./driver/pause_status.ts";
 import { WorkerState, type WorkerStateOptions } from "./state/worker_state.ts";
 import { TaskSpans } from "./driver/task_spans.ts";
 import { WorkerPlugins } from "./worker_plugins.ts";
-import type { Transfers } from "./driver/transfers.ts";
+import type { Transfers } from "./driver/outgoing_transfers.ts";
 
 const logger = getLogger("distributed.worker");
 

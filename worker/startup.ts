@@ -7,27 +7,27 @@
 
 import { systemPlatform } from "../comm/core/platform.ts";
 import { SchedulerSearch } from "../comm/core/scheduler_search.ts";
-import { linkSettings } from "../comm/core/secure.ts";
-import { accessGuard } from "../comm/rpc/guard.ts";
+import { linkSettings } from "../comm/core/load_options.ts";
+import { accessGuard } from "../comm/rpc/access_guard.ts";
 import { serve } from "../comm/rpc/handlers.ts";
 import { Server } from "../comm/rpc/server.ts";
 import { Deadline } from "../internal/async/deadline.ts";
 import { TimeoutError } from "../internal/errors.ts";
 import { WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
-import type { Key } from "../protocol/messages/types/common.ts";
+import type { Key } from "../protocol/messages/types/fields.ts";
 import { currentConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { PluginWorker } from "../runtime/plugins/plugins.ts";
 import { preloadPlugins } from "../runtime/plugins/preload.ts";
-import { TaskLinkServer } from "./actors/task_links.ts";
+import { TaskLinkServer } from "./actors/task_connection_proxy.ts";
 import type { WorkerCredentials } from "./driver/credentials.ts";
-import { chooseExecutor } from "./driver/executors.ts";
+import { chooseExecutor } from "./driver/executor_selection.ts";
 import { executorSettings, type WorkerOptions, workerSettings } from "./driver/options.ts";
-import { Transfers } from "./driver/transfers.ts";
+import { Transfers } from "./driver/outgoing_transfers.ts";
 import type { StartExecutor } from "./executor/executor.ts";
 import { WorkerMemory } from "./memory/worker_memory.ts";
 import { workerOperations } from "./operations.ts";
-import { checkAddresses, contactOf, listenForPeers } from "./registration/listening.ts";
+import { checkAddresses, contactOf, listenForPeers } from "./registration/addresses.ts";
 import { type WorkerParts, WorkerShell } from "./shell.ts";
 
 const logger = getLogger("distributed.worker");

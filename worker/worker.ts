@@ -1,5 +1,5 @@
 /**
- * The public `Worker` class. The implementation is in `worker/rejoining.ts` and `worker/shell.ts`.
+ * The public `Worker` class. The implementation is in `worker/reconnect.ts` and `worker/shell.ts`.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { applyErrorLength } from "../comm/core/settings.ts";
 import { announceConfig, currentConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { DeadlineOptions } from "../internal/async/deadline.ts";
-import { SIGNAL, TIMEOUT } from "../internal/options/kinds.ts";
+import { SIGNAL, TIMEOUT } from "../internal/options/validators.ts";
 import {
   checkArgument,
   checkOptions,
@@ -19,21 +19,21 @@ import {
   type Validators,
 } from "../internal/options/options.ts";
 import { needsDeno } from "../internal/runtime.ts";
-import type { Address } from "../protocol/messages/types/common.ts";
+import type { Address } from "../protocol/messages/types/fields.ts";
 import { camelCased, type WithDeprecatedFields } from "../protocol/messages/types/camel_case.ts";
-import type { LinkFacts, SecurityFacts } from "../protocol/messages/types/facts.ts";
-import { whileSeeding } from "../security/live/seeding.ts";
+import type { LinkFacts, SecurityFacts } from "../protocol/messages/types/cluster_info.ts";
+import { whileSeeding } from "../security/live/tls_warm_up.ts";
 import type { Security } from "../security/security.ts";
-import { SCHEDULER } from "../protocol/messages/types/names.ts";
+import { SCHEDULER } from "../protocol/messages/types/name_validators.ts";
 import { WORKER_OPTIONS, type WorkerOptions } from "./driver/options.ts";
-import type { RejoiningWorker } from "./rejoining.ts";
+import type { RejoiningWorker } from "./reconnect.ts";
 
 export type { WorkerOptions } from "./driver/options.ts";
 
 const LEAVING: Validators<DeadlineOptions> = { signal: SIGNAL, timeout: TIMEOUT };
 
 /** The implementation, loaded by the first `Worker.start`, because most importers never start a worker. */
-let loaded: typeof import("./rejoining.ts") | undefined;
+let loaded: typeof import("./reconnect.ts") | undefined;
 
 /**
  * Runs tasks in threads and keeps their results. Source: https://distributed.dask.org/en/stable/worker.html
@@ -81,7 +81,7 @@ export class Worker implements AsyncDisposable {
     announceConfig(config, "worker");
     applyErrorLength(config);
     const all = { ...options, config };
-    loaded = await whileSeeding(import("./rejoining.ts"), all.security, config);
+    loaded = await whileSeeding(import("./reconnect.ts"), all.security, config);
     return new Worker(await loaded.RejoiningWorker.start(address, all));
   }
 

@@ -6,13 +6,13 @@
 
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Clock } from "../internal/async/clock.ts";
-import { isName } from "../protocol/messages/types/common.ts";
-import { NAME } from "../protocol/messages/types/names.ts";
+import { isName } from "../protocol/messages/types/fields.ts";
+import { NAME } from "../protocol/messages/types/name_validators.ts";
 import type { PluginReply } from "../protocol/messages/requests/plugins.ts";
 import { PluginSet } from "../runtime/plugins/plugin_set.ts";
 import type { PluginWorker, WorkerPlugin } from "../runtime/plugins/plugins.ts";
 import { passTransitions, type TransitionSource } from "../runtime/plugins/transitions.ts";
-import { addShipped, isPickle, replyOf } from "./shipped_plugin.ts";
+import { addShipped, isPickle, replyOf } from "./client_plugins.ts";
 
 const logger = getLogger("distributed.worker");
 

@@ -7,8 +7,8 @@
 import { type Markup, printableMarkup as markup } from "../../internal/markup.ts";
 import { bytesText } from "../../internal/units.ts";
 import { keySplit } from "../../protocol/messages/types/key_split.ts";
-import { keyText } from "../../protocol/msgpack/keys.ts";
-import type { TaskRun } from "../cluster_view.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
+import type { TaskRun } from "../cluster_queries.ts";
 
 /** Width of all charts in SVG units; the browser scales them. */
 const WIDTH = 1200;

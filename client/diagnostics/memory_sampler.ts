@@ -6,12 +6,12 @@
  */
 
 import { timeoutMs } from "../../internal/async/deadline.ts";
-import { BOOLEAN, oneOf, text, TIMEOUT, type Validator } from "../../internal/options/kinds.ts";
+import { BOOLEAN, oneOf, text, TIMEOUT, type Validator } from "../../internal/options/validators.ts";
 import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
 import { MEMORY_MEASURES, type MemoryMeasure } from "../../protocol/messages/requests/diagnostics.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Client, sessionOf } from "../client.ts";
-import { WATCH_OPTIONS, type WatchOptions } from "./which_client.ts";
+import { WATCH_OPTIONS, type WatchOptions } from "./client_option.ts";
 
 /** Options of {@linkcode MemorySampler.sample}. */
 export interface MemorySampleOptions extends WatchOptions {

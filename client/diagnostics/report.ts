@@ -7,15 +7,15 @@
 
 import { dirname } from "node:path";
 import { outOfRange } from "../../internal/errors.ts";
-import { PATH, type Validator } from "../../internal/options/kinds.ts";
+import { PATH, type Validator } from "../../internal/options/validators.ts";
 import { checkArgument, checkOptions, type Validators } from "../../internal/options/options.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { Client, sessionOf } from "../client.ts";
-import type { SchedulerInfo } from "../cluster_view.ts";
+import type { SchedulerInfo } from "../cluster_queries.ts";
 import { MemorySampler } from "./memory_sampler.ts";
 import { reportPage } from "./report_page.ts";
 import { getTaskStream } from "./task_stream.ts";
-import { WATCH_OPTIONS, type WatchOptions } from "./which_client.ts";
+import { WATCH_OPTIONS, type WatchOptions } from "./client_option.ts";
 
 /** The memory measures that the report shows. */
 const MEASURES = ["process", "managed", "spilled"] as const;

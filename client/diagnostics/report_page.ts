@@ -8,8 +8,8 @@ import { Markup, printableMarkup as markup } from "../../internal/markup.ts";
 import { sum } from "../../internal/sum.ts";
 import { bytesText } from "../../internal/units.ts";
 import { keySplit } from "../../protocol/messages/types/key_split.ts";
-import { keyText } from "../../protocol/msgpack/keys.ts";
-import type { SchedulerInfo, TaskRun } from "../cluster_view.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
+import type { SchedulerInfo, TaskRun } from "../cluster_queries.ts";
 import * as charts from "./charts.ts";
 import { formatSeconds, highest, type Series } from "./charts.ts";
 

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
-import type { SchedulerInfo, TaskRun } from "../cluster_view.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { SchedulerInfo, TaskRun } from "../cluster_queries.ts";
 import { type ReportData, reportPage, totalsOf } from "./report_page.ts";
 
 const WORKER = "tls://10.0.0.2:1" as Address;

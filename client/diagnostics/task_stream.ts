@@ -9,9 +9,9 @@ import { checkOptions, type Validators } from "../../internal/options/options.ts
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Client, sessionOf } from "../client.ts";
-import { type TaskRun, taskRuns } from "../cluster_view.ts";
+import { type TaskRun, taskRuns } from "../cluster_queries.ts";
 import type { Session } from "../session/session.ts";
-import { WATCH_OPTIONS, type WatchOptions } from "./which_client.ts";
+import { WATCH_OPTIONS, type WatchOptions } from "./client_option.ts";
 
 /** A recording of task runs, which lasts until it is disposed of. */
 export interface TaskStream extends AsyncDisposable {

@@ -5,13 +5,13 @@
  */
 
 import { type Deadline, orAborted } from "../../internal/async/deadline.ts";
-import { oneOf } from "../../internal/options/kinds.ts";
+import { oneOf } from "../../internal/options/validators.ts";
 import type { Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { CancelledError, TaskError } from "../futures/errors.ts";
 import { type Future, type FutureOwner, markAwaited, ownerOf, stateOf } from "../futures/future.ts";
-import { Source } from "../submit/source.ts";
-import { replaceFutures, WITHOUT_PATHS } from "../submit/structure.ts";
+import { Source } from "../submit/iterable_reader.ts";
+import { replaceFutures, WITHOUT_PATHS } from "../submit/nested_futures.ts";
 
 /** Options of {@linkcode Client.gather}. */
 export interface GatherOptions extends WaitOptions {

@@ -2,7 +2,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { systemPlatform } from "../../comm/core/platform.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { type FutureOwner, makeFuture } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";

@@ -7,8 +7,8 @@
  */
 
 import type { Ids } from "../../internal/ids.ts";
-import { TextMap } from "../../internal/collections/text_map.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import { TextMap } from "../../internal/collections/string_map.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { Future } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { keyOf } from "../submit/token.ts";

@@ -1,5 +1,5 @@
 /**
- * Tracks whether a client has high latency to its cluster, and whether it can reach workers. `results.ts`,
+ * Tracks whether a client has high latency to its cluster, and whether it can reach workers. `result_fetcher.ts`,
  * `scatter.ts` and `../actors.ts` use this to choose between a direct request and one through the scheduler.
  *
  * @module
@@ -8,10 +8,10 @@
 import { CommTimeoutError } from "../../comm/core/errors.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
-import type { Latency } from "../../comm/rpc/distance.ts";
-import { UnansweredError } from "../../comm/rpc/pace.ts";
+import type { Latency } from "../../comm/rpc/latency.ts";
+import { UnansweredError } from "../../comm/rpc/min_rate.ts";
 import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
 
 const logger = getLogger("distributed.client");

@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import type { Comm } from "../../comm/core/comm.ts";
 import { CommTimeoutError } from "../../comm/core/errors.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { WorkerRoutes } from "./worker_routes.ts";

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
-import type { FunctionHash } from "../../protocol/messages/types/common.ts";
+import type { FunctionHash } from "../../protocol/messages/types/fields.ts";
 
 /** Returns the SHA-256 of a body in hexadecimal. */
 export function bodyHash(body: Uint8Array): FunctionHash {

@@ -28,7 +28,7 @@ const FRAMES_MAX = 6;
 /** Number of stack frames to capture when a function is refused, which happens deeper in the stack. */
 const REFUSAL_FRAMES_MAX = 30;
 /**
- * Number of hash digits in a function's script name; see `worker/executor/guest/loading/load_function.ts`.
+ * Number of hash digits in a function's script name; see `worker/executor/guest/functions/load_function.ts`.
  */
 const DIGITS = 16;
 /**

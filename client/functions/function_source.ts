@@ -20,13 +20,18 @@ import { findStrictDifference } from "../../internal/syntax/strict_mode.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash } from "./body_hash.ts";
 import { currentCall, type Later, rememberSite } from "./call_sites.ts";
-import { adviceForCompiled, isCompiledImport, noteOnMinified, withWrittenImports } from "./compiled_names.ts";
+import {
+  adviceForCompiled,
+  isCompiledImport,
+  noteOnMinified,
+  withWrittenImports,
+} from "./injected_identifiers.ts";
 import { findDependencies, type NameUse } from "../../internal/syntax/free_variables.ts";
 import { findImpurity } from "./impurity.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
-import { NAME_KEEPER, withoutKeptNames } from "./kept_names.ts";
+import { NAME_KEEPER, withoutKeptNames } from "./esbuild_keep_names.ts";
 import type { StopPoints } from "../../protocol/messages/types/stop_points.ts";
-import { findTestedVariable } from "./tested_names.ts";
+import { findTestedVariable } from "./typeof_checks.ts";
 import { findStopPoints } from "./stop_points.ts";
 import { TASK_NAMES, THREAD_GLOBALS } from "./thread_globals.ts";
 

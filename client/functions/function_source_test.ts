@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertStrictEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { createHash } from "node:crypto";
 import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import { loadFunction } from "../../worker/executor/guest/loading/load_function.ts";
+import { loadFunction } from "../../worker/executor/guest/functions/load_function.ts";
 import { functionBody, FunctionSourceError, makerOf } from "./function_source.ts";
 
 type AnyFunction = (...args: never[]) => unknown;

@@ -7,10 +7,10 @@
  */
 
 import { tryResolveHere } from "../../internal/modules/import_module.ts";
-import { foldersAbove, programUrl, readText } from "../../internal/modules/local_text.ts";
+import { foldersAbove, programUrl, readText } from "../../internal/modules/local_files.ts";
 import { runtime } from "../../internal/runtime.ts";
-import { isRecord } from "../../protocol/messages/types/common.ts";
-import { exactPackage } from "./exact_packages.ts";
+import { isRecord } from "../../protocol/messages/types/fields.ts";
+import { exactPackage } from "./package_versions.ts";
 
 /** Resolves `name` for the module at `importer`; undefined if the top-level import map applies. */
 export type ScopedNames = (name: string, importer: string) => string | undefined;

@@ -13,14 +13,14 @@ import { pathToFileURL } from "node:url";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";
 import { resolveHere } from "../../internal/modules/import_module.ts";
-import { readBytes, readText, textFrom, type Unread } from "../../internal/modules/local_text.ts";
+import { readBytes, readText, textFrom, type Unread } from "../../internal/modules/local_files.ts";
 import { isRequiredPath } from "../../internal/modules/required_path.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../internal/syntax/node.ts";
-import { adviceFor, exactPackage } from "./exact_packages.ts";
+import { adviceFor, exactPackage } from "./package_versions.ts";
 import { absolute, readScopes, remapped } from "./import_map.ts";
-import { guessRequired, requiredIn } from "./required_names.ts";
-import { isFromWeb, type WebPins, webPins } from "./web_modules.ts";
+import { guessRequired, requiredIn } from "./require_calls.ts";
+import { isFromWeb, type WebPins, webPins } from "./http_modules.ts";
 
 const logger = getLogger("distributed.client");
 

@@ -5,17 +5,17 @@
  */
 
 import { shortName } from "../../internal/short_names.ts";
-import { PyGlobal, PyObject } from "../../protocol/pickle/pickle.ts";
-import { encodePickle } from "../../protocol/pickle/pickle_encode.ts";
-import { definedBy, EVAL } from "../../protocol/pickle/python_source.ts";
-import { valueForPython } from "../../protocol/values/python_values.ts";
+import { PyGlobal, PyObject } from "../../protocol/pickle/decode.ts";
+import { encodePickle } from "../../protocol/pickle/encode.ts";
+import { definedBy, EVAL } from "../../protocol/pickle/source_functions.ts";
+import { valueForPython } from "../../protocol/values/python/convert.ts";
 import { bodyHash } from "./body_hash.ts";
 import { MAKE_FUNCTION_PY } from "./embedded.generated.ts";
 import type { NamedFunctionBody } from "./function_source.ts";
 
 /** A serialized Python function. */
 export interface PythonFunctionBody extends NamedFunctionBody {
-  /** The expression that creates the function on a worker; see `protocol/pickle/pickle.ts`. */
+  /** The expression that creates the function on a worker; see `protocol/pickle/decode.ts`. */
   readonly callable: PyGlobal | PyObject;
 }
 

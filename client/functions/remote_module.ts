@@ -5,12 +5,12 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import { BOOLEAN } from "../../internal/options/kinds.ts";
+import { BOOLEAN } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { shortName } from "../../internal/short_names.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash } from "./body_hash.ts";
-import { adviceFor, exactPackage } from "./exact_packages.ts";
+import { adviceFor, exactPackage } from "./package_versions.ts";
 import { registerBody } from "./function_source.ts";
 import { type ModuleGraph, readModuleGraph } from "./module_graph.ts";
 

@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { loadFunction } from "../../worker/executor/guest/loading/load_function.ts";
+import { loadFunction } from "../../worker/executor/guest/functions/load_function.ts";
 import { STOP } from "../../worker/executor/channel/slots.ts";
-import { announceChecks, CHECKS, withoutChecks } from "../../worker/executor/guest/loading/stop_checks.ts";
+import { announceChecks, CHECKS, withoutChecks } from "../../worker/executor/guest/functions/stop_checks.ts";
 import { functionBody } from "./function_source.ts";
 
 type AnyFunction = (...args: never[]) => unknown;

@@ -8,7 +8,7 @@ import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
 import { Deadline, orAborted, timeoutMs } from "../../internal/async/deadline.ts";
-import { oneOf } from "../../internal/options/kinds.ts";
+import { oneOf } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { type Future, futuresOf, isFuture, isReleased, ownerOf, stateOf, whenDone } from "./future.ts";

@@ -6,8 +6,8 @@
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { checkArgument } from "../../internal/options/options.ts";
-import { FUNCTION } from "../../internal/options/kinds.ts";
-import { ErrorBuilder, type ErrorClass, isErrorClass } from "../../protocol/values/error_builder.ts";
+import { FUNCTION } from "../../internal/options/validators.ts";
+import { ErrorBuilder, type ErrorClass, isErrorClass } from "../../protocol/values/errors/error_builder.ts";
 import { withSourceLines } from "../functions/call_sites.ts";
 
 export type { ErrorClass };

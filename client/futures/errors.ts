@@ -6,8 +6,8 @@
 
 import { CommClosed } from "../../comm/core/errors.ts";
 import { DistributedError } from "../../internal/errors.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
-import { keyText } from "../../protocol/msgpack/keys.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 
 /** Marks the errors that come from tasks. */
 export const OF_TASK = Symbol("error of a task");

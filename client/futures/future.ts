@@ -8,7 +8,7 @@ import type { Platform } from "../../comm/core/platform.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Deadline, DeadlineOptions } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";
-import { BOOLEAN, FUNCTION } from "../../internal/options/kinds.ts";
+import { BOOLEAN, FUNCTION } from "../../internal/options/validators.ts";
 import { showAs } from "../../internal/inspect.ts";
 import {
   checkArgument,
@@ -17,15 +17,15 @@ import {
   listFrom,
   type Validators,
 } from "../../internal/options/options.ts";
-import { TextSet } from "../../internal/collections/text_map.ts";
+import { TextSet } from "../../internal/collections/string_map.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
-import { REASON } from "../../protocol/messages/types/names.ts";
-import { keyText } from "../../protocol/msgpack/keys.ts";
-import type { FetchWindow } from "./fetch_window.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import { REASON } from "../../protocol/messages/types/name_validators.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
+import type { FetchWindow } from "./prefetch_window.ts";
 import { describeTasks, type FutureStatus, type KeyState } from "../state/key_state.ts";
 import type { ProgressReport } from "./progress_report.ts";
-import { UnobservedFailureLog } from "./unseen_log.ts";
+import { UnobservedFailureLog } from "./unobserved_failures.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -96,7 +96,7 @@ export function statesOf(futures: readonly Future<unknown>[]): KeyState[] {
   return states;
 }
 
-/** Returns the key of a Future in its wire form; see `protocol/msgpack/keys.ts`. */
+/** Returns the key of a Future in its wire form; see `protocol/msgpack/canonical_keys.ts`. */
 export function keyOfFuture(future: Future<unknown>): Key {
   return stateOf(future).key;
 }

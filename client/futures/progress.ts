@@ -7,7 +7,7 @@
 
 import { isatty } from "node:tty";
 import { wrongArgument } from "../../internal/errors.ts";
-import { BOOLEAN, TIMEOUT } from "../../internal/options/kinds.ts";
+import { BOOLEAN, TIMEOUT } from "../../internal/options/validators.ts";
 import { timeoutMs } from "../../internal/async/deadline.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";

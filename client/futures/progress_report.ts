@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Key } from "../../protocol/messages/types/common.ts";
-import { keyText } from "../../protocol/msgpack/keys.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 
 /** Task counts for a progress report. */
 export interface TaskCounts {

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertInstanceOf } from "@std/assert";
 import type { RemoteTask } from "../../client.ts";
 import * as api from "../../mod.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import {
   ActorLost,
   InputsTooLarge,
@@ -10,9 +10,9 @@ import {
   NoWorkerError,
   TaskTooLarge,
 } from "../../scheduler/state/model/errors.ts";
-import { canonicalKey } from "../../protocol/msgpack/keys.ts";
-import { decodeError, encodeError, errorInfo } from "../../protocol/values/remote_error.ts";
-import { FunctionLoadError } from "../../worker/executor/guest/loading/load_function.ts";
+import { canonicalKey } from "../../protocol/msgpack/canonical_keys.ts";
+import { decodeError, encodeError, errorInfo } from "../../protocol/values/errors/remote_error.ts";
+import { FunctionLoadError } from "../../worker/executor/guest/functions/load_function.ts";
 import { TaskPermissionError } from "../../worker/executor/processes/permission_error.ts";
 import { ProcessEndedError } from "../../worker/executor/processes/process_executor.ts";
 import { ThreadEndedError } from "../../worker/executor/threads/thread_executor.ts";

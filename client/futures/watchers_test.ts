@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import { KeyRecord, KeyRef } from "../state/key_state.ts";
 import { Watchers } from "./watchers.ts";
 

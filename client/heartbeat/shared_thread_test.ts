@@ -2,7 +2,7 @@ import { assertEquals, assertStringIncludes } from "@std/assert";
 import { EventEmitter, once } from "node:events";
 import type { Comm } from "../../comm/core/comm.ts";
 import { runtime } from "../../internal/runtime.ts";
-import type { Address, ClientId } from "../../protocol/messages/types/common.ts";
+import type { Address, ClientId } from "../../protocol/messages/types/fields.ts";
 import { Server } from "../../comm/rpc/server.ts";
 import type { Security } from "../../security/security.ts";
 import { served } from "../../tests/support/served.ts";

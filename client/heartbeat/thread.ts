@@ -5,15 +5,15 @@
  */
 
 import { connect } from "../../comm/core/connect.ts";
-import type { LinkOptions } from "../../comm/core/link_options.ts";
+import type { LinkOptions } from "../../comm/core/connection_options.ts";
 import { SchedulerRoute } from "../../comm/core/scheduler_route.ts";
-import { linkOptions } from "../../comm/core/secure.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
 import { Config } from "../../runtime/config/config.ts";
 import { setLogLevel } from "../../runtime/config/logging.ts";
 import { systemClock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/runtime.ts";
-import type { Address, ClientId } from "../../protocol/messages/types/common.ts";
+import type { Address, ClientId } from "../../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../../comm/rpc/call.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";

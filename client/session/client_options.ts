@@ -5,10 +5,10 @@
  */
 
 import { CONFIG, type Config } from "../../runtime/config/config.ts";
-import { BOOLEAN, PATH, RECORD, TIMEOUT, type Validator } from "../../internal/options/kinds.ts";
+import { BOOLEAN, PATH, RECORD, TIMEOUT, type Validator } from "../../internal/options/validators.ts";
 import type { Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
-import { NAME, PLACE } from "../../protocol/messages/types/names.ts";
+import { NAME, PLACE } from "../../protocol/messages/types/name_validators.ts";
 import type { Security } from "../../security/security.ts";
 
 /** Options of {@linkcode Client.connect}. */

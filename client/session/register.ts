@@ -17,13 +17,13 @@ import {
   type Key,
   MessageError,
   type RawMessage,
-} from "../../protocol/messages/types/common.ts";
+} from "../../protocol/messages/types/fields.ts";
 import type { StreamStart } from "../../protocol/messages/requests/membership.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../../comm/rpc/call.ts";
-import { Latency } from "../../comm/rpc/distance.ts";
+import { Latency } from "../../comm/rpc/latency.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
-import { sharesMemory } from "../submit/isolate.ts";
+import { sharesMemory } from "../submit/argument_copies.ts";
 
 const logger = getLogger("distributed.client");
 

@@ -1,6 +1,6 @@
 /**
- * The implementation of a client: the requests, waits and Futures of one registration. `comeback.ts` keeps
- * the connection to the scheduler alive, `performer.ts` drives the state machine, and `client/state/` is that
+ * The implementation of a client: the requests, waits and Futures of one registration. `reconnect.ts` keeps
+ * the connection to the scheduler alive, `driver.ts` drives the state machine, and `client/state/` is that
  * machine.
  *
  * @module
@@ -10,9 +10,9 @@ import type { Comm } from "../../comm/core/comm.ts";
 import { type Platform, systemPlatform } from "../../comm/core/platform.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
-import { inParts } from "../../comm/rpc/in_parts.ts";
+import { inParts } from "../../comm/rpc/split_requests.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { clientPool } from "./distant_pool.ts";
+import { clientPool } from "./high_latency_pool.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
@@ -21,14 +21,14 @@ import {
   FIRE_AND_FORGET,
   type GraphAnnotations,
   type TaskRow,
-} from "../../protocol/messages/streams/client_scheduler.ts";
-import type { Address, ClientId, Key } from "../../protocol/messages/types/common.ts";
+} from "../../protocol/messages/streams/client_to_scheduler.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/fields.ts";
 import { Pickled } from "../../protocol/msgpack/serialized.ts";
-import { NoWorkerWarning, runningWorkers } from "./running_workers.ts";
-import type { FieldsOf, Operation } from "../../protocol/messages/types/operations.ts";
+import { NoWorkerWarning, runningWorkers } from "./wait_for_workers.ts";
+import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
-import { decodeError } from "../../protocol/values/remote_error.ts";
+import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import { Credentials } from "../../security/live/credentials.ts";
 import { CancelledError, SchedulerClosed } from "../futures/errors.ts";
 import { taskError } from "../futures/task_error.ts";
@@ -43,22 +43,22 @@ import {
 } from "../futures/future.ts";
 import type { ProgressReport } from "../futures/progress_report.ts";
 import type { Watchers } from "../futures/watchers.ts";
-import type { FetchWindow } from "../futures/fetch_window.ts";
-import { follow } from "../fetch/follow.ts";
-import { ResultFetcher } from "../fetch/results.ts";
-import { TaskValues } from "../fetch/values.ts";
+import type { FetchWindow } from "../futures/prefetch_window.ts";
+import { follow } from "../fetch/progress_feed.ts";
+import { ResultFetcher } from "../fetch/result_fetcher.ts";
+import { TaskValues } from "../fetch/task_values.ts";
 import { WorkerRoutes } from "../fetch/worker_routes.ts";
-import { awaitFireAndForget, Reconnector } from "./comeback.ts";
-import { ClientActivity, Wait } from "./lingering.ts";
-import { Driver } from "./performer.ts";
-import { connectAndRegister, type SessionOptions, type SessionSettings } from "./opening.ts";
+import { awaitFireAndForget, Reconnector } from "./reconnect.ts";
+import { ClientActivity, Wait } from "./client_activity.ts";
+import { Driver } from "./driver.ts";
+import { connectAndRegister, type SessionOptions, type SessionSettings } from "./connect.ts";
 import type { FirstConnection } from "./register.ts";
-import type { SchedulerConnection } from "./scheduler_link.ts";
-import type { TopicListener } from "../shared/host.ts";
-import { sharesMemory } from "../submit/isolate.ts";
-import { KnownTasks } from "../submit/known_tasks.ts";
+import type { SchedulerConnection } from "./scheduler_connection.ts";
+import type { TopicListener } from "../shared/requests.ts";
+import { sharesMemory } from "../submit/argument_copies.ts";
+import { KnownTasks } from "../submit/resubmit_warning.ts";
 import { LargeArguments } from "../submit/large_arguments.ts";
-import { SubmitSpans } from "../submit/submit_spans.ts";
+import { SubmitSpans } from "../submit/tracing.ts";
 import { ClientState, type ClientStateOptions } from "../state/client_state.ts";
 import { describeTasks, type KeyState } from "../state/key_state.ts";
 import type { Announce, FunctionBody, SendMessage } from "../state/stimulus.ts";

@@ -3,7 +3,7 @@ import { assertEquals } from "@std/assert";
 import type { Comm } from "../../comm/core/comm.ts";
 import { connectInproc, listenInproc } from "../../comm/core/inproc.ts";
 import { Config } from "../../runtime/config/config.ts";
-import type { Address, FunctionHash, Key, RawMessage } from "../../protocol/messages/types/common.ts";
+import type { Address, FunctionHash, Key, RawMessage } from "../../protocol/messages/types/fields.ts";
 import { encodeMessage } from "../../protocol/framing/message.ts";
 import { serializeValue } from "../../protocol/values/values.ts";
 import { LogWatch } from "../../tests/support/logs.ts";

@@ -6,22 +6,22 @@
 
 import { Deadline } from "../../internal/async/deadline.ts";
 import { DistributedError, TimeoutError } from "../../internal/errors.ts";
-import { BOOLEAN } from "../../internal/options/kinds.ts";
+import { BOOLEAN } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
-import { TextMap } from "../../internal/collections/text_map.ts";
+import { TextMap } from "../../internal/collections/string_map.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import { keyFromWire } from "../../protocol/messages/types/keys.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
-import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle/pickle.ts";
-import { pythonKey } from "../../protocol/values/python_values.ts";
+import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle/decode.ts";
+import { pythonKey } from "../../protocol/values/python/convert.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { pickleValue } from "../../protocol/values/python_payloads.ts";
 import { deserializeValue } from "../../protocol/values/values.ts";
 import { type Future, ownerOf } from "../futures/future.ts";
-import { replaceFutures, WITHOUT_PATHS } from "../submit/structure.ts";
-import { afterEarlierMessages, type SharedHost, sharedKey } from "./host.ts";
+import { replaceFutures, WITHOUT_PATHS } from "../submit/nested_futures.ts";
+import { afterEarlierMessages, type SharedHost, sharedKey } from "./requests.ts";
 
 /** Options of {@linkcode Dataset.publish}. */
 export interface PublishOptions extends WaitOptions {

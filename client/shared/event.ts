@@ -5,10 +5,10 @@
  */
 
 import { checkOptions } from "../../internal/options/options.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
-import { askWithTimeout, gaveUp, type SharedHost, SHORT_REPLY_GRACE_MS } from "./host.ts";
+import { askWithTimeout, gaveUp, type SharedHost, SHORT_REPLY_GRACE_MS } from "./requests.ts";
 
 /**
  * A cluster-wide flag that clients can wait for. Created by `Client.event`; a Python `Event` of the same name

@@ -5,7 +5,7 @@
  */
 
 import { DistributedError } from "../../internal/errors.ts";
-import { giveBack, type SharedHost } from "./host.ts";
+import { giveBack, type SharedHost } from "./requests.ts";
 
 /** Number of renewals per lease timeout. */
 const RENEWALS = 5;

@@ -2,7 +2,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { Config } from "../../runtime/config/config.ts";
 import { systemPlatform } from "../../comm/core/platform.ts";
 import { codeOf, messageOf } from "../../internal/errors.ts";
-import type { SharedHost } from "./host.ts";
+import type { SharedHost } from "./requests.ts";
 import { holdLease } from "./lease.ts";
 import { Semaphore } from "./semaphore.ts";
 

@@ -6,11 +6,11 @@
 
 import { checkOptions } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
-import type { SharedHost } from "./host.ts";
-import { type PlainValue, takePlain } from "./plain.ts";
+import type { SharedHost } from "./requests.ts";
+import { type PlainValue, takePlain } from "./plain_data.ts";
 
 /**
  * Plain data that the scheduler stores under a path of names, for all clients. Created by `Client.metadata`.

@@ -5,12 +5,12 @@
  */
 
 import { outOfRange } from "../../internal/errors.ts";
-import { whole } from "../../internal/options/kinds.ts";
+import { whole } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { askWithTimeout, gaveUp, orRelease, type SharedHost, SHORT_REPLY_GRACE_MS } from "./host.ts";
+import { askWithTimeout, gaveUp, orRelease, type SharedHost, SHORT_REPLY_GRACE_MS } from "./requests.ts";
 import { holdLease, type Lease } from "./lease.ts";
 
 /** Options of {@linkcode MultiLock.acquire}. */

@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { systemPlatform } from "../../comm/core/platform.ts";
 import { Config } from "../../runtime/config/config.ts";
-import type { SharedHost } from "./host.ts";
+import type { SharedHost } from "./requests.ts";
 import { Semaphore } from "./semaphore.ts";
 
 /** Acquires a lease. Returns its timeout in seconds, and the milliseconds between two renewals. */

@@ -12,8 +12,8 @@ import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_opti
 import type { TopicEvent } from "../../protocol/messages/requests/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
-import type { SharedHost } from "./host.ts";
-import { type PlainValue, takePlain } from "./plain.ts";
+import type { SharedHost } from "./requests.ts";
+import { type PlainValue, takePlain } from "./plain_data.ts";
 
 /** Maximum number of unread events. A subscriber that falls further behind gets an error. */
 const WAITING_MAX = 100_000;

@@ -7,8 +7,8 @@
 
 import { assert } from "../../internal/assert.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
-import { TextMap } from "../../internal/collections/text_map.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import { TextMap } from "../../internal/collections/string_map.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { KeyRef } from "./key_state.ts";
 
 const NONE: readonly never[] = [];

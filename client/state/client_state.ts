@@ -9,19 +9,22 @@
 
 import { assert, assertTask, unreachable } from "../../internal/assert.ts";
 import { KeyTable } from "../../internal/collections/key_table.ts";
-import { awaitedKeys, type ClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
+import {
+  awaitedKeys,
+  type ClientStreamMessage,
+} from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type {
   CancelledKeys,
   KeyInMemory,
   StillWanted,
-} from "../../protocol/messages/streams/scheduler_client.ts";
-import type { ClientId, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+} from "../../protocol/messages/streams/scheduler_to_client.ts";
+import type { ClientId, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import { Cancellations, reasonByInput } from "./cancellations.ts";
 import type { ClientEffects } from "./effects.ts";
-import { FunctionUses } from "./function_uses.ts";
+import { FunctionUses } from "./function_refcounts.ts";
 import { type FutureStatus, KeyRecord, KeyRef, type KeyRefId, type KeyState } from "./key_state.ts";
 import { Outbox } from "./outbox.ts";
-import { SentLog } from "./sent_log.ts";
+import { SentLog } from "./resend_buffer.ts";
 import type {
   Abort,
   Announce,

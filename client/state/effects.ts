@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
+import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { KeyState } from "./key_state.ts";
 
 /** The result of a call of `handle`. */

@@ -20,13 +20,13 @@ import {
   type TaskRow,
   type UpdateGraph,
   VARIANTS_MAX,
-} from "../../protocol/messages/streams/client_scheduler.ts";
+} from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { UpdateData } from "../../protocol/messages/types/update_data.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { HashedBody } from "../../protocol/messages/types/run_spec.ts";
 import type { CoordinationMessage } from "../../protocol/messages/requests/coordination.ts";
 import type { FunctionBody } from "./stimulus.ts";
-import { isSameData } from "./same_data.ts";
+import { isSameData } from "./deep_equal.ts";
 
 /** Seconds within which graphs share a generation, as in Dask. */
 const FIFO_TIMEOUT = 0.1;

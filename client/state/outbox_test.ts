@@ -3,8 +3,8 @@ import type {
   GraphAnnotations,
   TaskRow,
   UpdateGraph,
-} from "../../protocol/messages/streams/client_scheduler.ts";
-import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+} from "../../protocol/messages/streams/client_to_scheduler.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import type { RetryPolicy } from "../../protocol/messages/types/retry_policy.ts";
 import { Outbox } from "./outbox.ts";
 

@@ -5,8 +5,8 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
-import type { FunctionUses } from "./function_uses.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { FunctionUses } from "./function_refcounts.ts";
 import type { KeyRecord } from "./key_state.ts";
 
 /** Checks the invariants that hold between two calls of `handle`. */

@@ -5,11 +5,11 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
-import { keyText, MARK } from "../../protocol/msgpack/keys.ts";
+import { keyText, MARK } from "../../protocol/msgpack/canonical_keys.ts";
 import { type Future, keyOfFuture } from "../futures/future.ts";
-import { type PathStep, pathText, replaceFutures, type ReplaceOptions } from "./structure.ts";
+import { type PathStep, pathText, replaceFutures, type ReplaceOptions } from "./nested_futures.ts";
 
 /** Returns why a Future can't be an argument; undefined if it can. */
 export type Refusal = (future: Future<unknown>) => string | undefined;

@@ -1,10 +1,10 @@
 import { assertEquals, assertNotStrictEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import { systemPlatform } from "../../comm/core/platform.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import { extractFutures } from "./arguments.ts";
 import { type Future, type FutureOwner, makeFuture } from "../futures/future.ts";
 import { KeyRecord, KeyRef } from "../state/key_state.ts";
-import { replaceFutures } from "./structure.ts";
+import { replaceFutures } from "./nested_futures.ts";
 
 const OWNER: FutureOwner = {
   platform: systemPlatform,

@@ -10,20 +10,20 @@ import type {
   ClientStreamMessage,
   GraphAnnotations,
   UpdateGraph,
-} from "../../protocol/messages/streams/client_scheduler.ts";
+} from "../../protocol/messages/streams/client_to_scheduler.ts";
 import {
   type FunctionHash,
   isRecord,
   type Key,
   MessageError,
   type RawMessage,
-} from "../../protocol/messages/types/common.ts";
+} from "../../protocol/messages/types/fields.ts";
 import { LOOSE_ANNOTATION, packTask, RUNTIME_ANNOTATION } from "../../protocol/messages/types/packed_task.ts";
 import type { Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
-import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle/pickle.ts";
-import { encodePickle } from "../../protocol/pickle/pickle_encode.ts";
-import { EVAL } from "../../protocol/pickle/python_source.ts";
-import { pythonKey } from "../../protocol/values/python_values.ts";
+import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle/decode.ts";
+import { encodePickle } from "../../protocol/pickle/encode.ts";
+import { EVAL } from "../../protocol/pickle/source_functions.ts";
+import { pythonKey } from "../../protocol/values/python/convert.ts";
 import { Pickled, Serialized } from "../../protocol/msgpack/serialized.ts";
 import { aliasOf, pickleOf, TASK } from "./python_task.ts";
 import { SentTasks } from "./sent_tasks.ts";

@@ -1,16 +1,16 @@
 import { assertEquals, assertMatch, assertNotEquals, assertThrows } from "@std/assert";
 import { systemIds } from "../../internal/ids.ts";
-import type { UpdateGraph } from "../../protocol/messages/streams/client_scheduler.ts";
+import type { UpdateGraph } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import {
   type FunctionHash,
   type Key,
   MessageError,
   type RawMessage,
-} from "../../protocol/messages/types/common.ts";
+} from "../../protocol/messages/types/fields.ts";
 import { unpackTask } from "../../protocol/messages/types/packed_task.ts";
 import { decodeMessage, encodeMessage } from "../../protocol/framing/message.ts";
-import { decodePickle, type PyObject } from "../../protocol/pickle/pickle.ts";
-import { pythonNameOf } from "../../protocol/values/python_values.ts";
+import { decodePickle, type PyObject } from "../../protocol/pickle/decode.ts";
+import { pythonNameOf } from "../../protocol/values/python/convert.ts";
 import type { Pickled, Serialized } from "../../protocol/msgpack/serialized.ts";
 import { DaskMessages } from "./dask_graph.ts";
 import { pythonTask } from "./python_task.ts";

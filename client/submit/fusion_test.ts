@@ -1,9 +1,9 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { systemPlatform } from "../../comm/core/platform.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import { decodeSteps } from "../../protocol/messages/types/fused_steps.ts";
 import { keySplit } from "../../protocol/messages/types/key_split.ts";
-import { isColumns } from "../../protocol/values/columns_format.ts";
+import { isColumns } from "../../protocol/values/columns/format.ts";
 import { SerializationError, type Serialized } from "../../protocol/msgpack/serialized.ts";
 import { serializeArguments } from "../../protocol/values/values.ts";
 import { LogWatch } from "../../tests/support/logs.ts";

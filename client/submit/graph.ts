@@ -14,7 +14,7 @@ import { isFlat, referenceAt, referenceTo } from "./arguments.ts";
 import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
 import { fuseChains } from "./fusion.ts";
 import { type HandlesAt, handlesIn, type PlacedHandle } from "./handles.ts";
-import { replaceHandles, WITHOUT_PATHS } from "./structure.ts";
+import { replaceHandles, WITHOUT_PATHS } from "./nested_futures.ts";
 import { type LinkedArguments, ownStates, refusalBy, type SubmitHost, TaskSubmitter } from "./submit.ts";
 import { type TaskOptions, withSignal } from "./task_options.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import { sendActor } from "../../protocol/messages/requests/actor_handles.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { toInline } from "../../protocol/values/payload_kinds.ts";
 import { serializeArguments } from "../../protocol/values/values.ts";
@@ -14,7 +14,7 @@ import { isFuture } from "../futures/future.ts";
 import { referenceAt, referenceTo } from "./arguments.ts";
 import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
 import { type Handle, type HandlesAt, handlesIn } from "./handles.ts";
-import type { PathStep } from "./structure.ts";
+import type { PathStep } from "./nested_futures.ts";
 import { refusalBy, type SubmitHost } from "./submit.ts";
 import type { TaskOptions } from "./task_options.ts";
 import { taskToken } from "./token.ts";

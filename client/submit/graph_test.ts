@@ -1,12 +1,12 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { systemPlatform } from "../../comm/core/platform.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import { UNLIMITED } from "../../protocol/framing/message_limits.ts";
 import { type Future, type FutureOwner, makeFuture } from "../futures/future.ts";
 import { KeyRecord, KeyRef, type KeyState } from "../state/key_state.ts";
 import { type Delayed, delayed } from "./delayed.ts";
 import { GraphSubmission } from "./graph.ts";
-import { KnownTasks } from "./known_tasks.ts";
+import { KnownTasks } from "./resubmit_warning.ts";
 import { LargeArguments } from "./large_arguments.ts";
 import type { SubmitHost } from "./submit.ts";
 

@@ -7,7 +7,7 @@
 import { type Future, isFuture } from "../futures/future.ts";
 import { handleNumbers, IN_ARGUMENTS } from "./arguments.ts";
 import { type Delayed, isDelayed } from "./delayed.ts";
-import { type PathStep, replaceHandles } from "./structure.ts";
+import { type PathStep, replaceHandles } from "./nested_futures.ts";
 
 /** An argument that stands for the result of another task. */
 export type Handle = Delayed<unknown> | Future<unknown>;

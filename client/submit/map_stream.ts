@@ -5,10 +5,10 @@
  */
 
 import { onAbort } from "../../internal/async/abort.ts";
-import { ConcurrencyLimiter } from "../../internal/async/gate.ts";
+import { ConcurrencyLimiter } from "../../internal/async/concurrency_limiter.ts";
 import type { Future } from "../futures/future.ts";
-import { Change, Source, type StreamHost } from "./source.ts";
-import type { UploadBackpressure } from "./upload_pace.ts";
+import { Change, Source, type StreamHost } from "./iterable_reader.ts";
+import type { UploadBackpressure } from "./upload_backpressure.ts";
 
 /** Maximum number of tasks that are submitted ahead of the loop over their Futures. */
 const AHEAD = 1000;

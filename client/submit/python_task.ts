@@ -4,12 +4,12 @@
  * @module
  */
 
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
-import { PERSISTENT, PyGlobal, PyObject, PyTuple } from "../../protocol/pickle/pickle.ts";
-import { encodePickle } from "../../protocol/pickle/pickle_encode.ts";
-import { EVAL } from "../../protocol/pickle/python_source.ts";
-import { pythonKey, valueForPython } from "../../protocol/values/python_values.ts";
+import { PERSISTENT, PyGlobal, PyObject, PyTuple } from "../../protocol/pickle/decode.ts";
+import { encodePickle } from "../../protocol/pickle/encode.ts";
+import { EVAL } from "../../protocol/pickle/source_functions.ts";
+import { pythonKey, valueForPython } from "../../protocol/values/python/convert.ts";
 import { Pickled } from "../../protocol/msgpack/serialized.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";
 import { RUN_CALL_PY } from "./embedded.generated.ts";

@@ -8,12 +8,12 @@
 import { onAbort } from "../../internal/async/abort.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
-import { BOOLEAN, SIGNAL, whole } from "../../internal/options/kinds.ts";
+import { BOOLEAN, SIGNAL, whole } from "../../internal/options/validators.ts";
 import type { Validators } from "../../internal/options/options.ts";
-import { FetchWindow } from "../futures/fetch_window.ts";
+import { FetchWindow } from "../futures/prefetch_window.ts";
 import { type Future, ownerOf, stateOf } from "../futures/future.ts";
-import { Change, Source, type StreamHost } from "./source.ts";
-import type { UploadBackpressure } from "./upload_pace.ts";
+import { Change, Source, type StreamHost } from "./iterable_reader.ts";
+import type { UploadBackpressure } from "./upload_backpressure.ts";
 
 /** Default maximum number of elements in flight. */
 const CONCURRENCY = 100;

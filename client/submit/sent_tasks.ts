@@ -5,8 +5,8 @@
  * @module
  */
 
-import { TextMap } from "../../internal/collections/text_map.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import { TextMap } from "../../internal/collections/string_map.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 
 interface SentTask {

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import { SentTasks } from "./sent_tasks.ts";
 
 const [A, B, C, D] = ["a", "b", "c", "d"] as unknown as [Key, Key, Key, Key];

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { text, type Validator } from "../../internal/options/kinds.ts";
+import { text, type Validator } from "../../internal/options/validators.ts";
 import { checkArgument } from "../../internal/options/options.ts";
 import { systemIds } from "../../internal/ids.ts";
 

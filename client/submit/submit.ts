@@ -5,15 +5,15 @@
  */
 
 import { getLogger } from "../../runtime/config/logging.ts";
-import { FUNCTION } from "../../internal/options/kinds.ts";
+import { FUNCTION } from "../../internal/options/validators.ts";
 import { checkArgument, checkOptions } from "../../internal/options/options.ts";
 import { DistributedError, messageOf, wrongArgument } from "../../internal/errors.ts";
 import type { Platform } from "../../comm/core/platform.ts";
 import { sendActor } from "../../protocol/messages/requests/actor_handles.ts";
-import type { GraphAnnotations, TaskRow } from "../../protocol/messages/streams/client_scheduler.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { GraphAnnotations, TaskRow } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
-import type { AddressOf } from "../../protocol/pickle/clone_format.ts";
+import type { AddressOf } from "../../protocol/values/clone/format.ts";
 import { toInline } from "../../protocol/values/payload_kinds.ts";
 import { Pickled, SerializationError } from "../../protocol/msgpack/serialized.ts";
 import { serializeArguments } from "../../protocol/values/values.ts";
@@ -23,21 +23,21 @@ import { functionBody, type NamedFunctionBody } from "../functions/function_sour
 import type { PythonFunctionBody } from "../functions/python_function.ts";
 import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futures/future.ts";
 import { Cancellation, type CancellationHost, inheritedSignal, noteInputs } from "./cancellation.ts";
-import { argumentsToSend } from "./isolate.ts";
+import { argumentsToSend } from "./argument_copies.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
-import type { KnownTasks } from "./known_tasks.ts";
+import type { KnownTasks } from "./resubmit_warning.ts";
 import type { LargeArguments } from "./large_arguments.ts";
 import { MapStream } from "./map_stream.ts";
 import { pickleCall, pickleOf, pythonTask, resultAt } from "./python_task.ts";
 import { MAP_STREAM_OPTIONS, type MapStreamOptions, Results, type ResultStream } from "./result_stream.ts";
-import { checkTaskSize } from "./size.ts";
-import type { StreamHost } from "./source.ts";
-import type { SubmitSpans } from "./submit_spans.ts";
+import { checkTaskSize } from "./task_size.ts";
+import type { StreamHost } from "./iterable_reader.ts";
+import type { SubmitSpans } from "./tracing.ts";
 import type { KeyState } from "../state/key_state.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { annotationsOf, checkTaskOptions, type TaskOptions, withSignal } from "./task_options.ts";
 import { KEY_PREFIX, keyOf, taskToken } from "./token.ts";
-import { UploadBackpressure, type UploadHost } from "./upload_pace.ts";
+import { UploadBackpressure, type UploadHost } from "./upload_backpressure.ts";
 import { checkIterables, zip } from "./zip.ts";
 
 const logger = getLogger("distributed.client");

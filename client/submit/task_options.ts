@@ -6,10 +6,10 @@
 
 import { timeoutMs } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";
-import { BOOLEAN, FINITE, SIGNAL, TIMEOUT, type Validator } from "../../internal/options/kinds.ts";
+import { BOOLEAN, FINITE, SIGNAL, TIMEOUT, type Validator } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
-import type { GraphAnnotations } from "../../protocol/messages/streams/client_scheduler.ts";
-import { KEY, OWN_ANNOTATIONS, PLACES, RESOURCES } from "../../protocol/messages/types/names.ts";
+import type { GraphAnnotations } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import { KEY, OWN_ANNOTATIONS, PLACES, RESOURCES } from "../../protocol/messages/types/name_validators.ts";
 import {
   PERMISSIONS,
   permissionsFrom,

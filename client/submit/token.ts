@@ -11,13 +11,13 @@
 
 import { createHash } from "node:crypto";
 import { TOKEN_LENGTH } from "../../internal/ids.ts";
-import type { Validator } from "../../internal/options/kinds.ts";
-import { pauseIfBusy } from "../../internal/async/turns.ts";
-import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { Validator } from "../../internal/options/validators.ts";
+import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import { KEY_MAX } from "../../protocol/messages/types/keys.ts";
-import { keyKind } from "../../protocol/messages/types/names.ts";
+import { keyKind } from "../../protocol/messages/types/name_validators.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
-import { splitFrame } from "../../protocol/framing/payload.ts";
+import { splitFrame } from "../../protocol/framing/payload_shards.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 
 /**

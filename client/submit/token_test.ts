@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { toInline } from "../../protocol/values/payload_kinds.ts";
 import { serializeArguments, serializeValue } from "../../protocol/values/values.ts";

@@ -9,7 +9,7 @@
  */
 
 import { isIPv6 } from "node:net";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import { AddressError } from "./errors.ts";
 
 /** Address schemes that this package supports. */

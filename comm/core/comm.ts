@@ -9,7 +9,7 @@
  */
 
 import type { TlsInfo } from "../../security/peer.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import type { CommClosed } from "./errors.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import type { LinkMessageLimits } from "./message_limits.ts";
@@ -38,7 +38,7 @@ export interface JavascriptHandshake {
   readonly features?: readonly string[];
   /** Limits on the messages that the sender accepts. Absent: no limits. */
   readonly limits?: LinkMessageLimits;
-  /** Id of the event loop that the role runs in (`internal/async/event_loop.ts`). */
+  /** Id of the event loop that the role runs in (`internal/async/event_loop_id.ts`). */
   readonly loop?: string;
   /** Milliseconds without incoming data after which the sender drops its peer. Absent: no timeout. */
   readonly silence?: number;

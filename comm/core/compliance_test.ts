@@ -1,13 +1,13 @@
 import { assert, assertEquals, assertInstanceOf, assertRejects, assertStrictEquals } from "@std/assert";
 import { Config } from "../../runtime/config/config.ts";
-import { EVENT_LOOP } from "../../internal/async/event_loop.ts";
+import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { LinkPair, type SCHEMES } from "../../tests/support/links.ts";
 import type { Comm } from "./comm.ts";
 import { connect } from "./connect.ts";
 import { CommClosed } from "./errors.ts";
 import { listen } from "./listen.ts";
-import { linkOptions } from "./secure.ts";
+import { linkOptions } from "./load_options.ts";
 
 Deno.test("Comm splits frames that exceed the configured shard size", async () => {
   const config = new Config().with({ "distributed.comm.shard": "1 kiB" });

@@ -10,7 +10,7 @@ import { normalizeAddress, parseAddress } from "./address.ts";
 import type { Comm } from "./comm.ts";
 import { dialling, type DialOptions } from "./dial.ts";
 import { connectInproc } from "./inproc.ts";
-import { checkLink } from "./link_options.ts";
+import { checkLink } from "./connection_options.ts";
 import { withRetries } from "./retry.ts";
 
 /** Dask's `distributed.comm.timeouts.connect`. */

@@ -5,7 +5,7 @@
  */
 
 import { DistributedError } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { dialTcp } from "../transport/tcp.ts";
 import { tlsTransport } from "../transport/tls/transport.ts";
@@ -17,7 +17,7 @@ import {
   type ParsedAddress,
 } from "./address.ts";
 import type { Comm } from "./comm.ts";
-import { checkLink, type LinkOptions } from "./link_options.ts";
+import { checkLink, type LinkOptions } from "./connection_options.ts";
 import type { Attempt } from "./retry.ts";
 import { dialKnownFirst } from "./scheduler_route.ts";
 import { openStreamComm } from "./stream_comm.ts";

@@ -6,11 +6,11 @@
  * @module
  */
 
-import { EVENT_LOOP } from "../../internal/async/event_loop.ts";
+import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
 import { described } from "../../internal/options/options.ts";
-import { isRecord, type RawMessage } from "../../protocol/messages/types/common.ts";
-import { SHORT_FORMS } from "../../protocol/messages/streams/short_forms.ts";
-import type { ShortForms } from "../../protocol/msgpack/short_forms.ts";
+import { isRecord, type RawMessage } from "../../protocol/messages/types/fields.ts";
+import { SHORT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
+import type { ShortForms } from "../../protocol/msgpack/compact_forms.ts";
 import type { HandshakeInfo, JavascriptHandshake } from "./comm.ts";
 import { sameHost } from "./host.ts";
 import { parseMessageLimits } from "./message_limits.ts";

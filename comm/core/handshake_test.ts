@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { EVENT_LOOP } from "../../internal/async/event_loop.ts";
+import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
 import { encodeFrames } from "../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../protocol/framing/message.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";

@@ -8,7 +8,7 @@ import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { messageOf } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import { addressHost, formatAddress, isWildcard, parseAddress } from "./address.ts";
 import { AddressError } from "./errors.ts";
 

@@ -11,11 +11,11 @@
 
 import process from "node:process";
 import { classNameOf } from "../../internal/short_names.ts";
-import { pauseIfBusy } from "../../internal/async/turns.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import { UNLIMITED } from "../../protocol/framing/message_limits.ts";
-import { DEPTH_MAX } from "../../protocol/msgpack/msgpack_encode.ts";
-import { MsgpackError } from "../../protocol/msgpack/msgpack_error.ts";
+import { DEPTH_MAX } from "../../protocol/msgpack/encode.ts";
+import { MsgpackError } from "../../protocol/msgpack/error.ts";
 import { EnumMember, Float, Pickled, Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { Comm, HandshakeInfo, Listener } from "./comm.ts";
 import { CommClosed } from "./errors.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { ConcurrencyLimiter } from "../../internal/async/gate.ts";
-import { pauseIfBusy } from "../../internal/async/turns.ts";
+import { ConcurrencyLimiter } from "../../internal/async/concurrency_limiter.ts";
+import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";
 import { decodeMessage, decodeMessageInSlices } from "../../protocol/framing/message.ts";
 import type { DecodeLimits } from "../../protocol/msgpack/decode_limits.ts";
 

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { FEATURES, WIRE_VERSION } from "./handshake.ts";
-import { EVENT_LOOP } from "../../internal/async/event_loop.ts";
-import { pauseIfBusy } from "../../internal/async/turns.ts";
+import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
+import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";
 import { loadTlsContext } from "../../security/live/context.ts";
 import { setLogLevel } from "../../runtime/config/logging.ts";
 import { SecurityError } from "../../security/material/errors.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { isRecord } from "../../protocol/messages/types/common.ts";
+import { isRecord } from "../../protocol/messages/types/fields.ts";
 import type { Grant } from "../../protocol/messages/types/grant.ts";
 import {
   type MessageLimits,

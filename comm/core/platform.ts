@@ -6,10 +6,10 @@
 
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { type Ids, systemIds } from "../../internal/ids.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import type { Comm, Listener } from "./comm.ts";
 import { connect, type ConnectOptions } from "./connect.ts";
-import { findMachine, probePort } from "./knock.ts";
+import { findMachine, probePort } from "./tcp_probe.ts";
 import { listen, type ListenOptions } from "./listen.ts";
 import type { SchedulerRoute } from "./scheduler_route.ts";
 

@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { Address } from "../../protocol/messages/types/common.ts";
-import { TlsRefusedError } from "../../security/verdict.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { CommAuthError, CommClosed, CommTimeoutError } from "./errors.ts";
 import { messageOf } from "../../internal/errors.ts";

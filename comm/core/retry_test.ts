@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects, assertStrictEquals } from "@std/assert";
-import type { Address } from "../../protocol/messages/types/common.ts";
-import { TlsRefusedError } from "../../security/verdict.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { CommAuthError, CommClosed, CommTimeoutError } from "./errors.ts";

@@ -6,7 +6,7 @@
 
 import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/runtime.ts";
-import { type Address, isRecord } from "../../protocol/messages/types/common.ts";
+import { type Address, isRecord } from "../../protocol/messages/types/fields.ts";
 import { splitAddress } from "./address.ts";
 import { AddressError } from "./errors.ts";
 

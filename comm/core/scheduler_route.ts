@@ -9,8 +9,8 @@
 import { isIP } from "node:net";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { runtime } from "../../internal/runtime.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
-import { dialAny, type DialOne } from "../transport/tls/dial_any.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import { dialAny, type DialOne } from "../transport/tls/happy_eyeballs.ts";
 import { isLinkLocal } from "../transport/tls/link_local.ts";
 import { addressHostPort, formatHostPort } from "./address.ts";
 import type { Comm } from "./comm.ts";

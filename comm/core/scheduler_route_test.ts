@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
-import { probePort } from "./knock.ts";
+import { probePort } from "./tcp_probe.ts";
 import { dialKnownFirst, SchedulerRoute } from "./scheduler_route.ts";
 
 const NAMED = "tls://scheduler.invalid:8786" as Address;

@@ -6,7 +6,7 @@ import { runtime } from "../../internal/runtime.ts";
 import type { Comm } from "./comm.ts";
 import { AddressError, CommTimeoutError } from "./errors.ts";
 import { listen } from "./listen.ts";
-import { defaultScheme } from "./plain_text.ts";
+import { defaultScheme } from "./plaintext_policy.ts";
 import { systemPlatform } from "./platform.ts";
 import { type SchedulerPlace, schedulerPlace, SchedulerSearch } from "./scheduler_search.ts";
 

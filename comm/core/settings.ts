@@ -7,7 +7,7 @@
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { type Compression, compressionSetting } from "../../protocol/framing/compression.ts";
-import { setErrorLength } from "../../protocol/values/error_length.ts";
+import { setErrorLength } from "../../protocol/values/errors/size_limits.ts";
 
 /** Applies `max-error-length`, the limit on error messages that this process sends and receives. */
 export function applyErrorLength(config: Config): void {

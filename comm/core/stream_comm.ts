@@ -8,9 +8,9 @@
  * @module
  */
 
-import { FairTurns } from "../../internal/async/fair_turns.ts";
-import { pauseIfBusy } from "../../internal/async/turns.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import { FairTurns } from "../../internal/async/fair_queue.ts";
+import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import type { Grant } from "../../protocol/messages/types/grant.ts";
 import { encodeFrames, type FrameMemory, FrameReader } from "../../protocol/framing/frames.ts";
 import type { DecodeLimits } from "../../protocol/msgpack/decode_limits.ts";
@@ -21,9 +21,9 @@ import {
   type EncodeOptions,
 } from "../../protocol/framing/message.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
-import { TlsRefusedError } from "../../security/verdict.ts";
+import { TlsRefusedError } from "../../security/tls_errors.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
-import { Multiplexer } from "../transport/carrier.ts";
+import { Multiplexer } from "../transport/multiplexer.ts";
 import type { Channels, Comm, HandshakeInfo } from "./comm.ts";
 import type { TlsInfo } from "../../security/peer.ts";
 import { CommClosed } from "./errors.ts";

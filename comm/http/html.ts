@@ -5,7 +5,7 @@
  */
 
 import { type Content, Markup, markup } from "../../internal/markup.ts";
-import type { Routes } from "./http_side.ts";
+import type { Routes } from "./listener.ts";
 
 /** Returns a link to `folder + name + end`, with `name` URL-encoded. */
 export function link(text: Content, folder: string, name: string, end = ".html"): Markup {

@@ -6,7 +6,7 @@
 
 import { parseAddress } from "../core/address.ts";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";
-import { BOOLEAN, PATH, text } from "../../internal/options/kinds.ts";
+import { BOOLEAN, PATH, text } from "../../internal/options/validators.ts";
 import type { Validators } from "../../internal/options/options.ts";
 
 /** HTTP services of a scheduler or worker. All are off by default. */

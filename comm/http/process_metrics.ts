@@ -7,9 +7,9 @@
 
 import { cpuUsage } from "node:process";
 import type { Clock } from "../../internal/async/clock.ts";
-import type { SecurityFacts } from "../../protocol/messages/types/facts.ts";
-import type { Metric, MetricMaker } from "./exposition.ts";
-import { samplesBy } from "./exposition.ts";
+import type { SecurityFacts } from "../../protocol/messages/types/cluster_info.ts";
+import type { Metric, MetricMaker } from "./prometheus_format.ts";
+import { samplesBy } from "./prometheus_format.ts";
 
 /** Milliseconds between two ticks. */
 const TICK_MS = 100;

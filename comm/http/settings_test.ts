@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
-import { exposition, metricsWith } from "./exposition.ts";
+import { exposition, metricsWith } from "./prometheus_format.ts";
 import { metricsNamespace } from "./settings.ts";
 
 Deno.test("exposition applies the configured prefix to all metrics except the standard process metrics", () => {

@@ -13,7 +13,7 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { addressHost } from "../core/address.ts";
-import { hostGroup } from "../core/limits/admission.ts";
+import { hostGroup } from "../core/limits/rate_limit.ts";
 import type { Backlogs } from "./fairness/backlog.ts";
 import type { Comm } from "../core/comm.ts";
 import { CommClosed } from "../core/errors.ts";

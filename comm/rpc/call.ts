@@ -6,14 +6,14 @@
  */
 
 import { orAborted } from "../../internal/async/deadline.ts";
-import { isRecord, MessageError, type RawMessage } from "../../protocol/messages/types/common.ts";
+import { isRecord, MessageError, type RawMessage } from "../../protocol/messages/types/fields.ts";
 import {
   CONFIRMATION,
   type FieldsOf,
   isKeepAlive,
   type Operation,
-} from "../../protocol/messages/types/operations.ts";
-import { decodeError, type RemoteErrorInfo } from "../../protocol/values/remote_error.ts";
+} from "../../protocol/messages/types/operation_table.ts";
+import { decodeError, type RemoteErrorInfo } from "../../protocol/values/errors/remote_error.ts";
 import type { Comm } from "../core/comm.ts";
 import { RpcError } from "./errors.ts";
 

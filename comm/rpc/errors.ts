@@ -5,8 +5,8 @@
  */
 
 import { DistributedError } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
-import type { RemoteErrorInfo } from "../../protocol/values/remote_error.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { RemoteErrorInfo } from "../../protocol/values/errors/remote_error.ts";
 
 /**
  * A request failed on the peer, which replied with the error.

@@ -7,10 +7,10 @@
 
 import { CommTimeoutError } from "../core/errors.ts";
 import type { Platform } from "../core/platform.ts";
-import { TextMap } from "../../internal/collections/text_map.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import { TextMap } from "../../internal/collections/string_map.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import type { GetDataReply } from "../../protocol/messages/requests/results.ts";
-import { inParts, isTooLarge } from "./in_parts.ts";
+import { inParts, isTooLarge } from "./split_requests.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { fromInline } from "../../protocol/values/payload_kinds.ts";
 

@@ -3,7 +3,7 @@ import { CommTimeoutError } from "../core/errors.ts";
 import { systemClock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { systemIds } from "../../internal/ids.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { serializeValue } from "../../protocol/values/values.ts";

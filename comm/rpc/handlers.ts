@@ -14,8 +14,8 @@ import {
   type ReplyOf,
   type RequestOf,
   type ServedBy,
-} from "../../protocol/messages/types/operations.ts";
-import type { Entries } from "../../protocol/framing/slices.ts";
+} from "../../protocol/messages/types/operation_table.ts";
+import type { Entries } from "../../protocol/framing/sliced_responses.ts";
 
 /** Returned by a handler that has written the reply itself. */
 export const DONT_REPLY: unique symbol = Symbol("dont_reply");

@@ -8,7 +8,7 @@
 import type { Comm } from "../core/comm.ts";
 import { isPython } from "../core/handshake.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { KEEP_ALIVE } from "../../protocol/messages/types/operations.ts";
+import { KEEP_ALIVE } from "../../protocol/messages/types/operation_table.ts";
 
 /** Sends keep-alives on comms with a slow request. Its timer runs only while there are requests. */
 export class KeepAlive {

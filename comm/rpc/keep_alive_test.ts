@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { connect } from "../core/connect.ts";
-import { untyped } from "../../protocol/messages/types/operations.ts";
+import { untyped } from "../../protocol/messages/types/operation_table.ts";
 import { RawPeer } from "../../tests/support/links.ts";
 import { pollUntil } from "../../tests/support/poll.ts";
 import { served } from "../../tests/support/served.ts";

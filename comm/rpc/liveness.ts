@@ -11,12 +11,12 @@
 import type { Comm } from "../core/comm.ts";
 import { CommClosed } from "../core/errors.ts";
 import { mayBeBusy, sharesEventLoop } from "../core/handshake.ts";
-import { NotAskedError } from "../core/knock.ts";
+import { NotAskedError } from "../core/tcp_probe.ts";
 import type { Platform } from "../core/platform.ts";
 import type { SchedulerRoute } from "../core/scheduler_route.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { AsyncTaskGroup } from "../../internal/async/scope.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 
 /**
  * Number of timer steps per silence timeout. Silence is counted in steps rather than clock time, so a period

@@ -2,11 +2,11 @@ import { assertEquals, assertMatch } from "@std/assert";
 import type { Comm, HandshakeInfo } from "../core/comm.ts";
 import type { CommClosed } from "../core/errors.ts";
 import { WIRE_VERSION } from "../core/handshake.ts";
-import { NotAskedError } from "../core/knock.ts";
+import { NotAskedError } from "../core/tcp_probe.ts";
 import { systemPlatform } from "../core/platform.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
-import { EVENT_LOOP } from "../../internal/async/event_loop.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import { LivenessMonitor, type WatchedLink } from "./liveness.ts";
 
 const PEER = "tcp://10.0.0.1:8786" as Address;

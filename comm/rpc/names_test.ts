@@ -2,13 +2,13 @@
 // generic.
 import { assertEquals } from "@std/assert";
 import ts from "typescript";
-import { CLIENT_STREAM } from "../../protocol/messages/streams/client_scheduler.ts";
-import { CLIENT_REPORTS } from "../../protocol/messages/streams/scheduler_client.ts";
+import { CLIENT_STREAM } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import { CLIENT_REPORTS } from "../../protocol/messages/streams/scheduler_to_client.ts";
 import { NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
-import { WORKER_COMMANDS } from "../../protocol/messages/streams/scheduler_worker.ts";
-import { WORKER_STREAM } from "../../protocol/messages/streams/worker_scheduler.ts";
+import { WORKER_COMMANDS } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import { WORKER_STREAM } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 
 const NAMES: ReadonlySet<string> = new Set(
   [

@@ -11,19 +11,19 @@
 import { onAbort } from "../../internal/async/abort.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
-import type { FieldsOf, Operation } from "../../protocol/messages/types/operations.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 import type { Comm } from "../core/comm.ts";
 import type { ConnectOptions } from "../core/connect.ts";
 import { type Platform, systemPlatform } from "../core/platform.ts";
 import { CommClosed } from "../core/errors.ts";
 import { type Throttle, Throttles } from "./throttle.ts";
 import { LivenessMonitor } from "./liveness.ts";
-import { MinRateMonitor, UnansweredError } from "./pace.ts";
+import { MinRateMonitor, UnansweredError } from "./min_rate.ts";
 import { RpcError } from "./errors.ts";
 import { callWith, type OnPart } from "./call.ts";
-import { Dials } from "./dials.ts";
-import type { Latency } from "./distance.ts";
+import { Dials } from "./pending_dials.ts";
+import type { Latency } from "./latency.ts";
 import { withRequestRetries } from "./retries.ts";
 
 /** Default maximum number of connections; Dask's limit for clients and workers. */

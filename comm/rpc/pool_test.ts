@@ -1,15 +1,15 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { type Operation, untyped } from "../../protocol/messages/types/operations.ts";
+import { type Operation, untyped } from "../../protocol/messages/types/operation_table.ts";
 import { served } from "../../tests/support/served.ts";
-import type { Address, RawMessage } from "../../protocol/messages/types/common.ts";
+import type { Address, RawMessage } from "../../protocol/messages/types/fields.ts";
 import { SCHEMES, sidesOf } from "../../tests/support/links.ts";
 import type { Comm } from "../core/comm.ts";
 import { CommClosed, CommTimeoutError } from "../core/errors.ts";
 import { systemPlatform } from "../core/platform.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
-import { HANGS_MS } from "./dials.ts";
+import { HANGS_MS } from "./pending_dials.ts";
 import { RpcError } from "./errors.ts";
 import { CHECK_MS, DIAL_CHECKS, DIALS_MAX } from "./throttle.ts";
 import { ConnectionPool } from "./pool.ts";

@@ -7,7 +7,7 @@
 
 import { CommAuthError, isLinkFailure } from "../core/errors.ts";
 import type { Platform } from "../core/platform.ts";
-import type { RequestRetries } from "../core/link_options.ts";
+import type { RequestRetries } from "../core/connection_options.ts";
 
 /** Maximum random fraction added to a delay, so that many peers do not retry at the same time. */
 const JITTER = 0.1;

@@ -1,9 +1,9 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { CommAuthError, CommClosed } from "../core/errors.ts";
-import { linkOptions } from "../core/secure.ts";
+import { linkOptions } from "../core/load_options.ts";
 import { Config } from "../../runtime/config/config.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
-import { untyped } from "../../protocol/messages/types/operations.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import { untyped } from "../../protocol/messages/types/operation_table.ts";
 import { systemClock } from "../../internal/async/clock.ts";
 import { systemPlatform } from "../core/platform.ts";
 import { ConnectionPool } from "./pool.ts";

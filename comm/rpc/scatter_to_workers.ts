@@ -8,8 +8,8 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
-import { TextMap } from "../../internal/collections/text_map.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import { TextMap } from "../../internal/collections/string_map.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { ConnectionPool, DialLimits } from "./pool.ts";
 

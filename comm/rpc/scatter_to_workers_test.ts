@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import type { Comm } from "../core/comm.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import { serializeValue } from "../../protocol/values/values.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";

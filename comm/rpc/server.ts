@@ -9,35 +9,35 @@
  */
 
 import { getLogger, type Logger } from "../../runtime/config/logging.ts";
-import { AsyncTaskGroup } from "../../internal/async/scope.ts";
-import { CHANNEL_OPERATIONS, type ChannelsStart } from "../../protocol/messages/requests/channels.ts";
-import { isRecord, MessageError, type RawMessage } from "../../protocol/messages/types/common.ts";
+import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
+import { CHANNEL_OPERATIONS, type ChannelsStart } from "../../protocol/messages/requests/open_channels.ts";
+import { isRecord, MessageError, type RawMessage } from "../../protocol/messages/types/fields.ts";
 import { encodeFrames } from "../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../protocol/framing/message.ts";
-import { errorReply } from "../../protocol/values/remote_error.ts";
-import { Entries, isLong, writeInSlices } from "../../protocol/framing/slices.ts";
+import { errorReply } from "../../protocol/values/errors/remote_error.ts";
+import { Entries, isLong, writeInSlices } from "../../protocol/framing/sliced_responses.ts";
 import {
   ADMINISTER,
   type LackingOperation,
   type Operation,
-} from "../../protocol/messages/types/operations.ts";
-import { faultOf } from "./breaks.ts";
-import type { AccessGuard } from "./guard.ts";
+} from "../../protocol/messages/types/operation_table.ts";
+import { faultOf } from "./disconnect_reason.ts";
+import type { AccessGuard } from "./access_guard.ts";
 import { DONT_REPLY, ReadAhead, serve, type ServedOperation, type UnservedOperation } from "./handlers.ts";
 import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "../core/limits/limits.ts";
 import type { Comm, Listener } from "../core/comm.ts";
 import { CommClosed } from "../core/errors.ts";
 import { isPython } from "../core/handshake.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { PeerSlots } from "./fairness/lanes.ts";
-import { accountOf, charged, turnOf } from "./fairness/payer.ts";
+import { PeerSlots } from "./fairness/concurrency_limit.ts";
+import { accountOf, charged, turnOf } from "./fairness/cpu_accounting.ts";
 import { Quotas } from "./fairness/quotas.ts";
 import { KeepAlive } from "./keep_alive.ts";
 import { beatMs } from "./liveness.ts";
 import type { ListenOptions } from "../core/listen.ts";
 import { type Platform, systemPlatform } from "../core/platform.ts";
 import { PeerLog } from "../core/peer_log.ts";
-import { StallWatch } from "./fairness/stalled.ts";
+import { StallWatch } from "./fairness/stalled_readers.ts";
 
 /**
  * Bytes from which a reply counts against `answersPerPeer`. Smaller ones are bounded by the number of comms.

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import type { RawMessage } from "../../protocol/messages/types/common.ts";
-import { decodeError } from "../../protocol/values/remote_error.ts";
+import type { RawMessage } from "../../protocol/messages/types/fields.ts";
+import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { LinkPair, RawPeer } from "../../tests/support/links.ts";
 import { BatchedSend } from "./batched.ts";
@@ -9,7 +9,7 @@ import { connect } from "../core/connect.ts";
 import { CommClosed } from "../core/errors.ts";
 import { RpcError } from "./errors.ts";
 import { call } from "./call.ts";
-import { ADMINISTER, untyped } from "../../protocol/messages/types/operations.ts";
+import { ADMINISTER, untyped } from "../../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { LogWatch } from "../../tests/support/logs.ts";

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { isRecord, MessageError, type RawMessage } from "../../protocol/messages/types/common.ts";
-import { STREAM_END } from "../../protocol/messages/types/operations.ts";
+import { isRecord, MessageError, type RawMessage } from "../../protocol/messages/types/fields.ts";
+import { STREAM_END } from "../../protocol/messages/types/operation_table.ts";
 import type { Comm } from "../core/comm.ts";
 
 /** How a stream ended. */

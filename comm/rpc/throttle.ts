@@ -10,10 +10,10 @@
  */
 
 import type { Clock } from "../../internal/async/clock.ts";
-import { ConcurrencyLimiter } from "../../internal/async/gate.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
-import type { Dials } from "./dials.ts";
-import type { Latency } from "./distance.ts";
+import { ConcurrencyLimiter } from "../../internal/async/concurrency_limiter.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Dials } from "./pending_dials.ts";
+import type { Latency } from "./latency.ts";
 
 /** Number of concurrent requests that a new throttle allows. */
 const INITIAL_WIDTH = 8;

@@ -1,5 +1,5 @@
 /**
- * A channel: one of the byte streams that are multiplexed over a connection (`carrier.ts`), with credit-based
+ * A channel: one of the byte streams that are multiplexed over a connection (`multiplexer.ts`), with credit-based
  * flow control.
  *
  * @module
@@ -9,7 +9,7 @@ import { Fifo } from "../../internal/collections/fifo.ts";
 import { FrameError } from "../../protocol/framing/frames.ts";
 import type { TlsInfo } from "../../security/peer.ts";
 import type { ByteStream, SocketAddress } from "./byte_stream.ts";
-import { SLICE_BYTES, Slices } from "./slices.ts";
+import { SLICE_BYTES, Slices } from "./write_queue.ts";
 
 /**
  * Flow-control window: the bytes that may be sent on a channel before its reader grants more credit. The last

@@ -13,8 +13,8 @@
  * @module
  */
 
-import { codeAt } from "../code_at.ts";
-import { TextMap } from "./text_map.ts";
+import { codeAt } from "../char_code_at.ts";
+import { TextMap } from "./string_map.ts";
 
 /**
  * A key is hashed backwards, over its chunk indices, until a word of 7 characters (part of its token) is

@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { runToEnd } from "../../tests/support/processes.ts";
 import { KeyTable } from "./key_table.ts";
-import { TextMap } from "./text_map.ts";
+import { TextMap } from "./string_map.ts";
 
 interface Value {
   readonly number: number;

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { foldersAbove, programUrl, projectFileOf, readText } from "./local_text.ts";
+import { foldersAbove, programUrl, projectFileOf, readText } from "./local_files.ts";
 
 /** The sections of a lock file that pin versions. */
 export interface Lock {

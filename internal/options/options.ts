@@ -7,8 +7,8 @@
 
 import { outOfRange, wrongArgument } from "../errors.ts";
 import { classNameOf } from "../short_names.ts";
-import type { Validator } from "./kinds.ts";
-import { nearest } from "./nearest.ts";
+import type { Validator } from "./validators.ts";
+import { nearest } from "./nearest_name.ts";
 
 /** A validator for each option of `T`. The compiler requires one per option, also for union types. */
 export type Validators<T> = { readonly [Name in NamesOf<T>]: Validator };

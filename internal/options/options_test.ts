@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { BOOLEAN, either, FINITE, listOf, oneOf, SIGNAL, text, TIMEOUT, whole } from "./kinds.ts";
+import { BOOLEAN, either, FINITE, listOf, oneOf, SIGNAL, text, TIMEOUT, whole } from "./validators.ts";
 import { checkArgument, checkOptions, described, listFrom, type Validators } from "./options.ts";
 
 interface Options {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { SIGNAL, TIMEOUT } from "./kinds.ts";
+import { SIGNAL, TIMEOUT } from "./validators.ts";
 import type { Validators } from "./options.ts";
 
 /** Options of all methods that wait. */

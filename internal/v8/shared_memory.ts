@@ -9,7 +9,7 @@
  */
 
 import { getHeapStatistics } from "node:v8";
-import { collectAtOnce, collectGarbage, collectIfQuick, onCollected } from "./garbage.ts";
+import { collectAtOnce, collectGarbage, collectIfQuick, onCollected } from "./garbage_collection.ts";
 
 /** Dropped bytes at which an idle thread triggers a GC, which takes about 20 ms. */
 const IDLE_BYTES = 32 * 2 ** 20;

@@ -36,7 +36,7 @@ Deno.test("freeIfIdle treats a thread that drops little as idle", async () => {
 // Runs in a separate process, as the behaviour depends on the size of the heap.
 Deno.test("makeRoom collects synchronously for a paused worker, unless the heap is large", async () => {
   const program = `
-    import { onCollected } from "${import.meta.resolve("./garbage.ts")}";
+    import { onCollected } from "${import.meta.resolve("./garbage_collection.ts")}";
     import { makeRoom, noteDropped } from "${import.meta.resolve("./shared_memory.ts")}";
 
     let looks = 0;

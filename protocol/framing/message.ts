@@ -9,14 +9,14 @@
 import { Slab } from "../../internal/v8/slab.ts";
 import type { Compression } from "./compression.ts";
 import type { DecodeLimits } from "../msgpack/decode_limits.ts";
-import { StringCache } from "../msgpack/known_strings.ts";
-import { Decoder, type PayloadSource } from "../msgpack/msgpack_decode.ts";
+import { StringCache } from "../msgpack/string_cache.ts";
+import { Decoder, type PayloadSource } from "../msgpack/decode.ts";
 import { checkMessageSize, type MessageLimits } from "./message_limits.ts";
-import { DEPTH_MAX, Encoder } from "../msgpack/msgpack_encode.ts";
-import { MsgpackError } from "../msgpack/msgpack_error.ts";
-import { needsSplit, SHARD_BYTES, splitPayload } from "./payload.ts";
+import { DEPTH_MAX, Encoder } from "../msgpack/encode.ts";
+import { MsgpackError } from "../msgpack/error.ts";
+import { needsSplit, SHARD_BYTES, splitPayload } from "./payload_shards.ts";
 import { type Payload, Pickled, Serialized, type SerializedHeader, Written } from "../msgpack/serialized.ts";
-import type { ShortForms } from "../msgpack/short_forms.ts";
+import type { ShortForms } from "../msgpack/compact_forms.ts";
 
 export { MsgpackError };
 

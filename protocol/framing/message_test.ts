@@ -2,7 +2,7 @@ import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { heapBytes } from "../../tests/support/heap.ts";
 import { decodeLimits, decodeMessage, decodeMessageInSlices, encodeMessage } from "./message.ts";
-import { STEP_BYTES } from "../msgpack/msgpack_decode.ts";
+import { STEP_BYTES } from "../msgpack/decode.ts";
 import { checkMessageSize, MessageTooLarge, UNLIMITED } from "./message_limits.ts";
 import { encodeMsgpack, MsgpackError } from "../msgpack/msgpack.ts";
 import { Pickled, Serialized } from "../msgpack/serialized.ts";

@@ -1,15 +1,21 @@
 // Restates who may use the most important operations. A test below checks that no operation is left out.
 import { assertEquals } from "@std/assert";
-import { CLIENT_STREAM } from "./streams/client_scheduler.ts";
-import { CLIENT_REPORTS } from "./streams/scheduler_client.ts";
+import { CLIENT_STREAM } from "./streams/client_to_scheduler.ts";
+import { CLIENT_REPORTS } from "./streams/scheduler_to_client.ts";
 import type { Grant } from "./types/grant.ts";
 import { COORDINATION } from "./requests/coordination.ts";
-import { ADMINISTER, isLacking, mayUse, type OperationTable, type StreamTable } from "./types/operations.ts";
+import {
+  ADMINISTER,
+  isLacking,
+  mayUse,
+  type OperationTable,
+  type StreamTable,
+} from "./types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "./requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "./requests/worker_operations.ts";
 import { NANNY_OPERATIONS } from "./requests/nanny_operations.ts";
-import { WORKER_COMMANDS } from "./streams/scheduler_worker.ts";
-import { WORKER_STREAM } from "./streams/worker_scheduler.ts";
+import { WORKER_COMMANDS } from "./streams/scheduler_to_worker.ts";
+import { WORKER_STREAM } from "./streams/worker_to_scheduler.ts";
 
 /** The permitted peers, one letter each: `O`bserve, `S`ubmit, `A`dminister, `w`orker, `s`cheduler. */
 const PEERS: readonly (readonly [letter: string, grant: Grant])[] = [

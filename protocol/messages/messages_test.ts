@@ -23,12 +23,12 @@ import {
   STATUS,
   TEXT,
 } from "../../tests/support/fields.ts";
-import { type CLIENT_STREAM, parseClientStreamMessage } from "./streams/client_scheduler.ts";
-import { type CLIENT_REPORTS, parseClientReport } from "./streams/scheduler_client.ts";
-import { checkNumber, MessageError, type RawMessage } from "./types/common.ts";
-import type { ServedBy } from "./types/operations.ts";
-import { parseWorkerCommand, type WORKER_COMMANDS } from "./streams/scheduler_worker.ts";
-import { parseWorkerStreamMessage, type WORKER_STREAM } from "./streams/worker_scheduler.ts";
+import { type CLIENT_STREAM, parseClientStreamMessage } from "./streams/client_to_scheduler.ts";
+import { type CLIENT_REPORTS, parseClientReport } from "./streams/scheduler_to_client.ts";
+import { checkNumber, MessageError, type RawMessage } from "./types/fields.ts";
+import type { ServedBy } from "./types/operation_table.ts";
+import { parseWorkerCommand, type WORKER_COMMANDS } from "./streams/scheduler_to_worker.ts";
+import { parseWorkerStreamMessage, type WORKER_STREAM } from "./streams/worker_to_scheduler.ts";
 
 const ARGS = Uint8Array.of(0x90);
 const GROUP = { function: "f", tasks: [["a", ARGS, []], ["b", ARGS, [["a", 0, "rows", 1]]]] };

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { DEPTH_MAX } from "./msgpack_encode.ts";
-import type { ShortForms } from "./short_forms.ts";
+import { DEPTH_MAX } from "./encode.ts";
+import type { ShortForms } from "./compact_forms.ts";
 
 /** Limits on a decoded value. Payload headers count towards the limits of their message. */
 export interface DecodeLimits {

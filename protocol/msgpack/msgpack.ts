@@ -4,7 +4,7 @@
  * @module
  */
 
-export { decodeMsgpack, Decoder, type PayloadSource } from "./msgpack_decode.ts";
-export { encodeMsgpack, Encoder } from "./msgpack_encode.ts";
-export { MsgpackError } from "./msgpack_error.ts";
+export { decodeMsgpack, Decoder, type PayloadSource } from "./decode.ts";
+export { encodeMsgpack, Encoder } from "./encode.ts";
+export { MsgpackError } from "./error.ts";
 export { encodePlain } from "./plain_encode.ts";

@@ -6,9 +6,9 @@
  */
 
 import { Slab } from "../../internal/v8/slab.ts";
-import { Encoder } from "./msgpack_encode.ts";
+import { Encoder } from "./encode.ts";
 import { NOT_PLAIN } from "./plain_data.ts";
-import { HAS_TABLE, hasTableAtTop } from "./tables.ts";
+import { HAS_TABLE, hasTableAtTop } from "./table_detection.ts";
 
 /** If a non-plain value, such as a date, occurs within this many values, the rest is searched for a table. */
 const SCANNED_VALUES_MAX = 256;

@@ -51,7 +51,7 @@ export type SerializedHeader = Readonly<Record<string, unknown>>;
  * carries it outside its body. A role that does not need the value forwards it unchanged.
  *
  * Frames that another role split or compressed stay that way until the value is decoded (`joinFrames` of
- * `protocol/framing/payload.ts`); the header says how. A payload is immutable.
+ * `protocol/framing/payload_shards.ts`); the header says how. A payload is immutable.
  */
 export class Serialized {
   /** Family (`serializer`), type, and other fields of the family. */
@@ -73,7 +73,7 @@ export class Serialized {
 
 /**
  * A pickled object in a message (Dask's `ToPickle`, and other values that MessagePack can't express). It is
- * forwarded unchanged; `protocol/pickle/pickle.ts` can decode it without running code.
+ * forwarded unchanged; `protocol/pickle/decode.ts` can decode it without running code.
  */
 export class Pickled {
   /** The header, whose field `pickled-obj` holds the pickle itself. */

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { codeAt } from "../../internal/code_at.ts";
+import { codeAt } from "../../internal/char_code_at.ts";
 
 /** Maximum bytes of a string decoded here. Longer ones are left to `TextDecoder`. */
 const BYTES_MAX = 48;

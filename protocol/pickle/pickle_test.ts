@@ -1,9 +1,9 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
-import { decodePickle, PyGlobal, PyObject, PyTuple } from "./pickle.ts";
-import { joinBytes } from "../framing/payload.ts";
-import { encodePickle, pickleBytesTuple } from "./pickle_encode.ts";
-import { plainFromPython } from "../values/python_values.ts";
+import { decodePickle, PyGlobal, PyObject, PyTuple } from "./decode.ts";
+import { joinBytes } from "../framing/payload_shards.ts";
+import { encodePickle, pickleBytesTuple } from "./encode.ts";
+import { plainFromPython } from "../values/python/convert.ts";
 import { SerializationError } from "../msgpack/serialized.ts";
 
 const seed = 20260804;

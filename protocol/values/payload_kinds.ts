@@ -6,7 +6,7 @@
  */
 
 import { Slab } from "../../internal/v8/slab.ts";
-import { ndarrayHeader } from "./numpy.ts";
+import { ndarrayHeader } from "./python/numpy.ts";
 import { Serialized, type SerializedHeader } from "../msgpack/serialized.ts";
 
 /** The kind numbers on the wire. Those of {@linkcode ARRAYS} follow them. */

@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
-import { frameText } from "../framing/frame_text.ts";
+import { frameText } from "../framing/frame_strings.ts";
 import { MsgpackError } from "../framing/message.ts";
-import { splitPayload } from "../framing/payload.ts";
+import { splitPayload } from "../framing/payload_shards.ts";
 import { fromInline, kindOf, payloadOfKind, toInline } from "./payload_kinds.ts";
 import { SerializationError, Serialized } from "../msgpack/serialized.ts";
 import { deserializeInline, serializeValue } from "./values.ts";

@@ -6,13 +6,13 @@
  */
 
 import { messageOf } from "../../internal/errors.ts";
-import { decodeColumns } from "./columns_decode.ts";
-import { ColumnsMark } from "./columns_format.ts";
-import { packColumns, packMsgpack } from "./packed_data.ts";
-import { joinBytes, joinFrames } from "../framing/payload.ts";
-import { encodePickle } from "../pickle/pickle_encode.ts";
+import { decodeColumns } from "./columns/decode.ts";
+import { ColumnsMark } from "./columns/format.ts";
+import { packColumns, packMsgpack } from "./python/packed_data.ts";
+import { joinBytes, joinFrames } from "../framing/payload_shards.ts";
+import { encodePickle } from "../pickle/encode.ts";
 import { encodePlain } from "../msgpack/plain_encode.ts";
-import { valueForPython } from "./python_values.ts";
+import { valueForPython } from "./python/convert.ts";
 import { Serialized } from "../msgpack/serialized.ts";
 import { deserializeValue } from "./values.ts";
 

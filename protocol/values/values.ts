@@ -1,30 +1,30 @@
 /**
  * The entry point of value serialization: picks a format for each value (plain MessagePack, columnar, typed
  * array or structured clone), and deserializes the serializer families of `docs/wire.md`. Payloads for Python
- * are created in `python_payloads.ts`. To add a value type, start at `protocol/pickle/clone_format.ts`.
+ * are created in `python_payloads.ts`. To add a value type, start at `protocol/values/clone/format.ts`.
  *
  * @module
  */
 
 import { nameOn } from "../../internal/v8/named_properties.ts";
 import { classNameOf } from "../../internal/short_names.ts";
-import type { ActorAt, AddressOf } from "../pickle/clone_format.ts";
-import { decodeColumns } from "./columns_decode.ts";
-import { encodeColumns } from "./columns_encode.ts";
-import { isColumns } from "./columns_format.ts";
-import { decodeMsgpack } from "../msgpack/msgpack_decode.ts";
-import { typedArrayOf } from "./numpy.ts";
-import { unpackerOf } from "./packed_data.ts";
-import { joinBytes, joinFrames, ownBytes, sharedBytes } from "../framing/payload.ts";
+import type { ActorAt, AddressOf } from "./clone/format.ts";
+import { decodeColumns } from "./columns/decode.ts";
+import { encodeColumns } from "./columns/encode.ts";
+import { isColumns } from "./columns/format.ts";
+import { decodeMsgpack } from "../msgpack/decode.ts";
+import { typedArrayOf } from "./python/numpy.ts";
+import { unpackerOf } from "./python/packed_data.ts";
+import { joinBytes, joinFrames, ownBytes, sharedBytes } from "../framing/payload_shards.ts";
 import { fromInline, isMarked, kindOfArray, PayloadKind, payloadOfKind } from "./payload_kinds.ts";
-import { decodePickle } from "../pickle/pickle.ts";
+import { decodePickle } from "../pickle/decode.ts";
 import { encodePlain, encodeUnlessTable } from "../msgpack/plain_encode.ts";
-import { type KnownObjects, plainFromPython } from "./python_values.ts";
+import { type KnownObjects, plainFromPython } from "./python/convert.ts";
 import { SerializationError, Serialized, type SerializedHeader } from "../msgpack/serialized.ts";
-import { isStoredView, markStored } from "./stored_views.ts";
-import { encodeClone, isBuiltinView, viewName } from "./structured_clone.ts";
-import { decodeClone, decodeCloneWithViews } from "./structured_clone_decode.ts";
-import { seemsToSuitColumns } from "../msgpack/tables.ts";
+import { isStoredView, markStored } from "./clone/stored_views.ts";
+import { encodeClone, isBuiltinView, viewName } from "./clone/encode.ts";
+import { decodeClone, decodeCloneWithViews } from "./clone/decode.ts";
+import { seemsToSuitColumns } from "../msgpack/table_detection.ts";
 
 export { SerializationError };
 

@@ -7,7 +7,7 @@
 import { encodeFrames, FrameReader } from "../framing/frames.ts";
 import { lz4CompressToScratch, lz4Decompress } from "../framing/lz4.ts";
 import { decodeMessage, encodeMessage } from "../framing/message.ts";
-import { decodeError, encodeError } from "./remote_error.ts";
+import { decodeError, encodeError } from "./errors/remote_error.ts";
 import { deserializeArguments, deserializeValue, serializeArguments, serializeValue } from "./values.ts";
 
 const args = [1, 2];

@@ -1,13 +1,13 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import { sharedCopy } from "../../internal/v8/shared_memory.ts";
-import { isStoredView } from "./stored_views.ts";
+import { isStoredView } from "./clone/stored_views.ts";
 import fc from "fast-check";
 import { decodeMessage, encodeMessage } from "../framing/message.ts";
 import { encodeMsgpack } from "../msgpack/msgpack.ts";
-import { joinFrames, splitPayload } from "../framing/payload.ts";
-import { decodePickle, PyGlobal, PyObject, PyTuple } from "../pickle/pickle.ts";
+import { joinFrames, splitPayload } from "../framing/payload_shards.ts";
+import { decodePickle, PyGlobal, PyObject, PyTuple } from "../pickle/decode.ts";
 import { SerializationError, Serialized } from "../msgpack/serialized.ts";
-import { decodeClone } from "./structured_clone_decode.ts";
+import { decodeClone } from "./clone/decode.ts";
 import { payloadForPython } from "./python_payloads.ts";
 import {
   deserializeArguments,

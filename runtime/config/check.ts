@@ -5,7 +5,7 @@
  * @module
  */
 
-import { nearest } from "../../internal/options/nearest.ts";
+import { nearest } from "../../internal/options/nearest_name.ts";
 import type { ConfigLayer } from "./config.ts";
 import { DEFAULTS, FREE_SECTIONS, OUTER_SECTIONS, UNUSED } from "./defaults.ts";
 import { ConfigError } from "./errors.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { instanceOf, RECORD, STRING, type Validator } from "../../internal/options/kinds.ts";
+import { instanceOf, RECORD, STRING, type Validator } from "../../internal/options/validators.ts";
 import { checkArgument, described } from "../../internal/options/options.ts";
 import { bytesText, parseBytes, parseTimedelta } from "../../internal/units.ts";
 import { DEFAULTS } from "./defaults.ts";

@@ -8,7 +8,7 @@
 import { checkStrictKeys, uselessSettings } from "./check.ts";
 import { Config } from "./config.ts";
 import { ConfigError } from "./errors.ts";
-import { PATH, RECORD, type Validator } from "../../internal/options/kinds.ts";
+import { PATH, RECORD, type Validator } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { getLogger } from "./logging.ts";

@@ -8,7 +8,7 @@
 
 import { homedir } from "node:os";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { foldersAbove, projectFileOf, readText } from "../../internal/modules/local_text.ts";
+import { foldersAbove, projectFileOf, readText } from "../../internal/modules/local_files.ts";
 import { HOME, runtime } from "../../internal/runtime.ts";
 import { getLogger } from "./logging.ts";
 

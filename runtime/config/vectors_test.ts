@@ -1,7 +1,7 @@
 import { assert, assertAlmostEquals, assertEquals, assertThrows } from "@std/assert";
 import { portRange } from "../../cli/worker.ts";
 import { UsageError } from "../../cli/flags.ts";
-import { heartbeatInterval } from "../../scheduler/state/handlers/membership.ts";
+import { heartbeatInterval } from "../../scheduler/state/handlers/worker_membership.ts";
 import { parseMemoryLimit } from "../../worker/memory/memory_limit.ts";
 import { loadVectors, type Vector } from "../../tests/support/vectors.ts";
 import { Config } from "./config.ts";

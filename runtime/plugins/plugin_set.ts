@@ -8,7 +8,7 @@ import type { Logger } from "../config/logging.ts";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { messageOf } from "../../internal/errors.ts";
-import type { Validator } from "../../internal/options/kinds.ts";
+import type { Validator } from "../../internal/options/validators.ts";
 import { classNameOf } from "../../internal/short_names.ts";
 
 /** What all plugins have in common. */

@@ -13,7 +13,7 @@ import type { Logger } from "../config/logging.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { DistributedError, messageOf, wrongArgument } from "../../internal/errors.ts";
 import { importModule } from "../../internal/modules/import_module.ts";
-import { listOf, text, type Validator } from "../../internal/options/kinds.ts";
+import { listOf, text, type Validator } from "../../internal/options/validators.ts";
 import type { AnyPlugin } from "./plugin_set.ts";
 
 /** Preload modules and their arguments. */

@@ -7,13 +7,13 @@
 
 import type { PeerLog } from "../../comm/core/peer_log.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
-import type { Address, RawMessage } from "../../protocol/messages/types/common.ts";
-import type { ByWorker, OnError } from "../../protocol/messages/requests/errands.ts";
-import { isLacking, type OperationTable, untyped } from "../../protocol/messages/types/operations.ts";
+import type { Address, RawMessage } from "../../protocol/messages/types/fields.ts";
+import type { ByWorker, OnError } from "../../protocol/messages/requests/fan_out.ts";
+import { isLacking, type OperationTable, untyped } from "../../protocol/messages/types/operation_table.ts";
 import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
-import { keyText } from "../../protocol/msgpack/keys.ts";
-import { pickleError } from "../../protocol/values/remote_error.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
+import { pickleError } from "../../protocol/values/errors/remote_error.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 

@@ -7,10 +7,10 @@
  */
 
 import type { Clock } from "../../internal/async/clock.ts";
-import type { Address, ClientId } from "../../protocol/messages/types/common.ts";
+import type { Address, ClientId } from "../../protocol/messages/types/fields.ts";
 import { keySplit } from "../../protocol/messages/types/key_split.ts";
-import { keyText } from "../../protocol/msgpack/keys.ts";
-import type { ComputeTask, SchedulerCommand } from "../../protocol/messages/streams/scheduler_worker.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
+import type { ComputeTask, SchedulerCommand } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { SpanKind } from "../../runtime/telemetry/api.ts";
 import { Durations } from "../../runtime/telemetry/durations.ts";
 import { arrivalOf, withArrival } from "../../runtime/telemetry/traceparent.ts";

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { defaultScheme, listenPlace, type Place } from "../../comm/core/plain_text.ts";
+import { defaultScheme, listenPlace, type Place } from "../../comm/core/plaintext_policy.ts";
 import { blockedHandlers } from "../../comm/core/settings.ts";
-import { withConfigured } from "../../comm/core/secure.ts";
+import { withConfigured } from "../../comm/core/load_options.ts";
 import { CONFIG, type Config } from "../../runtime/config/config.ts";
 import { type FullLinkLimits, type LinkLimits, linkLimits } from "../../comm/core/limits/limits.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
@@ -24,18 +24,18 @@ import {
   text,
   TIMEOUT,
   whole,
-} from "../../internal/options/kinds.ts";
+} from "../../internal/options/validators.ts";
 import { timeoutMs } from "../../internal/async/deadline.ts";
 import type { Validators } from "../../internal/options/options.ts";
 import { parseTimedelta } from "../../internal/units.ts";
 import { MEMORY_MEASURES } from "../../protocol/messages/requests/diagnostics.ts";
-import { PLACE } from "../../protocol/messages/types/names.ts";
+import { PLACE } from "../../protocol/messages/types/name_validators.ts";
 import { PLUGIN } from "../../runtime/plugins/plugin_set.ts";
 import type { SchedulerPlugin } from "../../runtime/plugins/plugins.ts";
 import { ARGV, MODULES } from "../../runtime/plugins/preload.ts";
 import { asksForTls, type Security } from "../../security/security.ts";
-import { VERIFY_CONTACT_ADDRESS } from "./contact.ts";
-import { memoryPolicies } from "./policies.ts";
+import { VERIFY_CONTACT_ADDRESS } from "./reachability_check.ts";
+import { memoryPolicies } from "./memory_policies.ts";
 import type { StandardOptions } from "./standard_state.ts";
 
 /** Validators for {@linkcode SchedulerOptions}. */

@@ -9,9 +9,9 @@ import { CommClosed } from "../../comm/core/errors.ts";
 import { isPython } from "../../comm/core/handshake.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { TextMap } from "../../internal/collections/text_map.ts";
-import { CLIENT_REPORTS, type ClientReport } from "../../protocol/messages/streams/scheduler_client.ts";
-import type { Address, ClientId } from "../../protocol/messages/types/common.ts";
+import { TextMap } from "../../internal/collections/string_map.ts";
+import { CLIENT_REPORTS, type ClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
+import type { Address, ClientId } from "../../protocol/messages/types/fields.ts";
 import type { StreamStart } from "../../protocol/messages/requests/membership.ts";
 import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
 import {
@@ -19,13 +19,13 @@ import {
   RESTART,
   type SchedulerCommand,
   WORKER_COMMANDS,
-} from "../../protocol/messages/streams/scheduler_worker.ts";
+} from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { BatchedSend, type LingerPolicy } from "../../comm/rpc/batched.ts";
 import type { Backlogs } from "../../comm/rpc/fairness/backlog.ts";
-import { lingerPolicyFor } from "../../comm/rpc/patience.ts";
-import { splitting } from "../../comm/rpc/splitting.ts";
+import { lingerPolicyFor } from "../../comm/rpc/batch_linger.ts";
+import { splitting } from "../../comm/rpc/split_messages.ts";
 import { reportForPython, runtimeOfPeer } from "../python/peer_adapter.ts";
-import { ReportPatience } from "../python/report_patience.ts";
+import { ReportPatience } from "../python/report_batching.ts";
 
 const logger = getLogger("distributed.scheduler");
 

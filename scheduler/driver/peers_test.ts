@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { systemClock } from "../../internal/async/clock.ts";
-import type { ClientId } from "../../protocol/messages/types/common.ts";
+import type { ClientId } from "../../protocol/messages/types/fields.ts";
 import { type ClientPeer, Peers, workerPatience } from "./peers.ts";
 
 Deno.test("Python clients get no stream-closed message, so that they reconnect to a restarted scheduler", async () => {

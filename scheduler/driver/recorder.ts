@@ -13,7 +13,7 @@ import {
   JOURNAL_VERSION,
   type JournalEntry,
   type RecordedOptions,
-} from "../state/views/journal.ts";
+} from "../state/views/recording.ts";
 import type { SchedulerSnapshot } from "../state/views/snapshot.ts";
 import type { SchedulerStimulus } from "../state/model/stimulus.ts";
 

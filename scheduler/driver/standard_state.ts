@@ -4,8 +4,8 @@
  * @module
  */
 
-import { Replication } from "../extensions/copies/copies.ts";
-import type { RebalanceLimits } from "../extensions/copies/rebalance.ts";
+import { Replication } from "../extensions/replication/replication.ts";
+import type { RebalanceLimits } from "../extensions/replication/rebalance.ts";
 import { Datasets } from "../extensions/coordination/datasets.ts";
 import { Events } from "../extensions/coordination/events.ts";
 import { Metadata } from "../extensions/coordination/metadata.ts";
@@ -13,7 +13,7 @@ import { MultiLocks } from "../extensions/coordination/multi_locks.ts";
 import { Queues } from "../extensions/coordination/queues.ts";
 import { Semaphores } from "../extensions/coordination/semaphores.ts";
 import { Topics } from "../extensions/coordination/topics.ts";
-import { FireAndForget } from "../extensions/coordination/unattended.ts";
+import { FireAndForget } from "../extensions/coordination/fire_and_forget.ts";
 import { Variables } from "../extensions/coordination/variables.ts";
 import { Dashboard } from "../extensions/dashboard/dashboard.ts";
 import { MemorySampler } from "../extensions/diagnostics/memory_sampler.ts";
@@ -23,9 +23,9 @@ import { Progress } from "../extensions/diagnostics/progress.ts";
 import { RunTotals } from "../extensions/diagnostics/run_totals.ts";
 import { TaskStream } from "../extensions/diagnostics/task_stream.ts";
 import { FunctionBodies } from "../extensions/functions/function_bodies.ts";
-import { NoWorkers } from "../extensions/no_workers/no_workers.ts";
+import { NoWorkers } from "../extensions/no_workers/no_workers_timeout.ts";
 import { Shuffles } from "../extensions/shuffles/shuffles.ts";
-import { Introspection } from "../extensions/inquiries/inquiries.ts";
+import { Introspection } from "../extensions/introspection/introspection.ts";
 import { MemoryManager, type MemoryManagerOptions } from "../extensions/memory_manager/memory_manager.ts";
 import type { Extension } from "../state/model/extension.ts";
 import type { SchedulerStateOptions } from "../state/model/machine.ts";

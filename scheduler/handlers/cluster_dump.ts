@@ -4,7 +4,7 @@
  * @module
  */
 
-import { encodeMsgpack } from "../../protocol/msgpack/msgpack_encode.ts";
+import { encodeMsgpack } from "../../protocol/msgpack/encode.ts";
 
 /** Format of a dump: gzipped MessagePack, or YAML. */
 export type DumpFormat = "msgpack" | "yaml";

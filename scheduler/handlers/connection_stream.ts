@@ -8,11 +8,11 @@
 import type { Comm } from "../../comm/core/comm.ts";
 import { PeerLog } from "../../comm/core/peer_log.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
-import { parseClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
-import type { Address, ClientId, RawMessage } from "../../protocol/messages/types/common.ts";
-import { parseWorkerStreamMessage } from "../../protocol/messages/streams/worker_scheduler.ts";
+import { parseClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import type { Address, ClientId, RawMessage } from "../../protocol/messages/types/fields.ts";
+import { parseWorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { handleStream } from "../../comm/rpc/stream.ts";
-import { checkFunctions } from "../driver/functions.ts";
+import { checkFunctions } from "../driver/function_hashes.ts";
 import type { OperationHost } from "./operations.ts";
 import { unsupportedOpLogger } from "../streams/stream_log.ts";
 

@@ -9,12 +9,12 @@ import type { Comm } from "../../comm/core/comm.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { Feed, FeedSource } from "../../protocol/messages/requests/feed.ts";
-import { errorReply } from "../../protocol/values/remote_error.ts";
-import { charged, turnOf } from "../../comm/rpc/fairness/payer.ts";
+import { errorReply } from "../../protocol/values/errors/remote_error.ts";
+import { charged, turnOf } from "../../comm/rpc/fairness/cpu_accounting.ts";
 import type { ProgressReport } from "../extensions/diagnostics/progress.ts";
 import type { NewRuns } from "../extensions/diagnostics/task_stream.ts";
-import type { ExtensionRequest } from "../state/model/requests.ts";
-import { progressFor, runsFor } from "../driver/onlookers.ts";
+import type { ExtensionRequest } from "../state/model/extension_requests.ts";
+import { progressFor, runsFor } from "../driver/read_only_redaction.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
 /** Minimum milliseconds between two messages. */

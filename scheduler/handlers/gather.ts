@@ -7,13 +7,13 @@
 import { type Platform, systemPlatform } from "../../comm/core/platform.ts";
 import { PeerLog } from "../../comm/core/peer_log.ts";
 import { gatherFromWorkers, type Results, untilFree } from "../../comm/rpc/gather_from_workers.ts";
-import { gatherFault } from "../../comm/rpc/gather_fault.ts";
+import { gatherFault } from "../../comm/rpc/gather_failure.ts";
 import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
 import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
-import type { FieldsOf } from "../../protocol/messages/types/operations.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { FieldsOf } from "../../protocol/messages/types/operation_table.ts";
 import type { GatherReply, GetData } from "../../protocol/messages/requests/results.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { SecurityError } from "../../security/material/errors.ts";

@@ -2,7 +2,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { systemIds } from "../../internal/ids.ts";
 import { CommAuthError, CommClosed, CommTimeoutError } from "../../comm/core/errors.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { serializeValue } from "../../protocol/values/values.ts";
 import { Gatherer, type GatherHost } from "./gather.ts";

@@ -4,12 +4,12 @@
  * @module
  */
 
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import type {
   SchedulerIdentity,
   SecurityFacts,
   WorkerIdentity,
-} from "../../protocol/messages/types/facts.ts";
+} from "../../protocol/messages/types/cluster_info.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import type { WorkerFacts } from "../state/model/worker_state.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
-import type { SchedulerIdentity } from "../../protocol/messages/types/facts.ts";
+import type { SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
 import type { Feed } from "../../protocol/messages/requests/feed.ts";
 import { type FeedHost, serveFeed } from "./feeds.ts";
 import { identityForPython } from "../python/peer_adapter.ts";

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
-import type { RawMessage } from "../../protocol/messages/types/common.ts";
+import type { RawMessage } from "../../protocol/messages/types/fields.ts";
 import type { TopicEvent } from "../../protocol/messages/requests/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../../comm/rpc/call.ts";

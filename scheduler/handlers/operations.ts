@@ -7,7 +7,7 @@
 import type { Comm } from "../../comm/core/comm.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { UpdateData } from "../../protocol/messages/types/update_data.ts";
-import { type Address, type Key, MessageError } from "../../protocol/messages/types/common.ts";
+import { type Address, type Key, MessageError } from "../../protocol/messages/types/fields.ts";
 import {
   COORDINATION,
   type CoordinationRequest,
@@ -15,7 +15,11 @@ import {
   type TopicEvent,
 } from "../../protocol/messages/requests/coordination.ts";
 import type { TaskRecord } from "../../protocol/messages/requests/diagnostics.ts";
-import type { LinkFacts, SchedulerIdentity, WorkerIdentity } from "../../protocol/messages/types/facts.ts";
+import type {
+  LinkFacts,
+  SchedulerIdentity,
+  WorkerIdentity,
+} from "../../protocol/messages/types/cluster_info.ts";
 import type {
   HeartbeatWorker,
   HeartbeatWorkerReply,
@@ -23,23 +27,23 @@ import type {
   RetireWorkers,
   Unregister,
 } from "../../protocol/messages/requests/membership.ts";
-import type { Named } from "../../protocol/messages/types/operations.ts";
+import type { Named } from "../../protocol/messages/types/operation_table.ts";
 import type { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { Entries } from "../../protocol/framing/slices.ts";
+import { Entries } from "../../protocol/framing/sliced_responses.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { checkMayList, checkMayLog, checkSpeaksFor } from "../streams/access.ts";
 import { relayCalls } from "./actor_relay.ts";
 import { serveConnectionStream } from "./connection_stream.ts";
-import type { FanOutRequests } from "./errands.ts";
+import type { FanOutRequests } from "./fan_out_requests.ts";
 import { barrierOf } from "../extensions/shuffles/shuffles.ts";
 import { identities } from "./identity.ts";
 import type { Gatherer } from "./gather.ts";
-import { eventsFor, runsFor } from "../driver/onlookers.ts";
+import { eventsFor, runsFor } from "../driver/read_only_redaction.ts";
 import type { Observers } from "./observers.ts";
-import type { PeerWatch } from "../streams/peer_watch.ts";
+import type { PeerWatch } from "../streams/peer_liveness.ts";
 import type { Peers } from "../driver/peers.ts";
-import type { Performer } from "../driver/performer.ts";
+import type { Performer } from "../driver/driver.ts";
 import type { GraphQueue } from "../python/graph_queue.ts";
 import {
   checkTasks,
@@ -50,7 +54,7 @@ import {
 } from "../python/peer_adapter.ts";
 import { restart } from "./restart.ts";
 import type { ScatterRelay } from "./scatter.ts";
-import type { ShippedPlugins } from "../streams/shipped_plugins.ts";
+import type { ShippedPlugins } from "../streams/client_plugins.ts";
 import { endInputs } from "./shuffle_inputs.ts";
 import type { Streams } from "../streams/streams.ts";
 import { checkRetireOptions } from "../state/handlers/retire.ts";

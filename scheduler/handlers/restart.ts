@@ -10,14 +10,14 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { Deadline, orAborted } from "../../internal/async/deadline.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
-import type { ByWorker, ERRANDS } from "../../protocol/messages/requests/errands.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { ByWorker, ERRANDS } from "../../protocol/messages/requests/fan_out.ts";
 import type { Restart } from "../../protocol/messages/requests/membership.ts";
 import { NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import type { PeerWatch } from "../streams/peer_watch.ts";
+import type { PeerWatch } from "../streams/peer_liveness.ts";
 import type { Peers } from "../driver/peers.ts";
-import type { Performer } from "../driver/performer.ts";
+import type { Performer } from "../driver/driver.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
 const logger = getLogger("distributed.scheduler");

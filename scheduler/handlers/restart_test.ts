@@ -1,10 +1,10 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { TimeoutError } from "../../internal/errors.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { A, B, SchedulerFixture } from "../../tests/support/scheduler_fixture.ts";
-import type { WorkersWanted } from "../driver/performer.ts";
+import type { WorkersWanted } from "../driver/driver.ts";
 import { type ClusterRestartHost, restart, restartWorkers } from "./restart.ts";
 import type { SchedulerStimulus } from "../state/model/stimulus.ts";
 

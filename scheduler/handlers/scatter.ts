@@ -9,10 +9,10 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
-import { type Address, type ClientId, type Key, MessageError } from "../../protocol/messages/types/common.ts";
+import { type Address, type ClientId, type Key, MessageError } from "../../protocol/messages/types/fields.ts";
 import type { Scatter } from "../../protocol/messages/requests/results.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
-import { keyText } from "../../protocol/msgpack/keys.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import {
@@ -24,8 +24,8 @@ import {
   type Values,
 } from "../../comm/rpc/scatter_to_workers.ts";
 import type { Peers } from "../driver/peers.ts";
-import type { Performer } from "../driver/performer.ts";
-import { ScatterSources, type Source } from "./scatter_sources.ts";
+import type { Performer } from "../driver/driver.ts";
+import { ScatterSources, type Source } from "./broadcast_tree.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
 /** Maximum attempts to store values that a worker frees at once because of an earlier release. */

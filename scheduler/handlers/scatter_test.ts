@@ -1,8 +1,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { UpdateData } from "../../protocol/messages/types/update_data.ts";
-import type { Address, ClientId, Key } from "../../protocol/messages/types/common.ts";
-import type { CheckData } from "../../protocol/messages/streams/worker_scheduler.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/fields.ts";
+import type { CheckData } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { serializeValue } from "../../protocol/values/values.ts";
 import { type ScatterHost, ScatterRelay } from "./scatter.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import type { Clock } from "../../internal/async/clock.ts";
-import type { Address, RawMessage } from "../../protocol/messages/types/common.ts";
+import type { Address, RawMessage } from "../../protocol/messages/types/fields.ts";
 import type { Broadcast } from "../driver/broadcast.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 

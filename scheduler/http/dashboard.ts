@@ -7,13 +7,13 @@
 
 import { recentLines } from "../../runtime/config/logging.ts";
 import { PAGE_FILES, type PageFile } from "../../comm/http/dashboard/file_names.ts";
-import { json, type Route, type Routes } from "../../comm/http/http_side.ts";
-import { ttlCached } from "../../internal/async/latest.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
-import type { LinkFacts, SchedulerIdentity } from "../../protocol/messages/types/facts.ts";
-import { isOfTasks } from "../../protocol/messages/streams/scheduler_worker.ts";
-import { DashboardSnapshots, type SnapshotSource } from "./pictures.ts";
-import type { ExtensionRequest } from "../state/model/requests.ts";
+import { json, type Route, type Routes } from "../../comm/http/listener.ts";
+import { ttlCached } from "../../internal/async/ttl_cache.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { LinkFacts, SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
+import { isOfTasks } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import { DashboardSnapshots, type SnapshotSource } from "./dashboard_snapshots.ts";
+import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 
 /** Milliseconds for which the task graph is cached, because it can have thousands of tasks. */
 const GRAPH_MS = 1500;

@@ -6,12 +6,12 @@
  * @module
  */
 
-import { EXPOSITION, exposition } from "../../comm/http/exposition.ts";
-import { json, type Routes, text } from "../../comm/http/http_side.ts";
-import { healthRoutes } from "../../comm/http/http_sides.ts";
+import { EXPOSITION, exposition } from "../../comm/http/prometheus_format.ts";
+import { json, type Routes, text } from "../../comm/http/listener.ts";
+import { healthRoutes } from "../../comm/http/services.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { ttlCached } from "../../internal/async/latest.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import { ttlCached } from "../../internal/async/ttl_cache.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import { type MetricsHost, metricsOf, wantedWorkers } from "./prometheus.ts";
 import type { RetireOptions } from "../state/model/retirement.ts";
 

@@ -5,16 +5,16 @@
  * @module
  */
 
-import { type Metric, metricsWith, samplesBy } from "../../comm/http/exposition.ts";
+import { type Metric, metricsWith, samplesBy } from "../../comm/http/prometheus_format.ts";
 import { processMetrics, securityMetrics, type Ticks } from "../../comm/http/process_metrics.ts";
-import type { SchedulerIdentity } from "../../protocol/messages/types/facts.ts";
+import type { SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
 import type { SemaphoreStats } from "../extensions/coordination/semaphores.ts";
 import type { RunTotal } from "../extensions/diagnostics/run_totals.ts";
 import type { SchedulerEvent } from "../state/model/effects.ts";
-import type { ExtensionRequest } from "../state/model/requests.ts";
+import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
-import { COST_MULTIPLIERS, type MoveTotals } from "../state/model/moving_costs.ts";
-import type { SchedulerTally } from "../state/views/tally.ts";
+import { COST_MULTIPLIERS, type MoveTotals } from "../state/model/stealing_costs.ts";
+import type { SchedulerTally } from "../state/views/monitoring_counts.ts";
 
 /** What collecting metrics needs from the scheduler. */
 export interface MetricsHost {

@@ -7,18 +7,18 @@
  */
 
 import { CommClosed } from "../../comm/core/errors.ts";
-import type { ClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
-import type { Address, ClientId, Key } from "../../protocol/messages/types/common.ts";
+import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/fields.ts";
 import type { FailedGraph, PickledGraph, PythonGraph } from "../../protocol/messages/types/python_graph.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
-import { TextSet } from "../../internal/collections/text_map.ts";
-import { pickleError } from "../../protocol/values/remote_error.ts";
+import { TextSet } from "../../internal/collections/string_map.ts";
+import { pickleError } from "../../protocol/values/errors/remote_error.ts";
 import { NoWorkerError } from "../state/model/errors.ts";
 import type { ClientMessage } from "../state/model/stimulus.ts";
-import { PendingGraphs } from "./coming_graphs.ts";
+import { PendingGraphs } from "./pending_graphs.ts";
 
 /** Maximum number of attempts to materialize a graph before it fails. */
 const TRIES = 3;

@@ -1,12 +1,12 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { systemClock } from "../../internal/async/clock.ts";
-import type { Address, ClientId, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/fields.ts";
 import type { PickledGraph } from "../../protocol/messages/types/python_graph.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import type { ClientMessage } from "../state/model/stimulus.ts";
-import { decodeError } from "../../protocol/values/remote_error.ts";
+import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import { GraphQueue, type GraphQueueHost } from "./graph_queue.ts";
 
 const [ALICE, BOB] = ["alice", "bob"] as [ClientId, ClientId];

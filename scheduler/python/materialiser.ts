@@ -6,7 +6,7 @@
  */
 
 import { createHash } from "node:crypto";
-import type { Address, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import { keyFromWire, keysFromWire } from "../../protocol/messages/types/keys.ts";
 import {
   type FailedGraph,
@@ -18,15 +18,15 @@ import {
 } from "../../protocol/messages/types/python_graph.ts";
 import { argumentsOf, bodyOfSource, referencesOf } from "../../protocol/messages/types/packed_task.ts";
 import type { NativeSpec, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
-import { decodeMsgpack } from "../../protocol/msgpack/msgpack_decode.ts";
+import { decodeMsgpack } from "../../protocol/msgpack/decode.ts";
 import { sum } from "../../internal/sum.ts";
-import { encodeMsgpack } from "../../protocol/msgpack/msgpack_encode.ts";
-import { joinFrames, ownBytes } from "../../protocol/framing/payload.ts";
+import { encodeMsgpack } from "../../protocol/msgpack/encode.ts";
+import { joinFrames, ownBytes } from "../../protocol/framing/payload_shards.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { PyObject } from "../../protocol/pickle/pickle.ts";
-import { EVAL } from "../../protocol/pickle/python_source.ts";
-import { encodePickle, pickleBytesTuple } from "../../protocol/pickle/pickle_encode.ts";
-import { rawKey } from "../../protocol/msgpack/keys.ts";
+import { PyObject } from "../../protocol/pickle/decode.ts";
+import { EVAL } from "../../protocol/pickle/source_functions.ts";
+import { encodePickle, pickleBytesTuple } from "../../protocol/pickle/encode.ts";
+import { rawKey } from "../../protocol/msgpack/canonical_keys.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { ALWAYS_FITS_BYTES, APART_BYTES, READ_GRAPHS } from "./graph_reader/source.ts";
 

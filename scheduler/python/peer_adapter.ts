@@ -7,13 +7,13 @@
 
 import type { Comm } from "../../comm/core/comm.ts";
 import { isPython } from "../../comm/core/handshake.ts";
-import type { ClientReport } from "../../protocol/messages/streams/scheduler_client.ts";
-import { PYTHON_TOPICS } from "../../protocol/messages/streams/scheduler_worker.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
-import type { SchedulerIdentity } from "../../protocol/messages/types/facts.ts";
+import type { ClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
+import { PYTHON_TOPICS } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
 import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
-import { keyText } from "../../protocol/msgpack/keys.ts";
-import { RequestError } from "../state/model/requests.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
+import { RequestError } from "../state/model/extension_requests.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
 type Peer = Pick<Comm, "peerInfo">;

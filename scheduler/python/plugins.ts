@@ -5,9 +5,9 @@
  * @module
  */
 
-import { decodePickle, PyGlobal, PyObject } from "../../protocol/pickle/pickle.ts";
-import { encodePickle } from "../../protocol/pickle/pickle_encode.ts";
-import { pythonNameOf } from "../../protocol/values/python_values.ts";
+import { decodePickle, PyGlobal, PyObject } from "../../protocol/pickle/decode.ts";
+import { encodePickle } from "../../protocol/pickle/encode.ts";
+import { pythonNameOf } from "../../protocol/values/python/convert.ts";
 
 /**
  * The plugin that lets Python workers take part in P2P shuffles. Dask's scheduler sends it to every worker.

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Versions } from "../../protocol/messages/types/facts.ts";
+import type { Versions } from "../../protocol/messages/types/cluster_info.ts";
 
 /** First release of `distributed` whose clients send graphs as expressions, and whose workers read these. */
 const OLDEST = { year: 2025, month: 4 };

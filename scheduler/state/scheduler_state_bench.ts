@@ -1,7 +1,7 @@
-import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
-import type { TaskRow, UpdateGraph } from "../../protocol/messages/streams/client_scheduler.ts";
-import type { ComputeTask, SchedulerCommand } from "../../protocol/messages/streams/scheduler_worker.ts";
-import type { TaskFinished } from "../../protocol/messages/streams/worker_scheduler.ts";
+import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
+import type { TaskRow, UpdateGraph } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import type { ComputeTask, SchedulerCommand } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import type { TaskFinished } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { FunctionBodies } from "../extensions/functions/function_bodies.ts";
 import { machineOf, SchedulerState } from "./scheduler_state.ts";
 import type { SchedulerStimulus, WorkerMessages } from "./model/stimulus.ts";

@@ -8,11 +8,11 @@
 import { isWildcard, parseAddress } from "../../comm/core/address.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { checkLink, type LinkOptions } from "../../comm/core/link_options.ts";
+import { checkLink, type LinkOptions } from "../../comm/core/connection_options.ts";
 import { PeerLog } from "../../comm/core/peer_log.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { hostOf } from "../../protocol/messages/types/address.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import { MEMORY_RESTART_TOPIC } from "../../protocol/messages/requests/nanny_operations.ts";
 
 const peers = PeerLog.warnings(getLogger("distributed.scheduler"));

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { Comm } from "../../comm/core/comm.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { isOwnNanny } from "./access.ts";
 

@@ -10,9 +10,9 @@ import { contactHost } from "../../comm/core/network_interfaces.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { unreachable } from "../../internal/assert.ts";
 import { runtime } from "../../internal/runtime.ts";
-import { FIRE_AND_FORGET } from "../../protocol/messages/streams/client_scheduler.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
-import { keyText } from "../../protocol/msgpack/keys.ts";
+import { FIRE_AND_FORGET } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerEvent } from "../state/model/effects.ts";
 import type { WorkerLoss } from "../state/model/effects.ts";
 

@@ -13,15 +13,15 @@ import {
   type ClientStreamMessage,
   keysOfInvalid,
   parseClientStreamMessage,
-} from "../../protocol/messages/streams/client_scheduler.ts";
-import type { Address, ClientId, MessageError, RawMessage } from "../../protocol/messages/types/common.ts";
-import { mayUse, whyDenied } from "../../protocol/messages/types/operations.ts";
-import { isOfTasks } from "../../protocol/messages/streams/scheduler_worker.ts";
-import { parseWorkerStreamMessage } from "../../protocol/messages/streams/worker_scheduler.ts";
+} from "../../protocol/messages/streams/client_to_scheduler.ts";
+import type { Address, ClientId, MessageError, RawMessage } from "../../protocol/messages/types/fields.ts";
+import { mayUse, whyDenied } from "../../protocol/messages/types/operation_table.ts";
+import { isOfTasks } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import { parseWorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { type OnMessages, parseBatch } from "../../comm/rpc/stream.ts";
-import { checkFunctions } from "../driver/functions.ts";
+import { checkFunctions } from "../driver/function_hashes.ts";
 import type { ClientPeer, Peers, WorkerPeer } from "../driver/peers.ts";
-import type { Performer } from "../driver/performer.ts";
+import type { Performer } from "../driver/driver.ts";
 import type { GraphQueue } from "../python/graph_queue.ts";
 import { extraFieldsFor, isAutomaticSubscription } from "../python/peer_adapter.ts";
 import { unsupportedOpLogger } from "./stream_log.ts";

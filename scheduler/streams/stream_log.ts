@@ -6,7 +6,7 @@
 
 import type { Comm } from "../../comm/core/comm.ts";
 import type { PeerLog } from "../../comm/core/peer_log.ts";
-import { faultOf } from "../../comm/rpc/breaks.ts";
+import { faultOf } from "../../comm/rpc/disconnect_reason.ts";
 import type { StreamEnd } from "../../comm/rpc/stream.ts";
 
 /** Maximum number of unknown operations that are logged for each stream. */

@@ -7,35 +7,35 @@
 import { createHash } from "node:crypto";
 import { addressHost } from "../../comm/core/address.ts";
 import type { Comm } from "../../comm/core/comm.ts";
-import { hostGroup } from "../../comm/core/limits/admission.ts";
+import { hostGroup } from "../../comm/core/limits/rate_limit.ts";
 import { resolveAddress } from "../../comm/core/host.ts";
-import type { LinkOptions } from "../../comm/core/link_options.ts";
+import type { LinkOptions } from "../../comm/core/connection_options.ts";
 import type { Platform } from "../../comm/core/platform.ts";
-import { clientStreamParts } from "../../protocol/messages/streams/client_scheduler.ts";
-import { type Address, type ClientId, MessageError } from "../../protocol/messages/types/common.ts";
-import type { Versions } from "../../protocol/messages/types/facts.ts";
+import { clientStreamParts } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import { type Address, type ClientId, MessageError } from "../../protocol/messages/types/fields.ts";
+import type { Versions } from "../../protocol/messages/types/cluster_info.ts";
 import type {
   RegisterClient,
   RegisterWorker,
   RegisterWorkerReply,
   StreamStart,
 } from "../../protocol/messages/requests/membership.ts";
-import { PART_SIZE } from "../../protocol/messages/types/parts.ts";
+import { PART_SIZE } from "../../protocol/messages/types/message_parts.ts";
 import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { workerStreamParts } from "../../protocol/messages/streams/worker_scheduler.ts";
-import { isBreak } from "../../comm/rpc/breaks.ts";
+import { workerStreamParts } from "../../protocol/messages/streams/worker_to_scheduler.ts";
+import { isBreak } from "../../comm/rpc/disconnect_reason.ts";
 import type { Backlogs } from "../../comm/rpc/fairness/backlog.ts";
 import { handleStream } from "../../comm/rpc/stream.ts";
 import { contactRefusal } from "./access.ts";
-import { contactFailure } from "../driver/contact.ts";
+import { contactFailure } from "../driver/reachability_check.ts";
 import { clientInbox, type InboxHost, workerInbox } from "./inbox.ts";
-import { mayOnlyLook } from "../driver/onlookers.ts";
-import type { PeerWatch } from "./peer_watch.ts";
+import { mayOnlyLook } from "../driver/read_only_redaction.ts";
+import type { PeerWatch } from "./peer_liveness.ts";
 import { type ClientPeer, clientPeer, type WorkerPeer, workerPeer } from "../driver/peers.ts";
 import { extraFieldsFor, runtimeOfPeer } from "../python/peer_adapter.ts";
 import { mismatchedVersions, tooOld } from "../python/versions.ts";
-import type { PluginBytes } from "./shipped_plugins.ts";
+import type { PluginBytes } from "./client_plugins.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import { logInvalidMessage } from "./stream_log.ts";
 

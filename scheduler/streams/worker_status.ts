@@ -6,8 +6,8 @@
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
-import type { SchedulerIdentity } from "../../protocol/messages/types/facts.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
 import { BatchedSend } from "../../comm/rpc/batched.ts";
 
 /** Describes all workers. */

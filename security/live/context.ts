@@ -19,10 +19,10 @@ import { certificatesOf, isPemText, readPems, type Source } from "../material/pe
 import { pem } from "../x509/pem.ts";
 import { Rules } from "../authorization.ts";
 import { diagnose } from "../x509/diagnosis.ts";
-import { digest } from "../material/files.ts";
-import { findPath, type Purpose } from "../x509/path.ts";
+import { digest } from "../material/file_changes.ts";
+import { findPath, type Purpose } from "../x509/path_validation.ts";
 import { canAsk } from "../x509/webpki.ts";
-import { OpenConnections, Refusals } from "./living_links.ts";
+import { OpenConnections, Refusals } from "./open_connections.ts";
 import { checkLists, readLists, Revocation } from "../revocation.ts";
 import type { TlsContextOptions } from "../policy.ts";
 import { Trust } from "../trust.ts";

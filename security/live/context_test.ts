@@ -7,7 +7,7 @@ import { loadTlsContext, TlsContext } from "./context.ts";
 import { SecurityError } from "../material/errors.ts";
 import { fingerprint256, parseCertificate } from "../x509/certificate.ts";
 import { der, Tag } from "../x509/der.ts";
-import { derExtension, keyPem } from "../x509/issue.ts";
+import { derExtension, keyPem } from "../x509/issue_certificate.ts";
 import { checkSecurity } from "../security.ts";
 import { Security } from "../security.ts";
 

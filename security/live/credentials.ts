@@ -9,12 +9,12 @@
  * @module
  */
 
-import type { CertificateFacts, SecurityFacts } from "../../protocol/messages/types/facts.ts";
+import type { CertificateFacts, SecurityFacts } from "../../protocol/messages/types/cluster_info.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { TlsContext } from "./context.ts";
 import { daysLeft, ExpiryWarnings } from "./expiry.ts";
 import { SecurityError } from "../material/errors.ts";
-import { digest, stamp } from "../material/files.ts";
+import { digest, stamp } from "../material/file_changes.ts";
 import { asksForTls, type Security } from "../security.ts";
 import { type Certificate, certificateName, fingerprint256, nameText } from "../x509/certificate.ts";
 

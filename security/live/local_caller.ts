@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type Access, mayUse } from "../../protocol/messages/types/operations.ts";
+import { type Access, mayUse } from "../../protocol/messages/types/operation_table.ts";
 import type { Admitted, Refused } from "../trust.ts";
 import { isSame } from "../x509/certificate.ts";
 import type { TlsContext } from "./context.ts";

@@ -14,7 +14,7 @@ import {
   keyPem,
   makeCertificate,
   makeKeys,
-} from "../x509/issue.ts";
+} from "../x509/issue_certificate.ts";
 import { pem, readPem } from "../x509/pem.ts";
 import { keyBelongsTo, privateKeyOf } from "./keys.ts";
 import { certificatesOf, sourceOf } from "./pem.ts";

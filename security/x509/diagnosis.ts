@@ -6,7 +6,7 @@
  * @module
  */
 
-import { issuerFault, leafFault, nameConstraintsFault, type Purpose, rootFault } from "./path.ts";
+import { issuerFault, leafFault, nameConstraintsFault, type Purpose, rootFault } from "./path_validation.ts";
 import { isSignedBy, isUncheckable, signatureName } from "./signatures.ts";
 import { type Certificate, certificateName, isSame, nameText } from "./certificate.ts";
 

@@ -3,7 +3,7 @@ import { runToEnd } from "../../tests/support/processes.ts";
 import { caExtensions, commonName, OddCa } from "../../tests/support/pki/odd_certificates.ts";
 import { expired, notYetValid, TestCa } from "../../tests/support/pki/pki.ts";
 import { diagnose } from "./diagnosis.ts";
-import type { Purpose } from "./path.ts";
+import type { Purpose } from "./path_validation.ts";
 import { type Certificate, parseCertificate } from "./certificate.ts";
 
 const ca = await TestCa.make("root");

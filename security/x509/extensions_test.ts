@@ -11,7 +11,7 @@ import {
 } from "../../tests/support/pki/odd_certificates.ts";
 import { der, derBitString, derOid, DerReader, Tag } from "./der.ts";
 import { extensionList, type Extensions, readExtensions } from "./extensions.ts";
-import { derExtension } from "./issue.ts";
+import { derExtension } from "./issue_certificate.ts";
 
 /** Parses the given extensions, as if they followed a certificate's public key. */
 function read(...extensions: readonly Uint8Array[]): Extensions {

@@ -16,9 +16,9 @@ import {
 import { rawDial } from "../../tests/support/raw_tls/raw_tls.ts";
 import { der, Tag } from "./der.ts";
 import { readNameConstraints } from "./general_names.ts";
-import { keyPem } from "./issue.ts";
+import { keyPem } from "./issue_certificate.ts";
 import { diagnose } from "./diagnosis.ts";
-import { findPath } from "./path.ts";
+import { findPath } from "./path_validation.ts";
 import { parseCertificate } from "./certificate.ts";
 
 const dns = (text: string) => generalName(0x82, text);

@@ -9,7 +9,7 @@ import {
 import { TestCa, type TestCertificateOptions } from "../../tests/support/pki/pki.ts";
 import { parseCertificate } from "./certificate.ts";
 import { identityOf } from "./identity.ts";
-import { derName } from "./issue.ts";
+import { derName } from "./issue_certificate.ts";
 
 const ca = await TestCa.make("one CA");
 const next = await TestCa.make("the next CA");

@@ -7,7 +7,7 @@
 import { constants, type KeyObject, verify, X509Certificate } from "node:crypto";
 import { DerReader, oidText, Tag } from "./der.ts";
 import type { Certificate } from "./certificate.ts";
-import { PassedChecks } from "./passed_checks.ts";
+import { PassedChecks } from "./check_cache.ts";
 
 /**
  * Hash function by OID of the trusted signature algorithms (not SHA-1 or MD5). `null`: Ed25519 needs none.

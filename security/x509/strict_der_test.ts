@@ -14,7 +14,7 @@ import { TestCa } from "../../tests/support/pki/pki.ts";
 import { Random } from "../../internal/random.ts";
 import { mutateBytes } from "../../tests/support/fuzz/mutate.ts";
 import { der, derOid, Tag } from "./der.ts";
-import { derExtension, makeKeys } from "./issue.ts";
+import { derExtension, makeKeys } from "./issue_certificate.ts";
 import { certificatesOf, readPems } from "../material/pem.ts";
 import { Security } from "../security.ts";
 import { derFault } from "./strict_der.ts";

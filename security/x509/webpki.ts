@@ -14,7 +14,7 @@
 
 import { generateKeyPairSync } from "node:crypto";
 import { runtime } from "../../internal/runtime.ts";
-import { PassedChecks } from "./passed_checks.ts";
+import { PassedChecks } from "./check_cache.ts";
 import { pem } from "./pem.ts";
 import type { Certificate } from "./certificate.ts";
 

@@ -6,8 +6,8 @@
  */
 
 import type { HashedBody } from "../../protocol/messages/types/run_spec.ts";
-import { isRecord } from "../../protocol/messages/types/common.ts";
-import { type ComputeTask, inputsOf } from "../../protocol/messages/streams/scheduler_worker.ts";
+import { isRecord } from "../../protocol/messages/types/fields.ts";
+import { type ComputeTask, inputsOf } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 
 /** Whether a message is a batch on a stream, rather than a request or reply. */
 export function isBatch(message: unknown): message is readonly { readonly op: string }[] {

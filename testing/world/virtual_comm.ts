@@ -8,8 +8,8 @@
 import type { Comm, HandshakeInfo } from "../../comm/core/comm.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { handshakeInfo, WIRE_VERSION } from "../../comm/core/handshake.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
-import { SHORT_FORMS } from "../../protocol/messages/streams/short_forms.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import { SHORT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
 import { decodeLimits, decodeMessage, encodeMessage } from "../../protocol/framing/message.ts";
 import { UNLIMITED } from "../../protocol/framing/message_limits.ts";
 import { isBatch } from "./record.ts";

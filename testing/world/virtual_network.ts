@@ -11,7 +11,7 @@ import type { ListenOptions } from "../../comm/core/listen.ts";
 import type { Network } from "../../comm/core/platform.ts";
 import { withRetries } from "../../comm/core/retry.ts";
 import { parseTimedelta } from "../../internal/units.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import type { Role } from "./role.ts";
 import { type Traffic, VirtualComm } from "./virtual_comm.ts";
 

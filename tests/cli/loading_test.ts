@@ -27,7 +27,7 @@ async function loadedBy(entry: string): Promise<string[]> {
 
 /** By entry: a module that it needs, and beginnings of those that it does without. */
 const ENTRIES: Readonly<Record<string, readonly [needed: string, ...unneeded: string[]]>> = {
-  "scheduler.ts": ["scheduler/shell.ts", "node:fs", "comm/http/http_side.ts", "worker/", "client/"],
+  "scheduler.ts": ["scheduler/shell.ts", "node:fs", "comm/http/listener.ts", "worker/", "client/"],
   "worker.ts": [
     "worker/nanny/launch.ts",
     "node:fs",
@@ -41,7 +41,7 @@ const ENTRIES: Readonly<Record<string, readonly [needed: string, ...unneeded: st
   "worker/nanny/worker_process.ts": [
     "worker/shell.ts",
     "node:fs",
-    "comm/http/http_side.ts",
+    "comm/http/listener.ts",
     "worker/executor/processes/process_executor.ts",
     "worker/nanny/shell.ts",
   ],

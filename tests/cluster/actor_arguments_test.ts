@@ -1,7 +1,7 @@
 /** Actors as arguments: in threads, in processes, and in a `TestCluster`. */
 
 import { assert, assertEquals, assertNotEquals, assertRejects, assertThrows } from "@std/assert";
-import { collectAtOnce } from "../../internal/v8/garbage.ts";
+import { collectAtOnce } from "../../internal/v8/garbage_collection.ts";
 import {
   type Actor,
   ActorLostError,

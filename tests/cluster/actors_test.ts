@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertInstanceOf, assertRejects, assertThrows } from "@std/assert";
-import { collectAtOnce } from "../../internal/v8/garbage.ts";
+import { collectAtOnce } from "../../internal/v8/garbage_collection.ts";
 import {
   ActorLostError,
   CancelledError,

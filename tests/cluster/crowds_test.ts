@@ -3,8 +3,8 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { getEventListeners } from "node:events";
 import { MapStream } from "../../client/submit/map_stream.ts";
-import type { StreamHost } from "../../client/submit/source.ts";
-import { UploadBackpressure } from "../../client/submit/upload_pace.ts";
+import type { StreamHost } from "../../client/submit/iterable_reader.ts";
+import { UploadBackpressure } from "../../client/submit/upload_backpressure.ts";
 import { systemPlatform } from "../../comm/core/platform.ts";
 import { delayed, type Future, MessageTooLarge } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";

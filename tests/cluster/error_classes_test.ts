@@ -13,16 +13,16 @@ const EXPORTED: Readonly<Record<string, unknown>> = { ...api, ...security, ...te
 /** Classes that no call of a program throws, as `file` or `file class`, by the reason. */
 const INSIDE: Readonly<Record<string, readonly string[]>> = {
   "is caught, and at most the cause of an exported one": [
-    "client/session/comeback.ts Unanswered",
+    "client/session/reconnect.ts Unanswered",
     "comm/core/handshake.ts HandshakeError",
     "comm/core/handshake.ts SpeaksTlsError",
     "comm/core/handshake.ts ClosedBeforeHandshake",
-    "comm/core/knock.ts NotAskedError",
+    "comm/core/tcp_probe.ts NotAskedError",
     "comm/core/retry.ts NoAnswer",
     "comm/core/scheduler_search.ts Moved",
     "runtime/config/literal.ts NoLiteral",
     "protocol/framing/frames.ts FrameError",
-    "protocol/msgpack/msgpack_error.ts MsgpackError",
+    "protocol/msgpack/error.ts MsgpackError",
     "security/x509/strict_der.ts Fault",
     "worker/shell.ts Restarted",
   ],
@@ -30,8 +30,8 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
   "is sent, and arrives as a TaskError or an RpcError": [
     "runtime/plugins/plugin_set.ts RemovedEarly",
     "scheduler/state/model/errors.ts",
-    "scheduler/state/model/requests.ts RequestError",
-    "worker/executor/guest/loading/load_function.ts FunctionLoadError",
+    "scheduler/state/model/extension_requests.ts RequestError",
+    "worker/executor/guest/functions/load_function.ts FunctionLoadError",
     "worker/executor/processes/permission_error.ts",
     "worker/executor/processes/process_executor.ts",
     "worker/executor/threads/thread_executor.ts ThreadEndedError",

@@ -3,8 +3,8 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { connect } from "../../comm/core/connect.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
-import { isRecord } from "../../protocol/messages/types/common.ts";
-import { isLacking, type OperationTable, untyped } from "../../protocol/messages/types/operations.ts";
+import { isRecord } from "../../protocol/messages/types/fields.ts";
+import { isLacking, type OperationTable, untyped } from "../../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { call } from "../../comm/rpc/call.ts";

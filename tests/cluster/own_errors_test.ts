@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import * as api from "../../mod.ts";
 import { workerClient } from "../../mod.ts";
-import { decodeError, encodeError } from "../../protocol/values/remote_error.ts";
+import { decodeError, encodeError } from "../../protocol/values/errors/remote_error.ts";
 import { deserializeValue, serializeValue } from "../../protocol/values/values.ts";
 import * as security from "../../security/mod.ts";
 import * as testing from "../../testing.ts";

@@ -1,11 +1,11 @@
 import { assert, assertEquals, assertNotEquals, assertRejects } from "@std/assert";
 import { Scatterer } from "../../client/fetch/scatter.ts";
-import { ReusableBuffer } from "../../client/fetch/spare_memory.ts";
-import { UPLOADS_MAX } from "../../client/fetch/uploads.ts";
+import { ReusableBuffer } from "../../client/fetch/buffer_reuse.ts";
+import { UPLOADS_MAX } from "../../client/fetch/upload_limit.ts";
 import { Session } from "../../client/session/session.ts";
 import { CancelledError, Client, CommClosed, type Future, LocalCluster, TimeoutError } from "../../mod.ts";
 import { connect } from "../../comm/core/connect.ts";
-import type { ClientId } from "../../protocol/messages/types/common.ts";
+import type { ClientId } from "../../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { call } from "../../comm/rpc/call.ts";

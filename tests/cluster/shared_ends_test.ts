@@ -2,12 +2,12 @@
 
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { SharedEvent } from "../../client/shared/event.ts";
-import type { SharedHost } from "../../client/shared/host.ts";
+import type { SharedHost } from "../../client/shared/requests.ts";
 import { MultiLock } from "../../client/shared/multi_lock.ts";
-import { Queue } from "../../client/shared/values.ts";
+import { Queue } from "../../client/shared/variable_and_queue.ts";
 import { systemPlatform } from "../../comm/core/platform.ts";
 import { Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
-import type { RawMessage } from "../../protocol/messages/types/common.ts";
+import type { RawMessage } from "../../protocol/messages/types/fields.ts";
 import {
   delayed,
   DistributedError,

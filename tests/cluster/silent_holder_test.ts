@@ -2,7 +2,7 @@
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { Client, Config, Scheduler, Worker } from "../../mod.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import { serializeValue } from "../../protocol/values/values.ts";
 import { FalseWorker } from "../support/false_worker.ts";
 import { LogWatch } from "../support/logs.ts";

@@ -35,7 +35,7 @@ export const BASELINE: Revision = { name: "f4abc92f", commit: "f4abc92fd083ad88c
 export const RUNNABLE_BASELINE: Revision = Deno.version.deno === "2.9.6" ? BASELINE : {
   ...BASELINE,
   patch: {
-    file: "comm/transport/tls/inbox.ts",
+    file: "comm/transport/tls/receive_buffer.ts",
     from: "ROOM_BYTES_MIN = 16 * 1024",
     to: "ROOM_BYTES_MIN = Infinity",
   },

@@ -2,8 +2,8 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { connect } from "../../comm/core/connect.ts";
-import { linkOptions } from "../../comm/core/secure.ts";
-import type { ClientId } from "../../protocol/messages/types/common.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
+import type { ClientId } from "../../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import {
   Client,

@@ -1,7 +1,7 @@
 import { assertThrows } from "@std/assert";
 import { decodeLimits } from "../../protocol/framing/message.ts";
 import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import { Decoder } from "../../protocol/msgpack/msgpack_decode.ts";
+import { Decoder } from "../../protocol/msgpack/decode.ts";
 import { Serialized, type SerializedHeader } from "../../protocol/msgpack/serialized.ts";
 import { deserializeValue } from "../../protocol/values/values.ts";
 import { corpus } from "../support/fuzz/corpus.ts";

@@ -1,11 +1,11 @@
 import { assert, assertEquals } from "@std/assert";
-import { untyped } from "../../protocol/messages/types/operations.ts";
+import { untyped } from "../../protocol/messages/types/operation_table.ts";
 import { served } from "../support/served.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
 import type { Security } from "../../mod.ts";
 import { call } from "../../comm/rpc/call.ts";
-import { linkOptions } from "../../comm/core/secure.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
 import { Server } from "../../comm/rpc/server.ts";
 import { handleStream } from "../../comm/rpc/stream.ts";
 import { TestCa } from "../support/pki/pki.ts";

@@ -1,22 +1,22 @@
 import { assert, assertEquals, assertInstanceOf, assertMatch, assertThrows } from "@std/assert";
-import { CLIENT_STREAM } from "../../protocol/messages/streams/client_scheduler.ts";
-import { CLIENT_REPORTS } from "../../protocol/messages/streams/scheduler_client.ts";
-import { isRecord } from "../../protocol/messages/types/common.ts";
+import { CLIENT_STREAM } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import { CLIENT_REPORTS } from "../../protocol/messages/streams/scheduler_to_client.ts";
+import { isRecord } from "../../protocol/messages/types/fields.ts";
 import {
   isLacking,
   type OperationTable,
   type StreamTable,
-} from "../../protocol/messages/types/operations.ts";
+} from "../../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
-import { WORKER_COMMANDS } from "../../protocol/messages/streams/scheduler_worker.ts";
-import { WORKER_STREAM } from "../../protocol/messages/streams/worker_scheduler.ts";
+import { WORKER_COMMANDS } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import { WORKER_STREAM } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { encodeFrames } from "../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../protocol/framing/message.ts";
-import { TEXT_NUMBER } from "../../protocol/msgpack/numbered_texts.ts";
-import { SHORT_FORM } from "../../protocol/msgpack/short_forms.ts";
-import { SHORT_FORMS } from "../../protocol/messages/streams/short_forms.ts";
+import { TEXT_NUMBER } from "../../protocol/msgpack/string_table.ts";
+import { SHORT_FORM } from "../../protocol/msgpack/compact_forms.ts";
+import { SHORT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
 import { corpus, flat } from "../support/fuzz/corpus.ts";
 import { describeCoverage, parseLcov } from "../support/fuzz/coverage.ts";
 import { describeReport, fuzz, FuzzFinding, inputOf, pastFraming } from "../support/fuzz/fuzz.ts";

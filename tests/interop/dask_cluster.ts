@@ -24,8 +24,8 @@ import {
   workerClient,
 } from "../../mod.ts";
 import { fetchExplanation } from "../../cli/explain.ts";
-import { linkOptions } from "../../comm/core/secure.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { LogWatch } from "../support/logs.ts";
 import { runToEnd } from "../support/processes.ts";

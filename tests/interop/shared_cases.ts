@@ -7,7 +7,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { Session } from "../../client/session/session.ts";
 import { Dataset } from "../../client/shared/dataset.ts";
-import { Queue } from "../../client/shared/values.ts";
+import { Queue } from "../../client/shared/variable_and_queue.ts";
 import { type Client, type Future, TimeoutError } from "../../mod.ts";
 
 const LONG = { timeout: "60s" } as const;

@@ -1,7 +1,7 @@
 /** Cipher strings on real links with OpenSSL at the other end, which can be told what to negotiate. */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { TlsRefusedError } from "../../security/verdict.ts";
+import { TlsRefusedError } from "../../security/tls_errors.ts";
 import type { Security } from "../../security/security.ts";
 import { TestCa } from "../support/pki/pki.ts";
 import { TestProcess } from "../support/processes.ts";

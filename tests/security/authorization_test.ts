@@ -1,11 +1,11 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
-import { untyped } from "../../protocol/messages/types/operations.ts";
+import { untyped } from "../../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { connect } from "../../comm/core/connect.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { linkOptions } from "../../comm/core/secure.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import {
   type Authorization,

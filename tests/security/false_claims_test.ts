@@ -3,8 +3,8 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client, RpcError, Scheduler, Worker } from "../../mod.ts";
 import { listen } from "../../comm/core/listen.ts";
-import { linkOptions } from "../../comm/core/secure.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { FalseWorker } from "../support/false_worker.ts";

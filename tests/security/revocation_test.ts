@@ -9,7 +9,7 @@ import {
   type Security,
   Worker,
 } from "../../mod.ts";
-import { linkOptions } from "../../comm/core/secure.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
 import { loadConfig } from "../../runtime/config/load.ts";
 import { Credentials } from "../../security/live/credentials.ts";
 import { pem } from "../../security/x509/pem.ts";
@@ -19,7 +19,7 @@ import { connect as dial } from "../../comm/core/connect.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../../comm/rpc/call.ts";
-import { SharedLinks } from "../../comm/rpc/shared_links.ts";
+import { SharedLinks } from "../../comm/rpc/shared_connections.ts";
 import { LogWatch } from "../support/logs.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { TestCa, type TestPair } from "../support/pki/pki.ts";

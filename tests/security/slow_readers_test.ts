@@ -5,8 +5,8 @@ import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler
 import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
 import { call } from "../../comm/rpc/call.ts";
-import { linkOptions } from "../../comm/core/secure.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import { CancelledError } from "../../mod.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { PYTHON_HANDSHAKE, RawPeer } from "../support/links.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
-import type { WorkerCommand } from "../../protocol/messages/streams/scheduler_worker.ts";
+import type { WorkerCommand } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { parseProfile } from "../support/simulation/profile.ts";
 import { SERIES } from "../support/simulation/seeds.ts";
 import { Parts } from "../support/simulation/setting.ts";

@@ -4,12 +4,12 @@
  * @module
  */
 
-import { lookAtSockets } from "../../internal/async/turns.ts";
+import { lookAtSockets } from "../../internal/async/event_loop_yield.ts";
 
 /** Milliseconds that longer timers must have ended before. */
 const SHORT_MS = 3;
 
-// Links ask by timers of one millisecond whether this process is busy (`internal/async/turns.ts`). Nobody
+// Links ask by timers of one millisecond whether this process is busy (`internal/async/event_loop_yield.ts`). Nobody
 // waits for their ends. On a busy machine a pause may still be going on, and sets such a timer when it ends.
 Deno.test.afterEach(async () => {
   await new Promise<void>((resolve) => lookAtSockets(resolve));

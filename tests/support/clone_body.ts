@@ -1,12 +1,12 @@
 /**
- * Bodies of the family `javascript`, written by hand (`protocol/pickle/clone_format.ts`).
+ * Bodies of the family `javascript`, written by hand (`protocol/values/clone/format.ts`).
  *
  * @module
  */
 
-import { CloneKind } from "../../protocol/pickle/clone_format.ts";
+import { CloneKind } from "../../protocol/values/clone/format.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
-import { joinBytes } from "../../protocol/framing/payload.ts";
+import { joinBytes } from "../../protocol/framing/payload_shards.ts";
 
 /** Returns the values of a slot. */
 export function slot(kind: keyof typeof CloneKind, ...details: readonly unknown[]): unknown[] {

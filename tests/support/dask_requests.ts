@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { RawMessage } from "../../protocol/messages/types/common.ts";
+import type { RawMessage } from "../../protocol/messages/types/fields.ts";
 import { fromTagged, loadVectors } from "./vectors.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 

@@ -6,7 +6,7 @@
 
 import { functionBody } from "../../client/functions/function_source.ts";
 import { sharedMemory } from "../../internal/v8/shared_memory.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import { bytesPayload, serializeArguments } from "../../protocol/values/values.ts";
 import type { ExecutionRequest, StartExecutor } from "../../worker/executor/executor.ts";
 

@@ -6,7 +6,7 @@
 
 import { assert } from "@std/assert";
 import { functionBody } from "../../client/functions/function_source.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { deserializeValue, serializeArguments, serializeValue } from "../../protocol/values/values.ts";
 import type {

@@ -5,17 +5,17 @@
  * @module
  */
 
-import type { ClientReport } from "../../protocol/messages/streams/scheduler_client.ts";
-import type { Address, ClientId, Key, RawMessage } from "../../protocol/messages/types/common.ts";
-import { inputsOf } from "../../protocol/messages/streams/scheduler_worker.ts";
+import type { ClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
+import type { Address, ClientId, Key, RawMessage } from "../../protocol/messages/types/fields.ts";
+import { inputsOf } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { CoordinationRequest } from "../../protocol/messages/requests/coordination.ts";
-import { parseClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
+import { parseClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { type StandardOptions, standardState } from "../../scheduler/driver/standard_state.ts";
 import type { Effects } from "../../scheduler/state/model/effects.ts";
 import type { SchedulerMachine } from "../../scheduler/state/model/machine.ts";
 import { machineOf, type SchedulerState } from "../../scheduler/state/scheduler_state.ts";
-import type { ExtensionRequest } from "../../scheduler/state/model/requests.ts";
+import type { ExtensionRequest } from "../../scheduler/state/model/extension_requests.ts";
 import type { WorkerInfo } from "../../scheduler/state/model/worker_state.ts";
 import type { ClientMessage, SchedulerStimulus } from "../../scheduler/state/model/stimulus.ts";
 import { SHIPPED_OPTIONS } from "./scheduler_driver.ts";

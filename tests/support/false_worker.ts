@@ -6,12 +6,12 @@
 
 import type { Comm, Listener } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
-import type { LinkOptions } from "../../comm/core/link_options.ts";
+import type { LinkOptions } from "../../comm/core/connection_options.ts";
 import { listen } from "../../comm/core/listen.ts";
-import { linkOptions } from "../../comm/core/secure.ts";
-import { type Address, isRecord, type RawMessage } from "../../protocol/messages/types/common.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
+import { type Address, isRecord, type RawMessage } from "../../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { CONFIRMATION } from "../../protocol/messages/types/operations.ts";
+import { CONFIRMATION } from "../../protocol/messages/types/operation_table.ts";
 import { call } from "../../comm/rpc/call.ts";
 import type { Security } from "../../security/security.ts";
 import { METRICS } from "./scheduler_fixture.ts";

@@ -7,7 +7,7 @@
 import { parseAddress } from "../../comm/core/address.ts";
 import type { Comm, Listener } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
-import type { LinkOptions } from "../../comm/core/link_options.ts";
+import type { LinkOptions } from "../../comm/core/connection_options.ts";
 import { listen } from "../../comm/core/listen.ts";
 import { decodeMessage, encodeMessage } from "../../protocol/framing/message.ts";
 import { encodeFrames, FrameReader } from "../../protocol/framing/frames.ts";

@@ -5,7 +5,7 @@
  */
 
 import { makeRoom } from "../../internal/v8/shared_memory.ts";
-import { MemoryGuard, type MemoryGuardParts } from "../../worker/memory/memory_guard.ts";
+import { MemoryGuard, type MemoryGuardParts } from "../../worker/memory/memory_monitor.ts";
 
 /** Dask's defaults. */
 export const THRESHOLDS = { target: 0.6, spill: 0.7, pause: 0.8, terminate: 0.95 };

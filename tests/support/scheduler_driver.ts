@@ -7,13 +7,13 @@
 
 import { Config } from "../../runtime/config/config.ts";
 import { assert } from "../../internal/assert.ts";
-import type { ClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
-import type { ClientReport } from "../../protocol/messages/streams/scheduler_client.ts";
-import type { Address, ClientId, Key } from "../../protocol/messages/types/common.ts";
-import type { WorkerMetrics } from "../../protocol/messages/types/facts.ts";
+import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import type { ClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/fields.ts";
+import type { WorkerMetrics } from "../../protocol/messages/types/cluster_info.ts";
 import type { HeartbeatWorkerReply } from "../../protocol/messages/requests/membership.ts";
-import type { WorkerCommand } from "../../protocol/messages/streams/scheduler_worker.ts";
-import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_scheduler.ts";
+import type { WorkerCommand } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Answer, AnswerTo, Effects, SchedulerEvent } from "../../scheduler/state/model/effects.ts";
 import { FunctionBodies } from "../../scheduler/extensions/functions/function_bodies.ts";
 import { schedulerSettings } from "../../scheduler/driver/options.ts";

@@ -6,18 +6,18 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import type { ClientStreamMessage, TaskRow } from "../../protocol/messages/streams/client_scheduler.ts";
-import type { ClientReport } from "../../protocol/messages/streams/scheduler_client.ts";
-import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { ClientStreamMessage, TaskRow } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import type { ClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
+import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import { isNative } from "../../protocol/messages/types/run_spec.ts";
 import {
   type ComputeTask,
   inputsOf,
   type WorkerCommand,
-} from "../../protocol/messages/streams/scheduler_worker.ts";
-import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_scheduler.ts";
+} from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
-import type { GraphAnnotations, UpdateGraph } from "../../protocol/messages/streams/client_scheduler.ts";
+import type { GraphAnnotations, UpdateGraph } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { PythonGraph, PythonRow } from "../../protocol/messages/types/python_graph.ts";
 import type { SchedulerDriver } from "./scheduler_driver.ts";
 

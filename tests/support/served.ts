@@ -5,8 +5,8 @@
  */
 
 import type { Comm } from "../../comm/core/comm.ts";
-import type { RawMessage } from "../../protocol/messages/types/common.ts";
-import { type Operation, untyped } from "../../protocol/messages/types/operations.ts";
+import type { RawMessage } from "../../protocol/messages/types/fields.ts";
+import { type Operation, untyped } from "../../protocol/messages/types/operation_table.ts";
 import type { ServedOperation } from "../../comm/rpc/handlers.ts";
 
 /** Answers one operation, whose request is as it came. */

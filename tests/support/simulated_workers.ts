@@ -7,16 +7,16 @@
 
 import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
-import { linkOptions } from "../../comm/core/secure.ts";
-import { type Address, isRecord, type Key, type RawMessage } from "../../protocol/messages/types/common.ts";
-import type { WorkerMetrics } from "../../protocol/messages/types/facts.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
+import { type Address, isRecord, type Key, type RawMessage } from "../../protocol/messages/types/fields.ts";
+import type { WorkerMetrics } from "../../protocol/messages/types/cluster_info.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import {
   type ComputeTask,
   inputsOf,
   type SchedulerCommand,
-} from "../../protocol/messages/streams/scheduler_worker.ts";
-import { encodeError } from "../../protocol/values/remote_error.ts";
+} from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import { encodeError } from "../../protocol/values/errors/remote_error.ts";
 import { BatchedSend } from "../../comm/rpc/batched.ts";
 import { call } from "../../comm/rpc/call.ts";
 import type { Security } from "../../security/security.ts";

@@ -5,9 +5,9 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import type { Address, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
-import type { ComputeTask } from "../../protocol/messages/streams/scheduler_worker.ts";
+import type { ComputeTask } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { Instruction } from "../../worker/state/instruction.ts";
 import type { ExecuteFailure, ExecuteSuccess, Stimulus } from "../../worker/state/stimulus.ts";

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { Address, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
-import type { ComputeTask, Input } from "../../protocol/messages/streams/scheduler_worker.ts";
+import type { ComputeTask, Input } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { Instruction } from "../../worker/state/instruction.ts";
 import type { ExecuteSuccess, Stimulus } from "../../worker/state/stimulus.ts";
 import { WorkerState } from "../../worker/state/worker_state.ts";

@@ -7,7 +7,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { linkOptions } from "../../comm/core/secure.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
 import {
   asCompleted,
   CancelledError,

@@ -14,7 +14,7 @@ import {
   type TlsRole,
   Worker,
 } from "../../mod.ts";
-import { TlsRefusedError } from "../../security/verdict.ts";
+import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { certificatesOf, readPems } from "../../security/material/pem.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
 import { LogWatch } from "../support/logs.ts";

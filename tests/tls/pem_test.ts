@@ -6,11 +6,11 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Config } from "../../runtime/config/config.ts";
-import { linkOptions } from "../../comm/core/secure.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
 import { loadTlsContext, TlsContext } from "../../security/live/context.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import type { Security } from "../../security/security.ts";
-import { TlsRefusedError } from "../../security/verdict.ts";
+import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { openssl } from "../support/matrix/openssl.ts";
 import { dialAs, TestListener } from "../support/tls_pair.ts";
 import { loadVectors } from "../support/vectors.ts";

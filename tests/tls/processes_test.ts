@@ -1,7 +1,7 @@
 /** Links with peers that are not ours: OpenSSL's server and client, Deno's own TLS. */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { TlsRefusedError } from "../../security/verdict.ts";
+import { TlsRefusedError } from "../../security/tls_errors.ts";
 import { Security } from "../../security/security.ts";
 import { forgedKey, TestCa } from "../support/pki/pki.ts";
 import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../support/pki/strict_tls.ts";

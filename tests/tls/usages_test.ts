@@ -4,10 +4,10 @@
  */
 
 import { assertEquals } from "@std/assert";
-import { findPath, type Purpose } from "../../security/x509/path.ts";
+import { findPath, type Purpose } from "../../security/x509/path_validation.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
 import { der, derBitString, Tag } from "../../security/x509/der.ts";
-import { derExtension } from "../../security/x509/issue.ts";
+import { derExtension } from "../../security/x509/issue_certificate.ts";
 import {
   basicConstraints,
   certificatePem,

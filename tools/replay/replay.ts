@@ -5,9 +5,9 @@
  */
 
 import { VERSION } from "../../internal/versions.ts";
-import { encodeError } from "../../protocol/values/remote_error.ts";
+import { encodeError } from "../../protocol/values/errors/remote_error.ts";
 import { DIGEST_EVERY, digestOf } from "../../scheduler/driver/recorder.ts";
-import { decodeEntry } from "../../scheduler/state/views/journal.ts";
+import { decodeEntry } from "../../scheduler/state/views/recording.ts";
 import type { SchedulerStateOptions } from "../../scheduler/state/model/machine.ts";
 import { standardState } from "../../scheduler/driver/standard_state.ts";
 import type { SchedulerState } from "../../scheduler/state/scheduler_state.ts";

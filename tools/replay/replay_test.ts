@@ -15,8 +15,8 @@ import {
   updateGraph,
 } from "../../tests/support/scheduler_simulation.ts";
 import { Client, Scheduler, Worker } from "../../mod.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
-import type { WorkerMetrics } from "../../protocol/messages/types/facts.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { WorkerMetrics } from "../../protocol/messages/types/cluster_info.ts";
 import { EnumMember, Float, Pickled, Serialized } from "../../protocol/msgpack/serialized.ts";
 import { DIGEST_EVERY, JournalFile, Recorder } from "../../scheduler/driver/recorder.ts";
 import type { SchedulerSnapshot } from "../../scheduler/state/views/snapshot.ts";
@@ -24,7 +24,7 @@ import { standardArguments, standardState } from "../../scheduler/driver/standar
 import { replay, ReplayError } from "./replay.ts";
 import type { Effects } from "../../scheduler/state/model/effects.ts";
 import type { Extension } from "../../scheduler/state/model/extension.ts";
-import { decodeEntry, encodeEntry } from "../../scheduler/state/views/journal.ts";
+import { decodeEntry, encodeEntry } from "../../scheduler/state/views/recording.ts";
 import type { SchedulerStateOptions } from "../../scheduler/state/model/machine.ts";
 import { machineOf, SchedulerState } from "../../scheduler/state/scheduler_state.ts";
 import type { SchedulerStimulus } from "../../scheduler/state/model/stimulus.ts";

@@ -1,27 +1,27 @@
 /**
  * Routes actor calls made by tasks to the actor, on this worker or another. A task has the same access as a
- * client that it opened would have (see `task_links.ts`).
+ * client that it opened would have (see `task_connection_proxy.ts`).
  *
  * @module
  */
 
 import { CommAuthError, isLinkFailure } from "../../comm/core/errors.ts";
-import type { LinkOptions } from "../../comm/core/link_options.ts";
+import type { LinkOptions } from "../../comm/core/connection_options.ts";
 import type { Platform } from "../../comm/core/platform.ts";
-import type { AsyncTaskGroup } from "../../internal/async/scope.ts";
+import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { NONE_BEGUN } from "../../protocol/messages/requests/actor_handles.ts";
 import type { ActorReplies, ActorReply } from "../../protocol/messages/requests/actors.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
-import { encodeError } from "../../protocol/values/remote_error.ts";
+import { encodeError } from "../../protocol/values/errors/remote_error.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { LocalCaller } from "../../security/live/local_caller.ts";
 import type { Actors } from "./actors.ts";
 import type { CallActor, TaskCalls } from "../executor/executor.ts";
 import type { ClientLinks } from "./task_credentials.ts";
-import { checkNet } from "./task_links.ts";
+import { checkNet } from "./task_connection_proxy.ts";
 
 const { actor_execute: EXECUTE } = WORKER_OPERATIONS;
 

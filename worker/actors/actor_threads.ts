@@ -8,12 +8,12 @@
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { AsyncTaskGroup } from "../../internal/async/scope.ts";
-import { TextMap, TextSet } from "../../internal/collections/text_map.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
+import { TextMap, TextSet } from "../../internal/collections/string_map.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, ExecutorOptions } from "../executor/executor.ts";
 import { SLOTS } from "../executor/channel/slots.ts";
-import { threadsThatFit } from "../memory/thread_room.ts";
+import { threadsThatFit } from "../memory/thread_limit.ts";
 
 const logger = getLogger("distributed.worker");
 

@@ -7,8 +7,8 @@
 
 import { orAborted } from "../../internal/async/deadline.ts";
 import { noteDropped } from "../../internal/v8/shared_memory.ts";
-import { TextMap } from "../../internal/collections/text_map.ts";
-import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import { TextMap } from "../../internal/collections/string_map.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import { sizeOf } from "../../protocol/messages/requests/actor_handles.ts";
 import type { ActorReplies, ActorReply } from "../../protocol/messages/requests/actors.ts";
 import type { TaskArguments } from "../../protocol/messages/types/run_spec.ts";

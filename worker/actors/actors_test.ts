@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { systemClock } from "../../internal/async/clock.ts";
 import type { ActorReplies, ActorReply } from "../../protocol/messages/requests/actors.ts";
-import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { deserializeInline, deserializeValue, serializeArguments } from "../../protocol/values/values.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";

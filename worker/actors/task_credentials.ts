@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { LinkOptions } from "../../comm/core/link_options.ts";
-import { linkOptions, withConfigured } from "../../comm/core/secure.ts";
+import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import { linkOptions, withConfigured } from "../../comm/core/load_options.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { freshConfig } from "../../runtime/config/load.ts";
 import { grantText } from "../../protocol/messages/types/grant.ts";

@@ -5,9 +5,9 @@
  * @module
  */
 
-import type { LinkOptions } from "../../comm/core/link_options.ts";
+import type { LinkOptions } from "../../comm/core/connection_options.ts";
 import { SchedulerRoute } from "../../comm/core/scheduler_route.ts";
-import { linkOptions } from "../../comm/core/secure.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
 import { currentConfig } from "../../runtime/config/load.ts";
 import { Credentials } from "../../security/live/credentials.ts";
 import type { Security } from "../../security/security.ts";

@@ -1,5 +1,5 @@
 import { assertStringIncludes } from "@std/assert";
-import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import type { CarriedInputs } from "../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { serializeValue } from "../../protocol/values/values.ts";

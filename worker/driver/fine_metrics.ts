@@ -5,11 +5,11 @@
  * @module
  */
 
-import { TextMap } from "../../internal/collections/text_map.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import { TextMap } from "../../internal/collections/string_map.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import { keySplit } from "../../protocol/messages/types/key_split.ts";
 import type { Digests } from "../../protocol/messages/types/performance.ts";
-import { keyText } from "../../protocol/msgpack/keys.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import type { ExecutionFailure, ExecutionSuccess } from "../executor/executor.ts";
 
 /** Maximum number of task prefixes per heartbeat. Each has 6 metrics, and the scheduler accepts 1000. */

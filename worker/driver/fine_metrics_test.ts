@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { ExecutionFailure, ExecutionSuccess } from "../executor/executor.ts";
 import { digestsOf } from "../../protocol/messages/types/performance.ts";
 import { FineMetrics } from "./fine_metrics.ts";

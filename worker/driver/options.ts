@@ -21,17 +21,17 @@ import {
   TIMEOUT,
   type Validator,
   whole,
-} from "../../internal/options/kinds.ts";
+} from "../../internal/options/validators.ts";
 import type { Validators } from "../../internal/options/options.ts";
 import { NTHREADS_MAX } from "../../protocol/messages/requests/membership.ts";
-import { isResources, NAME, PLACE, RESOURCES } from "../../protocol/messages/types/names.ts";
+import { isResources, NAME, PLACE, RESOURCES } from "../../protocol/messages/types/name_validators.ts";
 import { parseBytes } from "../../internal/units.ts";
 import { PLUGIN } from "../../runtime/plugins/plugin_set.ts";
 import type { WorkerPlugin } from "../../runtime/plugins/plugins.ts";
 import { ARGV, MODULES } from "../../runtime/plugins/preload.ts";
 import type { Security } from "../../security/security.ts";
 import type { ExecutorOptions } from "../executor/executor.ts";
-import { EXECUTOR_OPTIONS, type ExecutorChoice, hasProfile, pluginRefusal } from "./executors.ts";
+import { EXECUTOR_OPTIONS, type ExecutorChoice, hasProfile, pluginRefusal } from "./executor_selection.ts";
 import type { MemorySettings } from "../memory/worker_memory.ts";
 import type { WorkerStateOptions } from "../state/worker_state.ts";
 

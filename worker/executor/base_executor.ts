@@ -7,7 +7,7 @@
 
 import { getLogger } from "../../runtime/config/logging.ts";
 import { KeyTable } from "../../internal/collections/key_table.ts";
-import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import type { ExecutionOutcome, ExecutionRequest, ExecutorOptions } from "./executor.ts";
 import { failureOf } from "./reports.ts";
 

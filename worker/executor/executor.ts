@@ -9,12 +9,12 @@
  */
 
 import type { ActorReplies, RelayedCalls } from "../../protocol/messages/requests/actors.ts";
-import type { Address, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { CarriedInputs, Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
-import type { ServeLinks } from "./links.ts";
+import type { ServeLinks } from "./connection_proxy.ts";
 
 /** Calls of one actor by tasks. */
 export type TaskCalls = Pick<RelayedCalls, "worker" | "actor" | "calls">;
@@ -108,7 +108,7 @@ export interface ExecutionFailure {
   readonly key: Key;
   /** Echo of {@linkcode ExecutionRequest.runId}. */
   readonly runId: number;
-  /** The error as `protocol/values/remote_error.ts` encodes it. */
+  /** The error as `protocol/values/errors/remote_error.ts` encodes it. */
   readonly error: Serialized;
   /** The error's class name and message. */
   readonly exceptionText: string;

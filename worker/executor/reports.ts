@@ -6,8 +6,8 @@
 
 import { getLogger, TASK_LOG } from "../../runtime/config/logging.ts";
 import { timeOrigin } from "../../internal/async/clock.ts";
-import { withoutFrames } from "../../internal/v8/own_frames.ts";
-import { encodeError, exceptionText, tracebackText } from "../../protocol/values/remote_error.ts";
+import { withoutFrames } from "../../internal/v8/stack_filter.ts";
+import { encodeError, exceptionText, tracebackText } from "../../protocol/values/errors/remote_error.ts";
 import { belowSpan } from "../../runtime/telemetry/tracing.ts";
 import type { ExecutionFailure, ExecutionRequest, ExecutorOptions, LineLevel } from "./executor.ts";
 

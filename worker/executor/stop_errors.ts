@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 
 /** Returns the error for a task that exceeded its time-out. Clients recognize it by its name. */
 export function timeoutError(key: Key, milliseconds: number): Error {

@@ -1,8 +1,8 @@
 /** Tests that a stop request reaches the loops of its own task, and no others. */
 
 import { assertEquals } from "@std/assert";
-import type { TaskPlace } from "../../internal/task_place.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { TaskPlace } from "../../internal/task_services.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import { EndlessTasks } from "../../tests/support/endless_tasks.ts";
 import { Harness, success, waitForFile } from "../../tests/support/executor_harness.ts";
 import { LogWatch } from "../../tests/support/logs.ts";

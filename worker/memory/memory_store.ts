@@ -7,9 +7,9 @@
 import { assert } from "../../internal/assert.ts";
 import { noteDropped } from "../../internal/v8/shared_memory.ts";
 import { KeyTable } from "../../internal/collections/key_table.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
-import type { Recycler } from "./recycler.ts";
+import type { Recycler } from "./buffer_recycler.ts";
 import type { Held, Store, StoredBytes } from "./store.ts";
 
 /** Keeps all results in memory, so every method is synchronous. */

@@ -8,13 +8,13 @@ import { crc32 } from "node:zlib";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { sharedMemory } from "../../internal/v8/shared_memory.ts";
-import { pauseIfBusy } from "../../internal/async/turns.ts";
+import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";
 import { COMPRESS_MIN_BYTES } from "../../protocol/framing/compression.ts";
 import { BIG_FRAME_BYTES } from "../../protocol/framing/frames.ts";
 import { lz4DecompressInto } from "../../protocol/framing/lz4.ts";
 import { Serialized, type SerializedHeader } from "../../protocol/msgpack/serialized.ts";
 import { compressForDisk, type SpillCompression } from "./spill_compression.ts";
-import { makeWorkFolder, type WorkFolder } from "./work_space.ts";
+import { makeWorkFolder, type WorkFolder } from "./scratch_directory.ts";
 
 const logger = getLogger("distributed.worker.memory");
 

@@ -2,13 +2,13 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
-import { AsyncTaskGroup } from "../../internal/async/scope.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { HastyClock, ManualClock } from "../../tests/support/manual_clock.ts";
 import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
-import { removeLeftOvers } from "./work_space.ts";
+import { removeLeftOvers } from "./scratch_directory.ts";
 
 /** A store with a target of 10 kB, and its own spill directory. */
 class Fixture extends AsyncDisposableStack {

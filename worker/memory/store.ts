@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
-import type { Recycler } from "./recycler.ts";
+import type { Recycler } from "./buffer_recycler.ts";
 
 /** Total size of results in each tier, in bytes. */
 export interface StoredBytes {

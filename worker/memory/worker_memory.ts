@@ -7,21 +7,21 @@
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { AsyncTaskGroup } from "../../internal/async/scope.ts";
+import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { droppedBytes, freeAtEnd, makeRoom } from "../../internal/v8/shared_memory.ts";
 import { bytesText } from "../../internal/units.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
-import { MemoryGuard, type MemoryGuardParts } from "./memory_guard.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
+import { MemoryGuard, type MemoryGuardParts } from "./memory_monitor.ts";
 import { machineMemory, parseMemoryLimit } from "./memory_limit.ts";
 import { type MemoryThresholds, TRANSFER_SHARE } from "./memory_pressure.ts";
 import { MemoryStore } from "./memory_store.ts";
-import { Recycler } from "./recycler.ts";
+import { Recycler } from "./buffer_recycler.ts";
 import type { SpillCompression } from "./spill_compression.ts";
 import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 import type { Store } from "./store.ts";
-import { Trimmer } from "./trimmer.ts";
-import { makeParent, removeLeftOvers } from "./work_space.ts";
+import { Trimmer } from "./malloc_trim.ts";
+import { makeParent, removeLeftOvers } from "./scratch_directory.ts";
 
 const logger = getLogger("distributed.worker.memory");
 

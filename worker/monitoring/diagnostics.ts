@@ -5,7 +5,7 @@
  */
 
 import type { Clock } from "../../internal/async/clock.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
 import {
   type CallStacks,
@@ -14,8 +14,8 @@ import {
   WORKER_OPERATIONS,
 } from "../../protocol/messages/requests/worker_operations.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { benchmark } from "./benchmarks.ts";
-import type { WorkerDriver } from "../driver/performer.ts";
+import { benchmark } from "./hardware_benchmarks.ts";
+import type { WorkerDriver } from "../driver/driver.ts";
 import type { WorkerState } from "../state/worker_state.ts";
 import type { SystemMonitor } from "../driver/system_monitor.ts";
 

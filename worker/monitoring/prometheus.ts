@@ -5,14 +5,14 @@
  * @module
  */
 
-import { type Metric, metricsWith, samplesBy } from "../../comm/http/exposition.ts";
+import { type Metric, metricsWith, samplesBy } from "../../comm/http/prometheus_format.ts";
 import { processMetrics, securityMetrics, type Ticks } from "../../comm/http/process_metrics.ts";
-import type { SecurityFacts } from "../../protocol/messages/types/facts.ts";
+import type { SecurityFacts } from "../../protocol/messages/types/cluster_info.ts";
 import type { ProcessUsage } from "../executor/executor.ts";
 import type { Store } from "../memory/store.ts";
-import type { WorkerDriver } from "../driver/performer.ts";
+import type { WorkerDriver } from "../driver/driver.ts";
 import type { WorkerState } from "../state/worker_state.ts";
-import type { Transfers } from "../driver/transfers.ts";
+import type { Transfers } from "../driver/outgoing_transfers.ts";
 
 /** The read-only data sources of the metrics. */
 export interface WorkerNumbers {

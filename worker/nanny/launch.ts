@@ -10,16 +10,16 @@ import type { Config } from "../../runtime/config/config.ts";
 import { relayedLine } from "../../runtime/config/logging.ts";
 import { warnOfUnknownRegistries } from "../../runtime/config/npm_registries.ts";
 import { needsPackageFiles } from "../../internal/modules/package_files.ts";
-import { checkVariable } from "../../internal/variables.ts";
+import { checkVariable } from "../../internal/environment_variables.ts";
 import { preloadsOf } from "../../runtime/plugins/preload.ts";
 import { Child, type ChildOptions, passOn } from "../../runtime/processes/child.ts";
 import { ownFlags } from "../../runtime/processes/flags.ts";
-import { hasAuthority } from "../../security/live/seeding.ts";
-import { executorFlags } from "../driver/executors.ts";
+import { hasAuthority } from "../../security/live/tls_warm_up.ts";
+import { executorFlags } from "../driver/executor_selection.ts";
 import { threadHeapOf } from "../driver/options.ts";
 import { environmentOf, knownNeeds, mayStartThreads, type NannyOptions, nannyPreloads } from "./options.ts";
 import type {} from "./worker_process.ts"; // for `deno install`: see `internal/modules/package_files.ts`
-import type { Preparation, WorkerTask } from "./worker_task.ts";
+import type { Preparation, WorkerTask } from "./ipc_messages.ts";
 
 /** The spawn parameters shared by all worker processes of a nanny. */
 export interface Launch {

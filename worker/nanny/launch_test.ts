@@ -3,7 +3,7 @@ import { Config } from "../../runtime/config/config.ts";
 import { currentConfig, recipeOf } from "../../runtime/config/load.ts";
 import { launchOf, WaitingProcess } from "./launch.ts";
 import { ExitCode } from "./state/supervisor.ts";
-import type { WorkerTask } from "./worker_task.ts";
+import type { WorkerTask } from "./ipc_messages.ts";
 
 Deno.test("No process is spawned early for a nanny with plugins or preloads, which may change its user", async () => {
   const config = currentConfig();

@@ -2,7 +2,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { environmentOf, restartsAfterLifetime, supervisorOptions, workerOptionsOf } from "./options.ts";
-import { fromWorker } from "./worker_task.ts";
+import { fromWorker } from "./ipc_messages.ts";
 
 const NONE = new Config();
 

@@ -8,11 +8,11 @@
 import { withoutPort } from "../../comm/core/address.ts";
 import type { Comm, Listener } from "../../comm/core/comm.ts";
 import { linkLimits } from "../../comm/core/limits/limits.ts";
-import type { LinkOptions } from "../../comm/core/link_options.ts";
+import type { LinkOptions } from "../../comm/core/connection_options.ts";
 import { type Platform, systemPlatform } from "../../comm/core/platform.ts";
 import { SchedulerSearch } from "../../comm/core/scheduler_search.ts";
-import { linkOptions } from "../../comm/core/secure.ts";
-import { startSteadily } from "../../comm/core/steady_start.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
+import { startSteadily } from "../../comm/core/startup_retry.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { currentConfig, recipeOf } from "../../runtime/config/load.ts";
 import { getLogger, relayedLine } from "../../runtime/config/logging.ts";
@@ -20,10 +20,10 @@ import { orAborted } from "../../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { mayPass } from "../../internal/runtime.ts";
 import { bytesText } from "../../internal/units.ts";
-import type { Address } from "../../protocol/messages/types/common.ts";
-import type { LinkFacts } from "../../protocol/messages/types/facts.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { LinkFacts } from "../../protocol/messages/types/cluster_info.ts";
 import { MEMORY_RESTART_TOPIC, NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
-import type { FieldsOf, Operation } from "../../protocol/messages/types/operations.ts";
+import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
 import type { PluginReply } from "../../protocol/messages/requests/plugins.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { type Child, type OutputLine, passOn } from "../../runtime/processes/child.ts";
@@ -31,18 +31,18 @@ import { PluginSet } from "../../runtime/plugins/plugin_set.ts";
 import type { NannyPlugin, PluginNanny } from "../../runtime/plugins/plugins.ts";
 import { preloadPlugins } from "../../runtime/plugins/preload.ts";
 import { call } from "../../comm/rpc/call.ts";
-import { sayGoodbye } from "../../comm/rpc/goodbye.ts";
-import { accessGuard } from "../../comm/rpc/guard.ts";
+import { sayGoodbye } from "../../comm/rpc/graceful_close.ts";
+import { accessGuard } from "../../comm/rpc/access_guard.ts";
 import { serve } from "../../comm/rpc/handlers.ts";
-import { linksOf } from "../../comm/rpc/links.ts";
+import { linksOf } from "../../comm/rpc/connection_info.ts";
 import { Server } from "../../comm/rpc/server.ts";
 import { Credentials } from "../../security/live/credentials.ts";
 import type { Security } from "../../security/security.ts";
-import { pluginRefusal } from "../driver/executors.ts";
-import { checkAddresses, listenForPeers } from "../registration/listening.ts";
+import { pluginRefusal } from "../driver/executor_selection.ts";
+import { checkAddresses, listenForPeers } from "../registration/addresses.ts";
 import { MOVING_MS } from "../driver/options.ts";
 import { moveResults } from "../registration/retirement.ts";
-import { addShipped, isPickle, replyOf } from "../shipped_plugin.ts";
+import { addShipped, isPickle, replyOf } from "../client_plugins.ts";
 import { type Launch, launchOf, WaitingProcess } from "./launch.ts";
 import { nannyOperations, type ServedNanny } from "./operations.ts";
 import {
@@ -53,7 +53,7 @@ import {
   workerOptionsOf,
 } from "./options.ts";
 import { ExitCode, type NannyEffect, type NannyStimulus, Supervisor } from "./state/supervisor.ts";
-import { type FromWorker, fromWorker, type ToWorker, type WorkerTask } from "./worker_task.ts";
+import { type FromWorker, fromWorker, type ToWorker, type WorkerTask } from "./ipc_messages.ts";
 
 const logger = getLogger("distributed.nanny");
 

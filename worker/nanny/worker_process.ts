@@ -12,15 +12,15 @@ import { systemClock } from "../../internal/async/clock.ts";
 import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
 import { mayPass } from "../../internal/runtime.ts";
 import { Parent } from "../../runtime/processes/parent.ts";
-import { seedTls } from "../../security/live/seeding.ts";
+import { seedTls } from "../../security/live/tls_warm_up.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { startThreadsAhead } from "../executor/threads/launch.ts";
 import { MOVING_MS } from "../driver/options.ts";
-import { RejoiningWorker } from "../rejoining.ts";
+import { RejoiningWorker } from "../reconnect.ts";
 import { mayStartThreads } from "./options.ts";
 import { ExitCode } from "./state/supervisor.ts";
 import { announceOwnProcess } from "../registration/lost_threads.ts";
-import type { FromWorker, Preparation, ToWorker, WorkerTask } from "./worker_task.ts";
+import type { FromWorker, Preparation, ToWorker, WorkerTask } from "./ipc_messages.ts";
 
 const logger = getLogger("distributed.worker");
 

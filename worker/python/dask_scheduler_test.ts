@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import type { Address, Key, RawMessage } from "../../protocol/messages/types/common.ts";
-import { RESTART } from "../../protocol/messages/streams/scheduler_worker.ts";
-import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_scheduler.ts";
+import type { Address, Key, RawMessage } from "../../protocol/messages/types/fields.ts";
+import { RESTART } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { DaskCommands, messageForDask } from "./dask_scheduler.ts";
 
 const cause = { stimulus_id: "s" } as const;

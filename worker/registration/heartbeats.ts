@@ -8,7 +8,7 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import { type Clock, TIMER_MAX_MS } from "../../internal/async/clock.ts";
 import { freeIfIdle } from "../../internal/v8/shared_memory.ts";
 import { messageOf } from "../../internal/errors.ts";
-import type { AsyncTaskGroup } from "../../internal/async/scope.ts";
+import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import type { HeartbeatWorkerReply } from "../../protocol/messages/requests/membership.ts";
 
 const logger = getLogger("distributed.worker");

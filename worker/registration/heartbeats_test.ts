@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { AsyncTaskGroup } from "../../internal/async/scope.ts";
+import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import type { HeartbeatWorkerReply } from "../../protocol/messages/requests/membership.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { Heartbeats } from "./heartbeats.ts";

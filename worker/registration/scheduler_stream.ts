@@ -10,18 +10,21 @@ import { assert } from "../../internal/assert.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { DistributedError } from "../../internal/errors.ts";
-import { type Address, MessageError } from "../../protocol/messages/types/common.ts";
+import { type Address, MessageError } from "../../protocol/messages/types/fields.ts";
 import type { RegisterWorker, RegisterWorkerReply } from "../../protocol/messages/requests/membership.ts";
-import type { FieldsOf } from "../../protocol/messages/types/operations.ts";
+import type { FieldsOf } from "../../protocol/messages/types/operation_table.ts";
 import type { NativeSpec, OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
-import { workerCommandParts } from "../../protocol/messages/streams/scheduler_worker.ts";
-import { WORKER_STREAM, type WorkerStreamMessage } from "../../protocol/messages/streams/worker_scheduler.ts";
+import { workerCommandParts } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import {
+  WORKER_STREAM,
+  type WorkerStreamMessage,
+} from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { BatchedSend } from "../../comm/rpc/batched.ts";
 import { call } from "../../comm/rpc/call.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
-import { lingerPolicyFor } from "../../comm/rpc/patience.ts";
-import { splitting } from "../../comm/rpc/splitting.ts";
+import { lingerPolicyFor } from "../../comm/rpc/batch_linger.ts";
+import { splitting } from "../../comm/rpc/split_messages.ts";
 import { handleStream, type OnMessages, type StreamEnd } from "../../comm/rpc/stream.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { Executor } from "../executor/executor.ts";

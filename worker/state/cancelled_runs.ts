@@ -7,10 +7,10 @@
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
-import { currentGrace } from "./grace.ts";
+import { currentGrace } from "./grace_period.ts";
 import type { WorkerMachine } from "./machine.ts";
 import type { TaskState } from "./task_state.ts";
-import { beginTimedRun } from "./timed_runs.ts";
+import { beginTimedRun } from "./task_timeouts.ts";
 
 /**
  * Seconds after which a cancelled task is interrupted, and its thread stops counting as free. Most tasks

@@ -6,11 +6,11 @@
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import { cancelledRunsDeadline, endCancelledRuns } from "./cancelled_runs.ts";
 import type { WorkerMachine } from "./machine.ts";
 import { State } from "./task_state.ts";
-import { endTimedRuns, timedRunsDeadline } from "./timed_runs.ts";
+import { endTimedRuns, timedRunsDeadline } from "./task_timeouts.ts";
 
 /**
  * Back-off in seconds before a busy peer is asked again. It doubles with each consecutive "busy" reply, up to

@@ -6,7 +6,7 @@
  */
 
 import { AssertionError, assertTask } from "../../internal/assert.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { WorkerMachine } from "./machine.ts";
 import type {
   ExecuteFailure,

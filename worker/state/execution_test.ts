@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { AssertionError } from "../../internal/assert.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import {
   assertInstructions,
   clock,
@@ -13,7 +13,7 @@ import {
   simple,
   succeeded,
 } from "../../tests/support/worker_fixture.ts";
-import { FeedAhead } from "./feed_ahead.ts";
+import { FeedAhead } from "./prefetch_depth.ts";
 
 Deno.test("A failure reports the task's run time, if it had started", () => {
   const times = [[null, null, []], [1, 3, [{ action: "compute", start: 1, stop: 3 }]], [

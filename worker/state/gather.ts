@@ -7,7 +7,7 @@
 
 import { assert, assertTask } from "../../internal/assert.ts";
 import { hostOf } from "../../protocol/messages/types/address.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import type { WorkerMachine } from "./machine.ts";
 import { TaskHeap } from "./task_heap.ts";
 import { State, type TaskState } from "./task_state.ts";

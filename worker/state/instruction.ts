@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type {
@@ -20,7 +20,7 @@ import type {
   TaskErred,
   TaskFinished,
   WorkerThreads,
-} from "../../protocol/messages/streams/worker_scheduler.ts";
+} from "../../protocol/messages/streams/worker_to_scheduler.ts";
 
 /** Run this task. The result is `execute-success`, `-failure`, `-reschedule` or `execution-withdrawn`. */
 export interface Execute {

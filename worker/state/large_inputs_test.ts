@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
 import { LargeInputs } from "./large_inputs.ts";
 import { TaskState } from "./task_state.ts";
 

@@ -8,13 +8,13 @@
 import { assert, assertTask } from "../../internal/assert.ts";
 import { Heap } from "../../internal/collections/heap.ts";
 import { KeyTable } from "../../internal/collections/key_table.ts";
-import type { Address, Key, Priority } from "../../protocol/messages/types/common.ts";
+import type { Address, Key, Priority } from "../../protocol/messages/types/fields.ts";
 import { seedOf } from "../../internal/random.ts";
 import { Recommendations } from "../../internal/machine/recommendations.ts";
 import { Story } from "../../internal/machine/story.ts";
 import type { CancelledRun } from "./cancelled_runs.ts";
-import type { TimedRun } from "./timed_runs.ts";
-import { FeedAhead } from "./feed_ahead.ts";
+import type { TimedRun } from "./task_timeouts.ts";
+import { FeedAhead } from "./prefetch_depth.ts";
 import { LargeInputs } from "./large_inputs.ts";
 import type { Instruction } from "./instruction.ts";
 import { ConstrainedTasks, Resources } from "./resources.ts";
@@ -29,13 +29,13 @@ import {
   TaskState,
   urgencyOf,
 } from "./task_state.ts";
-import { UrgentChain } from "./urgent_chain.ts";
+import { UrgentChain } from "./priority_chain.ts";
 
 /** Options of a worker's state machine. */
 export interface WorkerStateOptions {
   /** Contact address of this worker, which never fetches from itself. */
   readonly address: Address;
-  /** Number of threads. Several short tasks may be queued per thread; see `feed_ahead.ts`. */
+  /** Number of threads. Several short tasks may be queued per thread; see `prefetch_depth.ts`. */
   readonly nthreads: number;
   /** Maximum number of concurrent async tasks per thread. Default 1. */
   readonly tasksPerThread?: number;
@@ -97,7 +97,7 @@ export class WorkerMachine {
   readonly longRunning = new Set<TaskState>();
   /** Cancelled tasks that are still in the executor; see `cancelled_runs.ts`. */
   readonly cancelledRuns = new Map<TaskState, CancelledRun>();
-  /** Running tasks that have a timeout; see `timed_runs.ts`. */
+  /** Running tasks that have a timeout; see `task_timeouts.ts`. */
   readonly timedRuns = new Map<TaskState, TimedRun>();
   /** The results that each peer is believed to hold. */
   readonly hasWhat = new Map<Address, Set<TaskState>>();

@@ -6,7 +6,7 @@
 
 import { assert, assertTask } from "../../internal/assert.ts";
 import { Heap } from "../../internal/collections/heap.ts";
-import { RESOURCE_ROUNDING } from "../../protocol/messages/types/names.ts";
+import { RESOURCE_ROUNDING } from "../../protocol/messages/types/name_validators.ts";
 import { isBefore, TaskHeap } from "./task_heap.ts";
 import type { TaskState } from "./task_state.ts";
 

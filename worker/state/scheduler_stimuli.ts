@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import { type Address, isSize, type Key } from "../../protocol/messages/types/common.ts";
+import { type Address, isSize, type Key } from "../../protocol/messages/types/fields.ts";
 import {
   type AcquireReplicas,
   type CancelCompute,
@@ -16,11 +16,11 @@ import {
   type RecallTasks,
   type RemoveReplicas,
   type StealRequest,
-} from "../../protocol/messages/streams/scheduler_worker.ts";
+} from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { permissionsFrom } from "../../protocol/messages/types/permissions.ts";
 import type { WorkerMachine } from "./machine.ts";
 import { type Run, State, stateName, type TaskState } from "./task_state.ts";
-import { timeoutOf } from "./timed_runs.ts";
+import { timeoutOf } from "./task_timeouts.ts";
 import { sendTaskFinished } from "./transitions_execute.ts";
 import { sendAddKeys } from "./transitions_gather.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import type { Heap } from "../../internal/collections/heap.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import type { WorkerMachine } from "./machine.ts";
 import { TaskHeap } from "./task_heap.ts";
 import { NO_GENERATION, State, stateName, type TaskState } from "./task_state.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import type { GatherFault } from "../../protocol/messages/requests/results.ts";
 import type {
   AcquireReplicas,
@@ -17,7 +17,7 @@ import type {
   RemoveReplicas,
   RemoveWorker,
   StealRequest,
-} from "../../protocol/messages/streams/scheduler_worker.ts";
+} from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 
 /** A task returned. The driver has already stored the result; `drop-data` deletes it if it is unwanted. */
@@ -55,7 +55,7 @@ export interface ExecuteFailure {
   readonly stop: number | null;
   /** ID of the thread that ran the task. */
   readonly thread: number | null;
-  /** The error; see `protocol/values/remote_error.ts`. */
+  /** The error; see `protocol/values/errors/remote_error.ts`. */
   readonly exception: Serialized;
   /** A Python traceback, or null. */
   readonly traceback: Serialized | null;

@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import type { GatherFault } from "../../protocol/messages/requests/results.ts";
 import { backOff } from "./deadlines.ts";
 import type { Transfer, WorkerMachine } from "./machine.ts";

@@ -6,12 +6,12 @@
  */
 
 import { assertTask } from "../../internal/assert.ts";
-import type { Key } from "../../protocol/messages/types/common.ts";
-import type { Reschedule, TaskFinished } from "../../protocol/messages/streams/worker_scheduler.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Reschedule, TaskFinished } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { beginCancelledRun } from "./cancelled_runs.ts";
 import type { WorkerMachine } from "./machine.ts";
 import { type Payload, State, type TaskState } from "./task_state.ts";
-import { beginTimedRun } from "./timed_runs.ts";
+import { beginTimedRun } from "./task_timeouts.ts";
 import { isEnding, toCancelled, toReleased } from "./transitions_release.ts";
 
 const NO_KEYS: readonly Key[] = [];

@@ -23,7 +23,7 @@
 import { assert } from "../../internal/assert.ts";
 import type { StoryEntry } from "../../internal/machine/story.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
-import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import { heldThreads, reportThreads } from "./cancelled_runs.ts";
 import { ensureComputing } from "./compute.ts";
 import { nextDeadline } from "./deadlines.ts";
@@ -31,7 +31,7 @@ import type { Instruction } from "./instruction.ts";
 import { ensureCommunicating } from "./gather.ts";
 import { WorkerMachine, type WorkerStateOptions } from "./machine.ts";
 import { snapshot, type WorkerStateSnapshot } from "./snapshot.ts";
-import { handleStimulus } from "./stimuli.ts";
+import { handleStimulus } from "./stimulus_dispatch.ts";
 import type { Stimulus } from "./stimulus.ts";
 import { State, STATE_NAMES, type StateName, urgencyOf } from "./task_state.ts";
 import { validateMachine } from "./validate.ts";

@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
 import { TRANSITION } from "../../internal/machine/story.ts";
-import type { Address, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
-import { canonicalKey } from "../../protocol/msgpack/keys.ts";
+import { canonicalKey } from "../../protocol/msgpack/canonical_keys.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { WORKER_DIFFERENCES, WORKER_SCENARIOS } from "../../tools/parity/scenarios.ts";
 import type { Instruction } from "./instruction.ts";

@@ -274,7 +274,7 @@ export const GRAPH_JS: string = `/** The graph view: draws tasks as nodes, each 
 
 import { colourOf, counted, fetchJson, number, select, setText, themed } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/picture.ts").TaskGraph} TaskGraph */
+/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").TaskGraph} TaskGraph */
 
 const canvas = /** @type {HTMLCanvasElement} */ (select("#graph canvas"));
 const note = select("#graph .note");
@@ -458,8 +458,8 @@ import {
   setText,
 } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/picture.ts").Moment} Moment */
-/** @typedef {import("../../../protocol/messages/types/picture.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Moment} Moment */
+/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
 
 /** Total bytes fetched at the previous sample, for computing the rate; NaN before the first sample. */
 let fetched = NaN;
@@ -1333,7 +1333,7 @@ import { addMoment, clearMoments, drawMoments, drawPresent, drawWaiting } from "
 import { drawLogSources, drawWorkers, showLinks, showLog, showTask, showTasks } from "./tables.js";
 import { clockTime, select, setText } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/picture.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
 
 /** Views that fetch their own data, with the refresh interval in milliseconds; 0 for no refresh. */
 const FETCHED_VIEWS =
@@ -1500,13 +1500,13 @@ import {
   setText,
 } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/picture.ts").Present} Present */
-/** @typedef {import("../../../protocol/messages/types/picture.ts").TaskList} TaskList */
-/** @typedef {import("../../../protocol/messages/types/picture.ts").TaskPage} TaskPage */
-/** @typedef {import("../../../protocol/messages/types/picture.ts").RelatedTasks} RelatedTasks */
-/** @typedef {import("../../../protocol/messages/types/facts.ts").SecurityFacts} SecurityFacts */
-/** @typedef {import("../../../protocol/messages/types/facts.ts").LinkFacts} LinkFacts */
-/** @typedef {import("../../../protocol/values/remote_error.ts").RemoteErrorInfo} RemoteErrorInfo */
+/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").TaskList} TaskList */
+/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").TaskPage} TaskPage */
+/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").RelatedTasks} RelatedTasks */
+/** @typedef {import("../../../protocol/messages/types/cluster_info.ts").SecurityFacts} SecurityFacts */
+/** @typedef {import("../../../protocol/messages/types/cluster_info.ts").LinkFacts} LinkFacts */
+/** @typedef {import("../../../protocol/values/errors/remote_error.ts").RemoteErrorInfo} RemoteErrorInfo */
 /** @typedef {import("./tools.js").Child} Child */
 
 /** Maximum number of worker rows. The filter finds the others. */

@@ -13,8 +13,8 @@ import {
   setText,
 } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/picture.ts").Moment} Moment */
-/** @typedef {import("../../../protocol/messages/types/picture.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Moment} Moment */
+/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
 
 /** Total bytes fetched at the previous sample, for computing the rate; NaN before the first sample. */
 let fetched = NaN;

@@ -5,7 +5,7 @@ import { addMoment, clearMoments, drawMoments, drawPresent, drawWaiting } from "
 import { drawLogSources, drawWorkers, showLinks, showLog, showTask, showTasks } from "./tables.js";
 import { clockTime, select, setText } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/picture.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
 
 /** Views that fetch their own data, with the refresh interval in milliseconds; 0 for no refresh. */
 const FETCHED_VIEWS =

@@ -12,13 +12,13 @@ import {
   setText,
 } from "./tools.js";
 
-/** @typedef {import("../../../protocol/messages/types/picture.ts").Present} Present */
-/** @typedef {import("../../../protocol/messages/types/picture.ts").TaskList} TaskList */
-/** @typedef {import("../../../protocol/messages/types/picture.ts").TaskPage} TaskPage */
-/** @typedef {import("../../../protocol/messages/types/picture.ts").RelatedTasks} RelatedTasks */
-/** @typedef {import("../../../protocol/messages/types/facts.ts").SecurityFacts} SecurityFacts */
-/** @typedef {import("../../../protocol/messages/types/facts.ts").LinkFacts} LinkFacts */
-/** @typedef {import("../../../protocol/values/remote_error.ts").RemoteErrorInfo} RemoteErrorInfo */
+/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").TaskList} TaskList */
+/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").TaskPage} TaskPage */
+/** @typedef {import("../../../protocol/messages/types/dashboard_data.ts").RelatedTasks} RelatedTasks */
+/** @typedef {import("../../../protocol/messages/types/cluster_info.ts").SecurityFacts} SecurityFacts */
+/** @typedef {import("../../../protocol/messages/types/cluster_info.ts").LinkFacts} LinkFacts */
+/** @typedef {import("../../../protocol/values/errors/remote_error.ts").RemoteErrorInfo} RemoteErrorInfo */
 /** @typedef {import("./tools.js").Child} Child */
 
 /** Maximum number of worker rows. The filter finds the others. */

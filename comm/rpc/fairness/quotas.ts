@@ -6,7 +6,7 @@
 
 import { addressHost } from "../../core/address.ts";
 import type { Comm } from "../../core/comm.ts";
-import { hostGroup } from "../../core/limits/admission.ts";
+import { hostGroup } from "../../core/limits/rate_limit.ts";
 import { type FullLinkLimits, settingOf } from "../../core/limits/limits.ts";
 
 /**

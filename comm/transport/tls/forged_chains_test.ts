@@ -28,8 +28,8 @@ import { IS_TLS_STRICT, KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../../tests
 import { concat, RawServer } from "../../../tests/support/raw_tls/raw_tls.ts";
 import { loadTlsContext, type TlsContext } from "../../../security/live/context.ts";
 import { der, Tag } from "../../../security/x509/der.ts";
-import { TlsRefusedError } from "../../../security/verdict.ts";
-import { derExtension, type KeyPair } from "../../../security/x509/issue.ts";
+import { TlsRefusedError } from "../../../security/tls_errors.ts";
+import { derExtension, type KeyPair } from "../../../security/x509/issue_certificate.ts";
 import { nodeTls } from "./node_tls.ts";
 
 const root = await OddCa.make("our-ca");

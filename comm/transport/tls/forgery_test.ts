@@ -13,8 +13,8 @@ import { TestListener } from "../../../tests/support/tls_pair.ts";
 import { mutateBytes } from "../../../tests/support/fuzz/mutate.ts";
 import type { ByteStream } from "../byte_stream.ts";
 import { loadTlsContext } from "../../../security/live/context.ts";
-import { TlsRefusedError } from "../../../security/verdict.ts";
-import { makeKeys } from "../../../security/x509/issue.ts";
+import { TlsRefusedError } from "../../../security/tls_errors.ts";
+import { makeKeys } from "../../../security/x509/issue_certificate.ts";
 import { nodeTls } from "./node_tls.ts";
 
 const ca = await OddCa.make("our-ca");

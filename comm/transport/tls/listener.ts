@@ -12,8 +12,8 @@ import { codeOf } from "../../../internal/errors.ts";
 import { runtime } from "../../../internal/runtime.ts";
 import { checkListenerCiphers } from "../../../security/ciphers/ciphers.ts";
 import { isRsa } from "../../../security/material/keys.ts";
-import { asRefusal, TlsRefusedError, wrongKey } from "../../../security/verdict.ts";
-import type { TlsPeer } from "../../../security/verdict.ts";
+import { asRefusal, TlsRefusedError, wrongKey } from "../../../security/tls_errors.ts";
+import type { TlsPeer } from "../../../security/tls_errors.ts";
 import type { ShownCertificates } from "../../../security/x509/peer_chain.ts";
 import type { SocketAddress } from "../byte_stream.ts";
 import {
@@ -23,9 +23,9 @@ import {
   own,
   tlsOptions,
   unauthenticatedStream,
-} from "./hand_out.ts";
+} from "./socket_to_stream.ts";
 import { HandshakeCost } from "./handshake_cost.ts";
-import { Inbox } from "./inbox.ts";
+import { Inbox } from "./receive_buffer.ts";
 import { checkServerInternals } from "./missing_internals.ts";
 import {
   acceptAgain,

@@ -3,7 +3,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { Server, Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import { TlsRefusedError } from "../../../security/verdict.ts";
+import { TlsRefusedError } from "../../../security/tls_errors.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";
 import { claim, NULL, OddCa } from "../../../tests/support/pki/odd_certificates.ts";
 import { concat, RawServer } from "../../../tests/support/raw_tls/raw_tls.ts";

@@ -8,9 +8,9 @@
 import type { TLSSocket } from "node:tls";
 import type { ByteStream, SocketAddress } from "../byte_stream.ts";
 import type { TlsInfo } from "../../../security/peer.ts";
-import type { Inbox } from "./inbox.ts";
-import { Slices } from "../slices.ts";
-import { asRefusal, type TlsPeer } from "../../../security/verdict.ts";
+import type { Inbox } from "./receive_buffer.ts";
+import { Slices } from "../write_queue.ts";
+import { asRefusal, type TlsPeer } from "../../../security/tls_errors.ts";
 
 /**
  * Milliseconds that the peer has to close its side after we closed ours. Dropping the socket immediately

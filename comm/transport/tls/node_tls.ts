@@ -12,12 +12,19 @@ import type { ByteStream } from "../byte_stream.ts";
 import { orAborted } from "../../../internal/async/deadline.ts";
 import { runtime } from "../../../internal/runtime.ts";
 import { codeOf } from "../../../internal/errors.ts";
-import { asRefusal, hungUp, TlsRefusedError, wrongKey } from "../../../security/verdict.ts";
-import type { TlsPeer } from "../../../security/verdict.ts";
+import { asRefusal, hungUp, TlsRefusedError, wrongKey } from "../../../security/tls_errors.ts";
+import type { TlsPeer } from "../../../security/tls_errors.ts";
 import type { ShownCertificates } from "../../../security/x509/peer_chain.ts";
-import { dialAny } from "./dial_any.ts";
-import { authenticatedStream, diagnosedRefusal, hostPort, own, presentedBy, tlsOptions } from "./hand_out.ts";
-import { Inbox, type OnRead } from "./inbox.ts";
+import { dialAny } from "./happy_eyeballs.ts";
+import {
+  authenticatedStream,
+  diagnosedRefusal,
+  hostPort,
+  own,
+  presentedBy,
+  tlsOptions,
+} from "./socket_to_stream.ts";
+import { Inbox, type OnRead } from "./receive_buffer.ts";
 import { isLinkLocal, NO_LINK_LOCAL } from "./link_local.ts";
 import { listenTls, listenToStrangers } from "./listener.ts";
 import {

@@ -16,10 +16,10 @@ import { IS_TLS_STRICT, KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../../tests
 import { rawDial, RawServer } from "../../../tests/support/raw_tls/raw_tls.ts";
 import { dialAs, TestListener } from "../../../tests/support/tls_pair.ts";
 import { SecurityError } from "../../../security/material/errors.ts";
-import { TlsRefusedError } from "../../../security/verdict.ts";
+import { TlsRefusedError } from "../../../security/tls_errors.ts";
 import type { Security } from "../../../security/security.ts";
 import { parseCertificate } from "../../../security/x509/certificate.ts";
-import { keyPem, makeKeys } from "../../../security/x509/issue.ts";
+import { keyPem, makeKeys } from "../../../security/x509/issue_certificate.ts";
 
 const ca = await TestCa.make("test-ca");
 const other = await TestCa.make("other-ca");

@@ -1,6 +1,6 @@
 /**
  * Actor handles and call batching, shared by all callers of actors: clients (`client/actors.ts`) and tasks
- * (`worker/executor/guest/task_actors.ts`). Every task thread loads this module, so it imports only types
+ * (`worker/executor/guest/actors/actor_handles.ts`). Every task thread loads this module, so it imports only types
  * from the other message modules.
  *
  * @module
@@ -9,12 +9,12 @@
 import { codeOf, DistributedError, messageOf } from "../../../internal/errors.ts";
 import type { Fifo } from "../../../internal/collections/fifo.ts";
 import { showAs } from "../../../internal/inspect.ts";
-import type { ActorAddress } from "../../pickle/clone_format.ts";
+import type { ActorAddress } from "../../values/clone/format.ts";
 import type { Serialized } from "../../msgpack/serialized.ts";
-import { adviseAgainstSending } from "../../values/unsendable.ts";
+import { adviseAgainstSending } from "../../values/clone/serialization_advice.ts";
 import { deserializeInline, deserializeValue, serializeArguments } from "../../values/values.ts";
 import type { ActorReplies } from "./actors.ts";
-import type { Address, Key } from "../types/common.ts";
+import type { Address, Key } from "../types/fields.ts";
 import type { TaskArguments } from "../types/run_spec.ts";
 
 /** Maximum number of calls sent in one request. */

@@ -14,7 +14,7 @@ import {
   type Key,
   type RawMessage,
   refuse,
-} from "../types/common.ts";
+} from "../types/fields.ts";
 import { isTaskArguments, type TaskArguments } from "../types/run_spec.ts";
 
 /** Client → worker: calls methods of an actor, one after the other. */

@@ -34,14 +34,14 @@ import {
   optionalSeconds,
   type RawMessage,
   refuse,
-} from "../types/common.ts";
+} from "../types/fields.ts";
 import { DIAGNOSTICS } from "./diagnostics.ts";
-import type { TaskExplanation, TaskReason } from "../types/facts.ts";
+import type { TaskExplanation, TaskReason } from "../types/cluster_info.ts";
 import { keyFromWire, keyList, keysFromWire, recordsByTask } from "../types/keys.ts";
-import { type Numbered, numberOf } from "../types/numbered.ts";
-import { ADMINISTER, converted, nothing, OBSERVE, SUBMIT, WORKERS } from "../types/operations.ts";
+import { type Numbered, numberOf } from "../types/sequence_numbers.ts";
+import { ADMINISTER, converted, nothing, OBSERVE, SUBMIT, WORKERS } from "../types/operation_table.ts";
 import type { PerformanceFacts } from "../types/performance.ts";
-import { forTasks, question, row, timed, waiting } from "../types/rows.ts";
+import { forTasks, question, row, timed, waiting } from "../types/operation_rows.ts";
 
 /** Parses the field `name`, which may be a string or anything else that is valid as a task key. */
 const named = (message: RawMessage) => ({ name: checkKey(message, "name") });

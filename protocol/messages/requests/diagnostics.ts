@@ -16,10 +16,10 @@ import {
   optionalSeconds,
   type RawMessage,
   refuse,
-} from "../types/common.ts";
+} from "../types/fields.ts";
 import { recordsByTask } from "../types/keys.ts";
-import { converted, OBSERVE } from "../types/operations.ts";
-import { question, row } from "../types/rows.ts";
+import { converted, OBSERVE } from "../types/operation_table.ts";
+import { question, row } from "../types/operation_rows.ts";
 import type { StartStop } from "../types/start_stop.ts";
 
 /** A point in time: seconds since the epoch, or seconds before now. */

@@ -6,10 +6,10 @@
  * @module
  */
 
-import { isLongNumber } from "../../../internal/collections/text_map.ts";
-import { DEPTH_MAX } from "../../msgpack/keys.ts";
-import { isSafeStringKey } from "../../msgpack/msgpack_containers.ts";
-import { decodePickle, PyGlobal, PyObject, PyTuple } from "../../pickle/pickle.ts";
+import { isLongNumber } from "../../../internal/collections/string_map.ts";
+import { DEPTH_MAX } from "../../msgpack/canonical_keys.ts";
+import { isSafeStringKey } from "../../msgpack/containers.ts";
+import { decodePickle, PyGlobal, PyObject, PyTuple } from "../../pickle/decode.ts";
 import {
   checkKeys,
   isName,
@@ -18,7 +18,7 @@ import {
   MessageError,
   optionalSeconds,
   type RawMessage,
-} from "../types/common.ts";
+} from "../types/fields.ts";
 import { keysFromWire } from "../types/keys.ts";
 
 /** How a progress bar groups its tasks: by key prefix, or by the spans in which they were submitted. */

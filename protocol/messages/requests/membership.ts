@@ -5,7 +5,7 @@
  * @module
  */
 
-import { canonicalForm } from "../../msgpack/keys.ts";
+import { canonicalForm } from "../../msgpack/canonical_keys.ts";
 import {
   type Address,
   checkAddress,
@@ -30,9 +30,9 @@ import {
   type RawMessage,
   refuse,
   type WorkerStatus,
-} from "../types/common.ts";
-import type { Versions, WorkerMetrics } from "../types/facts.ts";
-import { metricsOf, numbersOf, textsOf } from "../types/metrics.ts";
+} from "../types/fields.ts";
+import type { Versions, WorkerMetrics } from "../types/cluster_info.ts";
+import { metricsOf, numbersOf, textsOf } from "../types/worker_metrics.ts";
 import { type Digests, digestsOf } from "../types/performance.ts";
 
 /** Maximum number of threads of a worker. */

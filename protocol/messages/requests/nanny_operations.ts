@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Address, isName, isRecord, isText, optionalNumber, type RawMessage } from "../types/common.ts";
+import { type Address, isName, isRecord, isText, optionalNumber, type RawMessage } from "../types/fields.ts";
 import { restartSeconds } from "./membership.ts";
 import {
   type Access,
@@ -15,7 +15,7 @@ import {
   named,
   plain,
   unimplemented,
-} from "../types/operations.ts";
+} from "../types/operation_table.ts";
 import { pluginAdd, pluginRemove } from "./plugins.ts";
 import { CLOSE, ECHO, LINKS } from "./server_operations.ts";
 

@@ -5,15 +5,15 @@
  */
 
 import { Pickled, type Serialized } from "../../msgpack/serialized.ts";
-import { checkName, isRecord, type RawMessage, refuse } from "../types/common.ts";
-import { type Access, expecting, type Operation } from "../types/operations.ts";
+import { checkName, isRecord, type RawMessage, refuse } from "../types/fields.ts";
+import { type Access, expecting, type Operation } from "../types/operation_table.ts";
 
 /** The outcome of adding or removing a plugin. */
 export type PluginReply =
   | { readonly status: "OK" }
   | {
     readonly status: "error";
-    /** The error that the plugin threw; see `protocol/values/remote_error.ts`. */
+    /** The error that the plugin threw; see `protocol/values/errors/remote_error.ts`. */
     readonly exception: Serialized;
   };
 

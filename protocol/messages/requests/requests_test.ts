@@ -29,9 +29,9 @@ import {
   WHOLE,
 } from "../../../tests/support/fields.ts";
 import { fromBase64 } from "../../../tests/support/vectors.ts";
-import { MessageError } from "../types/common.ts";
+import { MessageError } from "../types/fields.ts";
 import { NANNY_OPERATIONS } from "./nanny_operations.ts";
-import { isLacking, type OperationTable, type ServedBy } from "../types/operations.ts";
+import { isLacking, type OperationTable, type ServedBy } from "../types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "./scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "./worker_operations.ts";
 

@@ -24,7 +24,7 @@ import {
   optionalKeys,
   optionalNumber,
   type RawMessage,
-} from "../types/common.ts";
+} from "../types/fields.ts";
 import { keyedFromWire, keyList } from "../types/keys.ts";
 
 /** Default seconds that a `scatter` waits for a worker. */

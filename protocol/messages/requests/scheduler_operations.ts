@@ -5,7 +5,7 @@
  * @module
  */
 
-import { errorReply } from "../../values/remote_error.ts";
+import { errorReply } from "../../values/errors/remote_error.ts";
 import { type ActorReplies, isActorReplies, parseRelayedCalls } from "./actors.ts";
 import {
   type Address,
@@ -20,10 +20,10 @@ import {
   mapOf,
   optionalNumber,
   type RawMessage,
-} from "../types/common.ts";
+} from "../types/fields.ts";
 import { COORDINATION } from "./coordination.ts";
-import { ERRANDS, namesIn } from "./errands.ts";
-import type { SchedulerIdentity, WorkerIdentity } from "../types/facts.ts";
+import { ERRANDS, namesIn } from "./fan_out.ts";
+import type { SchedulerIdentity, WorkerIdentity } from "../types/cluster_info.ts";
 import { parseFeed } from "./feed.ts";
 import {
   isHeartbeatWorkerReply,
@@ -53,7 +53,7 @@ import {
   plain,
   SUBMIT,
   WORKERS,
-} from "../types/operations.ts";
+} from "../types/operation_table.ts";
 import {
   checkWorkers,
   gatherReply,

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { isRecord, isText, listOf, type RawMessage } from "../types/common.ts";
-import type { LinkFacts } from "../types/facts.ts";
-import { EVERYBODY, expecting, OBSERVE, plain } from "../types/operations.ts";
+import { isRecord, isText, listOf, type RawMessage } from "../types/fields.ts";
+import type { LinkFacts } from "../types/cluster_info.ts";
+import { EVERYBODY, expecting, OBSERVE, plain } from "../types/operation_table.ts";
 
 /** Any peer → any server: asks the server to send `data` back. */
 export interface Echo {

@@ -16,8 +16,8 @@ import {
   optionalSeconds,
   type RawMessage,
   refuse,
-} from "../types/common.ts";
-import type { Versions, WorkerSelf } from "../types/facts.ts";
+} from "../types/fields.ts";
+import type { Versions, WorkerSelf } from "../types/cluster_info.ts";
 import {
   ADMINISTER,
   converted,
@@ -27,7 +27,7 @@ import {
   OBSERVE,
   plain,
   unimplemented,
-} from "../types/operations.ts";
+} from "../types/operation_table.ts";
 import {
   type GetDataReply,
   getDataReply,
@@ -42,7 +42,7 @@ import { isTaskArguments, type TaskArguments } from "../types/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "./scheduler_operations.ts";
 import type { Serialized } from "../../msgpack/serialized.ts";
 import { CLOSE, ECHO, LINKS } from "./server_operations.ts";
-import { DASK_REQUESTS } from "./dask_requests.ts";
+import { DASK_REQUESTS } from "./dask_scheduler_requests.ts";
 
 /** Any administrator → worker: asks for lines of the worker's log, the latest first. */
 export interface GetLogs {

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { type CamelCased, camelCased } from "./camel_case.ts";
-import type { Address } from "./common.ts";
-import type { CertificateFacts, SchedulerIdentity } from "./facts.ts";
+import type { Address } from "./fields.ts";
+import type { CertificateFacts, SchedulerIdentity } from "./cluster_info.ts";
 
 Deno.test("camelCased renames the fields of an identity, but not the keys of maps", () => {
   const address = "tls://my_host:1" as Address;

@@ -1,12 +1,12 @@
 /**
  * Parses the task keys in messages, converting them from their wire form to canonical strings
- * (`protocol/msgpack/keys.ts`). The message encoder converts them back.
+ * (`protocol/msgpack/canonical_keys.ts`). The message encoder converts them back.
  *
  * @module
  */
 
-import { keyWithin, MARK_CODE } from "../../msgpack/keys.ts";
-import type { Key } from "./common.ts";
+import { keyWithin, MARK_CODE } from "../../msgpack/canonical_keys.ts";
+import type { Key } from "./fields.ts";
 
 /** Maximum length of a key in characters: stories and logs keep keys after their tasks are forgotten. */
 export const KEY_MAX = 10_000;

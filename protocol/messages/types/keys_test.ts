@@ -1,5 +1,5 @@
 import { assertEquals, assertStrictEquals } from "@std/assert";
-import { keyText, rawKey } from "../../msgpack/keys.ts";
+import { keyText, rawKey } from "../../msgpack/canonical_keys.ts";
 import { keyedFromWire, keyFromWire, keysFromWire } from "./keys.ts";
 
 Deno.test("keyFromWire returns strings unchanged", () => {

@@ -6,11 +6,11 @@
  * @module
  */
 
-import { rawKey } from "../../msgpack/keys.ts";
-import { decodeMsgpack } from "../../msgpack/msgpack_decode.ts";
-import { encodeMsgpack } from "../../msgpack/msgpack_encode.ts";
+import { rawKey } from "../../msgpack/canonical_keys.ts";
+import { decodeMsgpack } from "../../msgpack/decode.ts";
+import { encodeMsgpack } from "../../msgpack/encode.ts";
 import { Serialized, type SerializedHeader } from "../../msgpack/serialized.ts";
-import { isRecord, isText, type Key, MessageError } from "./common.ts";
+import { isRecord, isText, type Key, MessageError } from "./fields.ts";
 import { keyFromWire } from "./keys.ts";
 import type { Reference, TaskArguments } from "./run_spec.ts";
 

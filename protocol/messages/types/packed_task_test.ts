@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { encodeMsgpack } from "../../msgpack/msgpack_encode.ts";
+import { encodeMsgpack } from "../../msgpack/encode.ts";
 import { deserializeArguments, serializeArguments } from "../../values/values.ts";
-import { type Key, MessageError } from "./common.ts";
+import { type Key, MessageError } from "./fields.ts";
 import { bodyOfSource, packTask, unpackTask } from "./packed_task.ts";
 
 const TUPLE = '\u0001["x",0]' as Key;

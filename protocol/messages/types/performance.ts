@@ -5,7 +5,7 @@
  * @module
  */
 
-import { isNumber, type RawMessage } from "./common.ts";
+import { isNumber, type RawMessage } from "./fields.ts";
 
 /**
  * Sums by their labels (context, task prefix, activity, unit), such as `["execute", "inc", "deserialize",

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Validator } from "../../../internal/options/kinds.ts";
-import { isRecord } from "./common.ts";
+import type { Validator } from "../../../internal/options/validators.ts";
+import { isRecord } from "./fields.ts";
 
 /** Name of one of Deno's permissions. */
 export type PermissionName = "env" | "ffi" | "import" | "net" | "read" | "run" | "sys" | "write";

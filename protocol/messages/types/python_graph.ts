@@ -18,8 +18,8 @@ import {
   optionalSeconds,
   type RawMessage,
   refuse,
-} from "./common.ts";
-import { type Operation, THE_SCHEDULER } from "./operations.ts";
+} from "./fields.ts";
+import { type Operation, THE_SCHEDULER } from "./operation_table.ts";
 import type { NativeSpec } from "./run_spec.ts";
 
 /** Upper bound on a task's position in the order of its graph. */

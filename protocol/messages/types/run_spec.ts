@@ -5,7 +5,7 @@
  * @module
  */
 
-import { MARK } from "../../msgpack/keys.ts";
+import { MARK } from "../../msgpack/canonical_keys.ts";
 import { Pickled, type Serialized } from "../../msgpack/serialized.ts";
 import {
   checkArray,
@@ -17,7 +17,7 @@ import {
   MessageError,
   type RawMessage,
   refuse,
-} from "./common.ts";
+} from "./fields.ts";
 import { keyFromWire } from "./keys.ts";
 
 /**

@@ -17,8 +17,8 @@ import {
   MessageError,
   optional,
   type RawMessage,
-} from "./common.ts";
-import { type Numbered, numberOf } from "./numbered.ts";
+} from "./fields.ts";
+import { type Numbered, numberOf } from "./sequence_numbers.ts";
 
 /** Client → scheduler: the sender stored values on workers, and wants them. */
 export interface UpdateData extends Numbered {

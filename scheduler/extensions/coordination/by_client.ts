@@ -6,7 +6,7 @@
  */
 
 import { KeyTable } from "../../../internal/collections/key_table.ts";
-import type { ClientId } from "../../../protocol/messages/types/common.ts";
+import type { ClientId } from "../../../protocol/messages/types/fields.ts";
 
 /** Items by client. Items without a known client share one entry. */
 export class ByClient<Item> {

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { ClientId } from "../../../protocol/messages/types/common.ts";
+import type { ClientId } from "../../../protocol/messages/types/fields.ts";
 import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { ALICE, BOB } from "../../../tests/support/scheduler_fixture.ts";
 import { ByClient } from "./by_client.ts";

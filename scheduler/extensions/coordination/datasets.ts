@@ -4,16 +4,16 @@
  * @module
  */
 
-import { TextMap, TextSet } from "../../../internal/collections/text_map.ts";
-import type { ClientId, Key } from "../../../protocol/messages/types/common.ts";
+import { TextMap, TextSet } from "../../../internal/collections/string_map.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/fields.ts";
 import type { Dataset } from "../../../protocol/messages/requests/coordination.ts";
-import { keyText } from "../../../protocol/msgpack/keys.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { RequestError } from "../../state/model/requests.ts";
-import { hold, releaseAllHeld, releaseHeld } from "./holder.ts";
-import { kept, resumeRequest, shown, wait } from "./waiters.ts";
+import { RequestError } from "../../state/model/extension_requests.ts";
+import { hold, releaseAllHeld, releaseHeld } from "./task_holders.ts";
+import { kept, resumeRequest, shown, wait } from "./request_helpers.ts";
 
 /** Maximum number of flush ids per client that are remembered after their request has arrived. */
 const USED_MAX = 1000;

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { TextMap, TextSet } from "../../../internal/collections/text_map.ts";
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import { TextMap, TextSet } from "../../../internal/collections/string_map.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
-import { wait } from "./waiters.ts";
+import { wait } from "./request_helpers.ts";
 
 /** The events of a scheduler. An event is stored only while it is set or has waiters. */
 export class Events implements Extension {

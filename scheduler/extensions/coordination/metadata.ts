@@ -4,14 +4,14 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/collections/text_map.ts";
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import { TextMap } from "../../../internal/collections/string_map.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import { EnumMember } from "../../../protocol/msgpack/serialized.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { RequestError } from "../../state/model/requests.ts";
+import { RequestError } from "../../state/model/extension_requests.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
-import { kept, shown } from "./waiters.ts";
+import { kept, shown } from "./request_helpers.ts";
 
 /** Whether the caller gave no default. Python clients send the enum member `no_default` for that. */
 function isNone(fallback: unknown): boolean {

@@ -6,15 +6,15 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { TextMap, TextSet } from "../../../internal/collections/text_map.ts";
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import { TextMap, TextSet } from "../../../internal/collections/string_map.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { RequestError } from "../../state/model/requests.ts";
+import { RequestError } from "../../state/model/extension_requests.ts";
 import { ByClient } from "./by_client.ts";
-import { CancelledRequests } from "./ended_early.ts";
-import { checkOwner, ownerOf, wait } from "./waiters.ts";
+import { CancelledRequests } from "./cancelled_requests.ts";
+import { checkOwner, ownerOf, wait } from "./request_helpers.ts";
 
 interface Request {
   readonly id: string;

@@ -8,19 +8,19 @@
 
 import { Fifo } from "../../../internal/collections/fifo.ts";
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
-import { TextMap } from "../../../internal/collections/text_map.ts";
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import { TextMap } from "../../../internal/collections/string_map.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import type { SharedRecord } from "../../../protocol/messages/requests/coordination.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import { desireKeys } from "../../state/handlers/client_stimuli.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { LATER, RequestError } from "../../state/model/requests.ts";
+import { LATER, RequestError } from "../../state/model/extension_requests.ts";
 import { ByClient } from "./by_client.ts";
-import { CancelledRequests } from "./ended_early.ts";
-import { hold, releaseAllHeld, releaseHeld } from "./holder.ts";
+import { CancelledRequests } from "./cancelled_requests.ts";
+import { hold, releaseAllHeld, releaseHeld } from "./task_holders.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
-import { checkOwner, ownerOf, shown, wait } from "./waiters.ts";
+import { checkOwner, ownerOf, shown, wait } from "./request_helpers.ts";
 
 /** A pending `get` request. */
 interface PendingGet {

@@ -7,16 +7,16 @@
  */
 
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
-import { TextMap } from "../../../internal/collections/text_map.ts";
-import type { Key } from "../../../protocol/messages/types/common.ts";
-import { keyText } from "../../../protocol/msgpack/keys.ts";
+import { TextMap } from "../../../internal/collections/string_map.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { RequestError } from "../../state/model/requests.ts";
+import { RequestError } from "../../state/model/extension_requests.ts";
 import { ByClient } from "./by_client.ts";
-import { CancelledRequests } from "./ended_early.ts";
-import { checkOwner, ownerOf, shown, wait } from "./waiters.ts";
+import { CancelledRequests } from "./cancelled_requests.ts";
+import { checkOwner, ownerOf, shown, wait } from "./request_helpers.ts";
 
 /**
  * Number of lease periods in which a client was active but did not renew, after which the lease expires. Two

@@ -5,12 +5,12 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/collections/text_map.ts";
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import { TextMap } from "../../../internal/collections/string_map.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import type { SharedRecord } from "../../../protocol/messages/requests/coordination.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { RequestError } from "../../state/model/requests.ts";
-import { kept, resumeRequest, shown, wait } from "./waiters.ts";
+import { RequestError } from "../../state/model/extension_requests.ts";
+import { kept, resumeRequest, shown, wait } from "./request_helpers.ts";
 
 /** A stored value: the key of a task, or plain data. */
 export type Stored = { readonly key: Key } | { readonly data: unknown };

@@ -5,17 +5,17 @@
  */
 
 import { KeyTable } from "../../../internal/collections/key_table.ts";
-import { TextMap } from "../../../internal/collections/text_map.ts";
-import type { Address, ClientId } from "../../../protocol/messages/types/common.ts";
+import { TextMap } from "../../../internal/collections/string_map.ts";
+import type { Address, ClientId } from "../../../protocol/messages/types/fields.ts";
 import { SUBSCRIPTIONS_MAX, type TopicEvent } from "../../../protocol/messages/requests/coordination.ts";
-import { CONSOLE_TOPIC } from "../../../protocol/messages/streams/scheduler_worker.ts";
+import { CONSOLE_TOPIC } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 import { TopicLog } from "./topic_log.ts";
-import { kept } from "./waiters.ts";
+import { kept } from "./request_helpers.ts";
 
 /** A client's subscription to one topic. */
 interface Subscriber {

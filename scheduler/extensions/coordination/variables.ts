@@ -4,18 +4,18 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/collections/text_map.ts";
-import type { ClientId, Key } from "../../../protocol/messages/types/common.ts";
+import { TextMap } from "../../../internal/collections/string_map.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/fields.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import { desireKeys } from "../../state/handlers/client_stimuli.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { RequestError } from "../../state/model/requests.ts";
+import { RequestError } from "../../state/model/extension_requests.ts";
 import { ByClient } from "./by_client.ts";
-import { CancelledRequests } from "./ended_early.ts";
-import { hold, releaseAllHeld, releaseHeld } from "./holder.ts";
+import { CancelledRequests } from "./cancelled_requests.ts";
+import { hold, releaseAllHeld, releaseHeld } from "./task_holders.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
-import { wait } from "./waiters.ts";
+import { wait } from "./request_helpers.ts";
 
 /** The sender of a `get` request. */
 interface Reader {

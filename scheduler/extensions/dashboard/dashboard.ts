@@ -4,17 +4,17 @@
  * @module
  */
 
-import type { Moment, Present } from "../../../protocol/messages/types/picture.ts";
-import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_scheduler.ts";
-import { decodeError } from "../../../protocol/values/remote_error.ts";
+import type { Moment, Present } from "../../../protocol/messages/types/dashboard_data.ts";
+import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
+import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
-import { presentOf, totalsOf } from "./present.ts";
-import { RunBlocks } from "./run_blocks.ts";
+import { presentOf, totalsOf } from "./cluster_summary.ts";
+import { RunBlocks } from "./task_stream_blocks.ts";
 import { taskGraph } from "./task_graph.ts";
-import { taskList } from "./task_list.ts";
+import { taskList } from "./task_search.ts";
 import { resolveKey, taskPage } from "./task_page.ts";
 
 /** Seconds for which task runs are recorded after a poll. Without another poll, no page is open any more. */

@@ -1,14 +1,14 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
 import type {
   Present,
   TaskFilter,
   TaskGraph,
   TaskList,
   TaskPage,
-} from "../../../protocol/messages/types/picture.ts";
-import { canonicalKey } from "../../../protocol/msgpack/keys.ts";
-import type { RemoteErrorInfo } from "../../../protocol/values/remote_error.ts";
+} from "../../../protocol/messages/types/dashboard_data.ts";
+import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
+import type { RemoteErrorInfo } from "../../../protocol/values/errors/remote_error.ts";
 import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { A, ALICE, B } from "../../../tests/support/scheduler_fixture.ts";
 import { taskErred, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";

@@ -5,14 +5,14 @@
  * @module
  */
 
-import type { Address, Key } from "../../../protocol/messages/types/common.ts";
-import type { TaskExplanation } from "../../../protocol/messages/types/facts.ts";
-import type { RelatedTasks, TaskPage } from "../../../protocol/messages/types/picture.ts";
-import { keysWritten, keyText } from "../../../protocol/msgpack/keys.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { TaskExplanation } from "../../../protocol/messages/types/cluster_info.ts";
+import type { RelatedTasks, TaskPage } from "../../../protocol/messages/types/dashboard_data.ts";
+import { keysWritten, keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import type { Members } from "../../../internal/collections/members.ts";
+import type { Members } from "../../../internal/collections/member_sets.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
-import { explain } from "../inquiries/explain.ts";
+import { explain } from "../introspection/explain.ts";
 
 /** Maximum number of dependencies, and of dependents, that are listed. */
 const RELATED_MAX = 50;

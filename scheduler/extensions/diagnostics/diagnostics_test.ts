@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import type { TaskRecord } from "../../../protocol/messages/requests/diagnostics.ts";
-import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { A, ALICE, B, BOB } from "../../../tests/support/scheduler_fixture.ts";
 import { taskErred, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";

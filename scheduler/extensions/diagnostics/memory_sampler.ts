@@ -4,14 +4,14 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/collections/text_map.ts";
-import type { ClientId } from "../../../protocol/messages/types/common.ts";
+import { TextMap } from "../../../internal/collections/string_map.ts";
+import type { ClientId } from "../../../protocol/messages/types/fields.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { memoryOf } from "../../state/model/memory.ts";
-import { RequestError } from "../../state/model/requests.ts";
+import { memoryOf } from "../../state/model/worker_memory.ts";
+import { RequestError } from "../../state/model/extension_requests.ts";
 
 /** Minimum and default seconds between two samples. */
 const INTERVAL_MIN = 0.01;

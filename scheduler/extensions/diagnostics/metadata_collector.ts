@@ -5,15 +5,15 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/collections/text_map.ts";
-import type { Key } from "../../../protocol/messages/types/common.ts";
-import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import { TextMap } from "../../../internal/collections/string_map.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { RequestError } from "../../state/model/requests.ts";
+import { RequestError } from "../../state/model/extension_requests.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
-import { kept } from "../coordination/waiters.ts";
+import { kept } from "../coordination/request_helpers.ts";
 
 /** Maximum number of open collections. Beyond it the oldest is dropped, as its client may be gone. */
 const COLLECTIONS_MAX = 100;

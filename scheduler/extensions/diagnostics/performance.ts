@@ -6,7 +6,7 @@
  */
 
 import { Histogram } from "../../../internal/collections/histogram.ts";
-import { TextMap } from "../../../internal/collections/text_map.ts";
+import { TextMap } from "../../../internal/collections/string_map.ts";
 import type {
   Digests,
   DurationCounts,

@@ -5,14 +5,14 @@
  * @module
  */
 
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
 import { keyFromWire } from "../../../protocol/messages/types/keys.ts";
 import { Arrivals } from "../coordination/shared_values.ts";
-import { resumeRequest, wait } from "../coordination/waiters.ts";
+import { resumeRequest, wait } from "../coordination/request_helpers.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { type BeginProgress, RequestError } from "../../state/model/requests.ts";
+import { type BeginProgress, RequestError } from "../../state/model/extension_requests.ts";
 import type { ErrorPayload } from "../../state/model/task_details.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/collections/text_map.ts";
-import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import { TextMap } from "../../../internal/collections/string_map.ts";
+import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";

@@ -7,8 +7,8 @@
  */
 
 import { assertTask } from "../../../internal/assert.ts";
-import type { UpdateGraph } from "../../../protocol/messages/streams/client_scheduler.ts";
-import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import type { UpdateGraph } from "../../../protocol/messages/streams/client_to_scheduler.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Check, Extension, ExtensionHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";

@@ -8,8 +8,8 @@
 
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { memoryUsed } from "../../state/model/memory.ts";
-import { dropReplicas, removeReplica } from "../../state/placement/replicas.ts";
+import { memoryUsed } from "../../state/model/worker_memory.ts";
+import { dropReplicas, removeReplica } from "../../state/dispatch/worker_accounting.ts";
 import { emptyWorker, stays } from "../../state/handlers/retire.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";

@@ -12,16 +12,16 @@
  */
 
 import { NO_STATE } from "../../../internal/machine/recommendations.ts";
-import { TextMap } from "../../../internal/collections/text_map.ts";
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import { TextMap } from "../../../internal/collections/string_map.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { Check, Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { RequestError } from "../../state/model/requests.ts";
+import { RequestError } from "../../state/model/extension_requests.ts";
 import { stays } from "../../state/handlers/retire.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
-import { type Distribution, inconsistent, pickleRun } from "./pickles.ts";
+import { type Distribution, inconsistent, pickleRun } from "./pickled_replies.ts";
 import { poolOf } from "../../state/model/task_traits.ts";
 import { possibleWorkers } from "../../state/placement/constraints.ts";
 

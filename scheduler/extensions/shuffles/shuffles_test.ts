@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
 import type { PythonRow } from "../../../protocol/messages/types/python_graph.ts";
-import { decodePickle, PyObject } from "../../../protocol/pickle/pickle.ts";
+import { decodePickle, PyObject } from "../../../protocol/pickle/decode.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { A, ALICE, keys } from "../../../tests/support/scheduler_fixture.ts";

@@ -8,7 +8,7 @@
 
 import { createHash } from "node:crypto";
 import { DENO_TASK_PY } from "../../../protocol/messages/types/embedded.generated.ts";
-import { pythonConstants } from "../../../protocol/pickle/python_source.ts";
+import { pythonConstants } from "../../../protocol/pickle/source_functions.ts";
 import {
   LINEAR_CULL_PY,
   LOAD_READER_POOL_PY,

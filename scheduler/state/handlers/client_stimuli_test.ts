@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import type { ClientReport } from "../../../protocol/messages/streams/scheduler_client.ts";
-import type { ClientId, Key } from "../../../protocol/messages/types/common.ts";
-import { canonicalKey } from "../../../protocol/msgpack/keys.ts";
+import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/fields.ts";
+import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
 import { A, ALICE, B, BOB, keys, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 

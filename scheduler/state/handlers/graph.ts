@@ -16,19 +16,19 @@ import {
   type TaskGroupRows,
   type TaskRow,
   type UpdateGraph,
-} from "../../../protocol/messages/streams/client_scheduler.ts";
-import { EMPTY, type Key } from "../../../protocol/messages/types/common.ts";
+} from "../../../protocol/messages/streams/client_to_scheduler.ts";
+import { EMPTY, type Key } from "../../../protocol/messages/types/fields.ts";
 import type { RunSpec } from "../../../protocol/messages/types/run_spec.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { ClientState } from "../model/client_state.ts";
-import { warnOfIgnoredOptions, warnOfRedefinition } from "./known_tasks.ts";
+import { warnOfIgnoredOptions, warnOfRedefinition } from "./resubmission_warnings.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
-import { GraphRow, orderRows } from "./order.ts";
+import { GraphRow, orderRows } from "./graph_order.ts";
 import { joinSpans } from "../model/spans.ts";
-import { reportTask } from "../placement/reports.ts";
+import { reportTask } from "../dispatch/task_messages.ts";
 import { TaskDetails } from "../model/task_details.ts";
 import { State, type TaskState, withDependents } from "../model/task_state.ts";
-import type { Place } from "../model/turns.ts";
+import type { Place } from "../model/fair_share.ts";
 
 /** Maximum number of worker names in the annotations that are sent with a task. */
 const NAMES_SENT = 100;

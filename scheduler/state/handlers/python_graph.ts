@@ -6,11 +6,11 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { TextMap, TextSet } from "../../../internal/collections/text_map.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
+import { TextMap, TextSet } from "../../../internal/collections/string_map.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
 import type { FailedGraph, PythonGraph, PythonRow } from "../../../protocol/messages/types/python_graph.ts";
 import type { HashedBody } from "../../../protocol/messages/types/run_spec.ts";
-import { canonicalForm } from "../../../protocol/msgpack/keys.ts";
+import { canonicalForm } from "../../../protocol/msgpack/canonical_keys.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { beginGeneration, startTasks, wantTask } from "./graph.ts";
@@ -18,7 +18,7 @@ import type { SchedulerMachine } from "../model/machine.ts";
 import { joinSpans } from "../model/spans.ts";
 import { TaskDetails } from "../model/task_details.ts";
 import type { TaskState } from "../model/task_state.ts";
-import type { Place } from "../model/turns.ts";
+import type { Place } from "../model/fair_share.ts";
 
 /** Registers the tasks that the client asked for, and their dependencies. */
 export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: PythonGraph): void {

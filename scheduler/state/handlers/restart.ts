@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import { releaseKeys } from "./client_stimuli.ts";
 import type { ClientState } from "../model/client_state.ts";
 import type { Afterwards, SchedulerMachine } from "../model/machine.ts";

@@ -11,17 +11,17 @@
 
 import { assert } from "../../../internal/assert.ts";
 import { sum } from "../../../internal/sum.ts";
-import { TextSet } from "../../../internal/collections/text_map.ts";
-import type { Address, WorkerStatus } from "../../../protocol/messages/types/common.ts";
+import { TextSet } from "../../../internal/collections/string_map.ts";
+import type { Address, WorkerStatus } from "../../../protocol/messages/types/fields.ts";
 import { CLOSES_ANYWAY } from "../../../protocol/messages/requests/membership.ts";
-import { ReplicaRequests } from "../model/asked_copies.ts";
-import { CopyRequests } from "./copy_requests.ts";
+import { ReplicaRequests } from "../model/replica_requests.ts";
+import { CopyRequests } from "./acquire_replicas.ts";
 import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
-import { isActorOf, removeWorker } from "./membership.ts";
-import type { Pool } from "../model/pool.ts";
-import { memoryUsed } from "../model/memory.ts";
-import { Receivers } from "./receivers.ts";
-import { Renewal } from "../model/renewal.ts";
+import { isActorOf, removeWorker } from "./worker_membership.ts";
+import type { Pool } from "../model/worker_pool.ts";
+import { memoryUsed } from "../model/worker_memory.ts";
+import { Receivers } from "./replica_receivers.ts";
+import { Renewal } from "../model/replica_retry_schedule.ts";
 import type { DownscaleOptions, Retirement, RetireOptions, RetireRequest } from "../model/retirement.ts";
 import type { Retire } from "../model/stimulus.ts";
 import type { TaskState } from "../model/task_state.ts";

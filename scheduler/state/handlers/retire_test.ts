@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
 import { CLOSES_ANYWAY } from "../../../protocol/messages/requests/membership.ts";
-import type { AcquireReplicas } from "../../../protocol/messages/streams/scheduler_worker.ts";
+import type { AcquireReplicas } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import {
   A,
   ALICE,

@@ -6,22 +6,22 @@
  */
 
 import { assert, unreachable } from "../../../internal/assert.ts";
-import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_scheduler.ts";
-import { clientAway, resumeClient } from "./away.ts";
+import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
+import { clientAway, resumeClient } from "./client_reconnect.ts";
 import type { ClientState } from "../model/client_state.ts";
 import * as clients from "./client_stimuli.ts";
-import { setAhead } from "./clock.ts";
-import { dropData, updateData } from "./data.ts";
+import { setAhead } from "./clock_jumps.ts";
+import { dropData, updateData } from "./scattered_data.ts";
 import { updateGraph } from "./graph.ts";
-import { handleUnreachable } from "../placement/detour.ts";
+import { handleUnreachable } from "../placement/rerouting.ts";
 import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
-import { addWorker, heartbeatInterval, heartbeatWorker, removeWorker } from "./membership.ts";
+import { addWorker, heartbeatInterval, heartbeatWorker, removeWorker } from "./worker_membership.ts";
 import { cancelAll } from "./restart.ts";
 import { retire } from "./retire.ts";
 import { failGraph, updatePythonGraph } from "./python_graph.ts";
-import { noteGraphs } from "../model/stranded.ts";
+import { noteGraphs } from "../model/unrunnable_tasks.ts";
 import type { ClientMessage, SchedulerStimulus } from "../model/stimulus.ts";
-import { waitForWorkers, waitUntilFreed } from "./waits.ts";
+import { waitForWorkers, waitUntilFreed } from "./wait_requests.ts";
 import { loseCopy, refuseTask } from "./worker_stimuli.ts";
 
 /** All stimuli except message batches and {@linkcode Tick}. */

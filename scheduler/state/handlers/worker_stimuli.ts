@@ -12,7 +12,7 @@ import {
   isRecord,
   type Key,
   type WorkerStatus,
-} from "../../../protocol/messages/types/common.ts";
+} from "../../../protocol/messages/types/fields.ts";
 import type {
   AboutKeys,
   FetchFailed,
@@ -24,17 +24,17 @@ import type {
   TaskErred,
   TaskFinished,
   WorkerStreamMessage,
-} from "../../../protocol/messages/streams/worker_scheduler.ts";
+} from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { assert, unreachable } from "../../../internal/assert.ts";
-import { canInlineInputs, isBeforeHandOver } from "../placement/carried_inputs.ts";
-import { checkData } from "./data.ts";
-import { canComputeAgain, computeAgain } from "../placement/detour.ts";
-import { isDrained, mustRunElsewhere } from "./emptied.ts";
+import { canInlineInputs, isBeforeHandOver } from "../dispatch/inlined_inputs.ts";
+import { checkData } from "./scattered_data.ts";
+import { canComputeAgain, computeAgain } from "../placement/rerouting.ts";
+import { isDrained, mustRunElsewhere } from "./drained_workers.ts";
 import { TaskTooLarge } from "../model/errors.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
-import { noteMissedTurn } from "../placement/missed_turns.ts";
+import { noteMissedTurn } from "../placement/queue_starvation.ts";
 import { COUNT_OF_FREES } from "../model/outbox.ts";
-import { promisedWorker } from "../placement/overtaking.ts";
+import { promisedWorker } from "../placement/urgent_tasks.ts";
 import { checkIdleSaturated } from "../placement/placement.ts";
 import { decideOtherWorker } from "../placement/thieves.ts";
 import {
@@ -48,15 +48,15 @@ import {
   isToFetch,
   noteTakenOver,
   removeReplica,
-} from "../placement/replicas.ts";
-import { takeBack, takeBackFollowers } from "../placement/followers.ts";
-import { holders } from "../placement/reports.ts";
+} from "../dispatch/worker_accounting.ts";
+import { takeBack, takeBackFollowers } from "../dispatch/chain_pipelining.ts";
+import { holders } from "../dispatch/task_messages.ts";
 import { mayRetry } from "../model/retries.ts";
 import type { Unsendable } from "../model/stimulus.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import { transition } from "../transitions/transitions.ts";
-import { place } from "../transitions/transitions_up.ts";
-import { heartbeatInterval, scheduleUnrunnable } from "./membership.ts";
+import { place } from "../transitions/assign_and_finish.ts";
+import { heartbeatInterval, scheduleUnrunnable } from "./worker_membership.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
 /** Number of heartbeat intervals without a message after which a worker counts as late. */

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Key } from "../../../protocol/messages/types/common.ts";
-import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import {
   A,

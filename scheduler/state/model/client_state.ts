@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { ClientReport } from "../../../protocol/messages/streams/scheduler_client.ts";
-import type { ClientId, FunctionHash } from "../../../protocol/messages/types/common.ts";
-import { Members } from "../../../internal/collections/members.ts";
+import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
+import type { ClientId, FunctionHash } from "../../../protocol/messages/types/fields.ts";
+import { Members } from "../../../internal/collections/member_sets.ts";
 import { TaskDetails } from "./task_details.ts";
 import { WantedTasks } from "./task_set.ts";
 

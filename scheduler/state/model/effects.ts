@@ -5,10 +5,10 @@
  * @module
  */
 
-import type { ClientReport } from "../../../protocol/messages/streams/scheduler_client.ts";
-import type { Address, ClientId, Key } from "../../../protocol/messages/types/common.ts";
+import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
+import type { Address, ClientId, Key } from "../../../protocol/messages/types/fields.ts";
 import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/membership.ts";
-import type { SchedulerCommand } from "../../../protocol/messages/streams/scheduler_worker.ts";
+import type { SchedulerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { WorkerFacts } from "./worker_state.ts";
 
 /** Whether a client was registered. */

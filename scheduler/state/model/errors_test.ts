@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../protocol/messages/types/common.ts";
-import { canonicalKey } from "../../../protocol/msgpack/keys.ts";
-import { decodePickle, PyGlobal, PyObject, PyTuple } from "../../../protocol/pickle/pickle.ts";
-import { decodeError, encodeError, pickleError } from "../../../protocol/values/remote_error.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
+import { decodePickle, PyGlobal, PyObject, PyTuple } from "../../../protocol/pickle/decode.ts";
+import { decodeError, encodeError, pickleError } from "../../../protocol/values/errors/remote_error.ts";
 import { InputsTooLarge, KilledWorker, NoWorkerError } from "./errors.ts";
 import type { WorkerInfo } from "./worker_state.ts";
 

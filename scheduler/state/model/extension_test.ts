@@ -1,6 +1,6 @@
 import { assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { AssertionError } from "../../../internal/assert.ts";
-import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
 import { A, ALICE, status } from "../../../tests/support/scheduler_fixture.ts";
 import {
   pythonGraph,

@@ -9,31 +9,31 @@ import { hasSameBytes } from "../../../internal/bytes.ts";
 import { Recommendations } from "../../../internal/machine/recommendations.ts";
 import { Story } from "../../../internal/machine/story.ts";
 import { KeyTable } from "../../../internal/collections/key_table.ts";
-import { TextMap, TextSet } from "../../../internal/collections/text_map.ts";
-import type { Address, ClientId, Key } from "../../../protocol/messages/types/common.ts";
+import { TextMap, TextSet } from "../../../internal/collections/string_map.ts";
+import type { Address, ClientId, Key } from "../../../protocol/messages/types/fields.ts";
 import { type RunSpec, type Runtime, runtimeOf } from "../../../protocol/messages/types/run_spec.ts";
-import { DisconnectedClients } from "./away_clients.ts";
+import { DisconnectedClients } from "./disconnected_clients.ts";
 import type { ClientState } from "./client_state.ts";
 import type { Answer, SchedulerEvent } from "./effects.ts";
 import { type Extension, Extensions } from "./extension.ts";
-import { LostValues } from "./losses.ts";
-import { MoveTotals } from "./moving_costs.ts";
-import { OpenRequests, type RequestError } from "./requests.ts";
+import { LostValues } from "./lost_values.ts";
+import { MoveTotals } from "./stealing_costs.ts";
+import { OpenRequests, type RequestError } from "./extension_requests.ts";
 import { OutboxBuilder } from "./outbox.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
-import { LatestFailures } from "./latest_failures.ts";
-import { Pool } from "./pool.ts";
-import { DeferredPlacements } from "./postponed.ts";
-import { Reachability } from "./reach.ts";
+import { LatestFailures } from "./recent_failures.ts";
+import { Pool } from "./worker_pool.ts";
+import { DeferredPlacements } from "./deferred_placements.ts";
+import { Reachability } from "./reachability.ts";
 import type { Retirement, RetireRequest } from "./retirement.ts";
 import { RetryDelays } from "./retries.ts";
 import type { Span } from "./spans.ts";
-import { UnrunnableWarnings } from "./stranded.ts";
+import { UnrunnableWarnings } from "./unrunnable_tasks.ts";
 import type { ErrorPayload, TaskDetails } from "./task_details.ts";
 import { GROUP_RULES, type GroupRules, type TaskGroup } from "./task_group.ts";
 import { TaskGroups } from "./task_groups.ts";
 import { comparePriority, type Rank, State, STATE_NAMES, type StateName, TaskState } from "./task_state.ts";
-import { FairShare } from "./turns.ts";
+import { FairShare } from "./fair_share.ts";
 import { WorkerNames } from "./worker_names.ts";
 import type { WorkerState } from "./worker_state.ts";
 
@@ -92,7 +92,7 @@ export interface SchedulerStateOptions {
   readonly awayPerHost?: number;
   /**
    * Maximum number of tasks of a chain that are sent to a worker before their input is ready; four times as
-   * many if they are short (`followers.ts`). Default: 0, as in Dask.
+   * many if they are short (`chain_pipelining.ts`). Default: 0, as in Dask.
    */
   readonly followersMax?: number;
   /**
@@ -240,9 +240,9 @@ export class SchedulerMachine {
   readonly freedThreads: WorkerState[] = [];
   /** Ready tasks that are placed after their siblings. */
   readonly postponed: DeferredPlacements = new DeferredPlacements();
-  /** Seconds that high-priority tasks waited on workers before they were recalled; see `overtaking.ts`. */
+  /** Seconds that high-priority tasks waited on workers before they were recalled; see `urgent_tasks.ts`. */
   readonly urgentWaits: WeakMap<TaskState, number> = new WeakMap();
-  /** Tasks placed during the current stimulus whose dependent may be sent ahead; see `followers.ts`. */
+  /** Tasks placed during the current stimulus whose dependent may be sent ahead; see `chain_pipelining.ts`. */
   placed: TaskState[] = [];
   /** Failed tasks that are waiting out their retry delay. */
   readonly pauses: RetryDelays = new RetryDelays();

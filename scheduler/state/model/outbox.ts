@@ -5,9 +5,9 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { CancelledKeys, ClientReport } from "../../../protocol/messages/streams/scheduler_client.ts";
-import type { Address, ClientId, Key } from "../../../protocol/messages/types/common.ts";
-import type { FreeKeys, SchedulerCommand } from "../../../protocol/messages/streams/scheduler_worker.ts";
+import type { CancelledKeys, ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
+import type { Address, ClientId, Key } from "../../../protocol/messages/types/fields.ts";
+import type { FreeKeys, SchedulerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { ClientState } from "./client_state.ts";
 import type { Effects } from "./effects.ts";
 import type { WorkerState } from "./worker_state.ts";
@@ -42,7 +42,7 @@ export class OutboxBuilder {
   }
 
   /**
-   * Adds a message to a client. Dropped if it is disconnected: it is resynchronized on reconnect (`away.ts`).
+   * Adds a message to a client. Dropped if it is disconnected: it is resynchronized on reconnect (`client_reconnect.ts`).
    */
   sendToClient(cs: ClientState, report: ClientReport): void { // hot: per task
     assert(!cs.hasLeft, "Cannot send a message to a removed client");

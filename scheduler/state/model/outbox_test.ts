@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
-import type { Address, ClientId, Key } from "../../../protocol/messages/types/common.ts";
+import type { Address, ClientId, Key } from "../../../protocol/messages/types/fields.ts";
 import { ClientState } from "./client_state.ts";
 import { OutboxBuilder } from "./outbox.ts";
-import { Pool } from "./pool.ts";
+import { Pool } from "./worker_pool.ts";
 import { WorkerState } from "./worker_state.ts";
 
 const pool = new Pool("deno");

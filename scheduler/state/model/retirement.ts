@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { Address, WorkerStatus } from "../../../protocol/messages/types/common.ts";
-import type { ReplicaRequests } from "./asked_copies.ts";
-import type { Renewal } from "./renewal.ts";
+import type { Address, WorkerStatus } from "../../../protocol/messages/types/fields.ts";
+import type { ReplicaRequests } from "./replica_requests.ts";
+import type { Renewal } from "./replica_retry_schedule.ts";
 import type { WorkerFacts, WorkerState } from "./worker_state.ts";
 
 /**

@@ -7,9 +7,9 @@
 import { assert } from "../../../internal/assert.ts";
 import { Heap } from "../../../internal/collections/heap.ts";
 import type { RetryPolicy } from "../../../protocol/messages/types/retry_policy.ts";
-import type { Key } from "../../../protocol/messages/types/common.ts";
-import type { TaskErred } from "../../../protocol/messages/streams/worker_scheduler.ts";
-import { decodeError } from "../../../protocol/values/remote_error.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { TaskErred } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
+import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { State, type TaskState } from "./task_state.ts";
 

@@ -6,8 +6,8 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { isName, isRecord } from "../../../protocol/messages/types/common.ts";
-import type { TaskFinished } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import { isName, isRecord } from "../../../protocol/messages/types/fields.ts";
+import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import type { TaskState } from "./task_state.ts";
 

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import type { PythonGraph } from "../../../protocol/messages/types/python_graph.ts";
-import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 

@@ -8,20 +8,20 @@
  * @module
  */
 
-import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_scheduler.ts";
+import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { UpdateData } from "../../../protocol/messages/types/update_data.ts";
 import type {
   FailedGraph,
   PickledGraph,
   PythonGraph,
 } from "../../../protocol/messages/types/python_graph.ts";
-import type { Address, ClientId, Key } from "../../../protocol/messages/types/common.ts";
-import type { WorkerMetrics } from "../../../protocol/messages/types/facts.ts";
+import type { Address, ClientId, Key } from "../../../protocol/messages/types/fields.ts";
+import type { WorkerMetrics } from "../../../protocol/messages/types/cluster_info.ts";
 import type { Digests } from "../../../protocol/messages/types/performance.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
-import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { ClientSession } from "./client_state.ts";
-import type { ExtensionRequest } from "./requests.ts";
+import type { ExtensionRequest } from "./extension_requests.ts";
 import type { RetireOptions } from "./retirement.ts";
 import type { WorkerInfo } from "./worker_state.ts";
 

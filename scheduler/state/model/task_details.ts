@@ -4,10 +4,10 @@
  * @module
  */
 
-import { type Address, type ClientId, EMPTY, type Key } from "../../../protocol/messages/types/common.ts";
+import { type Address, type ClientId, EMPTY, type Key } from "../../../protocol/messages/types/fields.ts";
 import type { RetryPolicy } from "../../../protocol/messages/types/retry_policy.ts";
-import type { ClientTaskErred } from "../../../protocol/messages/streams/scheduler_client.ts";
-import type { LostValue } from "./losses.ts";
+import type { ClientTaskErred } from "../../../protocol/messages/streams/scheduler_to_client.ts";
+import type { LostValue } from "./lost_values.ts";
 
 /** The error of a failed task, as sent to clients. */
 export type ErrorPayload = ClientTaskErred["exception"];

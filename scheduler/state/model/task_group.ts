@@ -5,9 +5,9 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
 import type { Span } from "./spans.ts";
-import type { TaskPrefix } from "./task_prefix.ts";
+import type { TaskPrefix } from "./load/task_prefix.ts";
 import { State, STATE_NAMES } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
@@ -57,7 +57,7 @@ export class TaskGroup {
   dependencies: readonly TaskGroup[] = NO_GROUPS;
   /**
    * Worker of the last placed task, if its siblings should follow it there. Written by `placement.ts` when
-   * queuing is off, else by `siblings.ts`.
+   * queuing is off, else by `sibling_batching.ts`.
    */
   lastWorker: WorkerState | null = null;
   /** Number of siblings that may still go to `lastWorker`. */

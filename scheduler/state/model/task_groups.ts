@@ -8,12 +8,12 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { TextMap } from "../../../internal/collections/text_map.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
-import { keyText } from "../../../protocol/msgpack/keys.ts";
+import { TextMap } from "../../../internal/collections/string_map.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { keySplit, keySplitGroup } from "../../../protocol/messages/types/key_split.ts";
 import { GROUP_RULES, type GroupRules, TaskGroup } from "./task_group.ts";
-import { TaskPrefix } from "./task_prefix.ts";
+import { TaskPrefix } from "./load/task_prefix.ts";
 import { State, STATE_NAMES } from "./task_state.ts";
 
 /** Maximum number of groups without tasks that are kept for their learned durations. */

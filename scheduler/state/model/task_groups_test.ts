@@ -1,6 +1,6 @@
 import { assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import { AssertionError } from "../../../internal/assert.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
 import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 import { keys } from "../../../tests/support/scheduler_fixture.ts";

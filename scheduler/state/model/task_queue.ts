@@ -6,7 +6,7 @@
 
 import { assert } from "../../../internal/assert.ts";
 import { Heap } from "../../../internal/collections/heap.ts";
-import { OrderedTaskSet } from "./task_line.ts";
+import { OrderedTaskSet } from "./ordered_task_set.ts";
 import { runsBefore, type TaskState } from "./task_state.ts";
 
 /**

@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import { NO_DETAILS } from "./task_details.ts";
 import { TaskGroup } from "./task_group.ts";
-import { TaskPrefix } from "./task_prefix.ts";
+import { TaskPrefix } from "./load/task_prefix.ts";
 import { TaskQueue } from "./task_queue.ts";
 import { runsBefore, TaskState } from "./task_state.ts";
 

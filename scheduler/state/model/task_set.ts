@@ -4,7 +4,7 @@
  * @module
  */
 
-import { IndexedLine } from "../../../internal/collections/indexed_line.ts";
+import { IndexedLine } from "../../../internal/collections/intrusive_ordered_set.ts";
 import type { TaskState } from "./task_state.ts";
 
 /** Shared empty value of `#others`, which most sets never need. */

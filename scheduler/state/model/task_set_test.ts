@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import { TaskGroups } from "./task_groups.ts";
 import { NO_DETAILS } from "./task_details.ts";
 import { HeldTasks, WantedTasks } from "./task_set.ts";

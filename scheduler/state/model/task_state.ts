@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { TaskRow } from "../../../protocol/messages/streams/client_scheduler.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
+import type { TaskRow } from "../../../protocol/messages/streams/client_to_scheduler.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
 import {
   isNative,
   type OpaqueSpec,
@@ -13,14 +13,14 @@ import {
   type RunSpec,
   type TaskArguments,
 } from "../../../protocol/messages/types/run_spec.ts";
-import type { FrameText } from "../../../protocol/framing/frame_text.ts";
+import type { FrameText } from "../../../protocol/framing/frame_strings.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import { assert } from "../../../internal/assert.ts";
 import { hasSameBytes } from "../../../internal/bytes.ts";
 import { NO_STATE } from "../../../internal/machine/recommendations.ts";
 import type { ClientState } from "./client_state.ts";
-import { Members, NONE, withMember, withoutMember } from "../../../internal/collections/members.ts";
-import type { Pool } from "./pool.ts";
+import { Members, NONE, withMember, withoutMember } from "../../../internal/collections/member_sets.ts";
+import type { Pool } from "./worker_pool.ts";
 import { DetailedTask, type TaskDetails } from "./task_details.ts";
 import type { TaskGroup } from "./task_group.ts";
 import type { WorkerState } from "./worker_state.ts";
@@ -146,7 +146,7 @@ export class TaskState extends DetailedTask {
   /** Worker to which the task is assigned. */
   processingOn: WorkerState | null = null;
   /**
-   * Worker to which this still-waiting task was sent ahead, as its input is computed there (`followers.ts`).
+   * Worker to which this still-waiting task was sent ahead, as its input is computed there (`chain_pipelining.ts`).
    */
   sentAheadTo: WorkerState | null = null;
   /** Time at which the task became ready, in ticks ({@linkcode tickOf}). */
@@ -158,7 +158,7 @@ export class TaskState extends DetailedTask {
   /** Pickle of the result's type, from the last run. */
   type: Uint8Array | null = null;
   /**
-   * Copy of a small result, kept while workers hold it, for inlining into dependents (`carried_inputs.ts`).
+   * Copy of a small result, kept while workers hold it, for inlining into dependents (`inlined_inputs.ts`).
    */
   smallResult: FrameText | null = null;
 

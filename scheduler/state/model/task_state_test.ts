@@ -1,11 +1,11 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { AssertionError } from "../../../internal/assert.ts";
-import type { ClientId, Key } from "../../../protocol/messages/types/common.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/fields.ts";
 import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 import { ClientState } from "./client_state.ts";
 import { NO_DETAILS } from "./task_details.ts";
-import { TaskPrefix } from "./task_prefix.ts";
+import { TaskPrefix } from "./load/task_prefix.ts";
 import {
   comparePriority,
   type Rank,

@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { Pool } from "./pool.ts";
+import type { Pool } from "./worker_pool.ts";
 import { inputBytes, type TaskState } from "./task_state.ts";
 
 /** Maximum input bytes of a data producer that counts as root-ish. Dask has no such limit. */

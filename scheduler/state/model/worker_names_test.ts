@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import type { Address } from "../../../protocol/messages/types/common.ts";
-import { canonicalKey } from "../../../protocol/msgpack/keys.ts";
+import type { Address } from "../../../protocol/messages/types/fields.ts";
+import { canonicalKey } from "../../../protocol/msgpack/canonical_keys.ts";
 import { SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 
 const SEVEN = canonicalKey(7) as string;

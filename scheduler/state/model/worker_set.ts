@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { Pool } from "./pool.ts";
+import type { Pool } from "./worker_pool.ts";
 import type { WorkerState } from "./worker_state.ts";
 
 /**

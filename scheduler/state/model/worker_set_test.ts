@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { AssertionError } from "../../../internal/assert.ts";
-import type { Address } from "../../../protocol/messages/types/common.ts";
+import type { Address } from "../../../protocol/messages/types/fields.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
-import { Pool } from "./pool.ts";
+import { Pool } from "./worker_pool.ts";
 import { WorkerState } from "./worker_state.ts";
 
 function workerOf(runtime: Runtime): WorkerState {

@@ -13,9 +13,9 @@
  * @module
  */
 
-import { TextSet } from "../../../internal/collections/text_map.ts";
+import { TextSet } from "../../../internal/collections/string_map.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
-import type { Pool } from "../model/pool.ts";
+import type { Pool } from "../model/worker_pool.ts";
 import type { TaskState } from "../model/task_state.ts";
 import { poolOf } from "../model/task_traits.ts";
 import type { WorkerState } from "../model/worker_state.ts";

@@ -7,12 +7,12 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { delaysFold } from "./folds.ts";
+import { delaysFold } from "./lagging_folds.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
-import { takeOwedTurn } from "./missed_turns.ts";
-import type { Pool } from "../model/pool.ts";
-import { roundsOf } from "../model/resource_demand.ts";
-import { joinSiblings, leadSiblings, mayGoTogether } from "./siblings.ts";
+import { takeOwedTurn } from "./queue_starvation.ts";
+import type { Pool } from "../model/worker_pool.ts";
+import { roundsOf } from "../model/load/resource_demand.ts";
+import { joinSiblings, leadSiblings, mayGoTogether } from "./sibling_batching.ts";
 import { mustNotBeBatched, State, type TaskState } from "../model/task_state.ts";
 import { warmWorker } from "./warm_worker.ts";
 import type { WorkerState } from "../model/worker_state.ts";

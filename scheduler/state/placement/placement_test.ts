@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../protocol/messages/types/common.ts";
-import type { UpdateGraph } from "../../../protocol/messages/streams/client_scheduler.ts";
-import { splitMap } from "../../../protocol/messages/streams/split.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { UpdateGraph } from "../../../protocol/messages/streams/client_to_scheduler.ts";
+import { splitMap } from "../../../protocol/messages/streams/split_message.ts";
 import {
   A,
   ALICE,

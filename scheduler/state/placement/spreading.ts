@@ -9,10 +9,10 @@
  */
 
 import type { SchedulerMachine } from "../model/machine.ts";
-import { mayMoveTasks, rotatingWorkers } from "./movable.ts";
-import { noteRecall, RECALL_SECONDS_MIN, secondsToFetch } from "../model/moving_costs.ts";
+import { mayMoveTasks, rotatingWorkers } from "./move_candidates.ts";
+import { noteRecall, RECALL_SECONDS_MIN, secondsToFetch } from "../model/stealing_costs.ts";
 import { MANY_WORKERS, secondsForResources } from "./placement.ts";
-import type { Pool } from "../model/pool.ts";
+import type { Pool } from "../model/worker_pool.ts";
 import { inputBytes, type TaskState } from "../model/task_state.ts";
 import { Thief } from "./thieves.ts";
 import type { WorkerState } from "../model/worker_state.ts";

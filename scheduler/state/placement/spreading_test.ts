@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
 import { A, ALICE, B, SchedulerFixture, status } from "../../../tests/support/scheduler_fixture.ts";
 import { taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 import type { SchedulerStateOptions } from "../model/machine.ts";

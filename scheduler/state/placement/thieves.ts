@@ -8,9 +8,9 @@
 import { assert } from "../../../internal/assert.ts";
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
-import { stuckSeconds } from "../model/moving_costs.ts";
+import { stuckSeconds } from "../model/stealing_costs.ts";
 import { MANY_WORKERS, occupancy, secondsForResources } from "./placement.ts";
-import { Demand } from "../model/resource_demand.ts";
+import { Demand } from "../model/load/resource_demand.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { Move, WorkerState } from "../model/worker_state.ts";
 import { poolOf } from "../model/task_traits.ts";
@@ -233,7 +233,7 @@ function earliest(ts: TaskState, thieves: Iterable<Thief>): Thief | undefined {
 
 /**
  * Returns the best worker for a task that `ws` has given back; `null` if no other worker may run it, or no
- * idle one can fetch its inputs. The task would circulate among busy workers, so `detour.ts` decides in that
+ * idle one can fetch its inputs. The task would circulate among busy workers, so `rerouting.ts` decides in that
  * case.
  */
 export function decideOtherWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): WorkerState | null {

@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
 import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
-import { levelOf } from "../model/moving_costs.ts";
+import { levelOf } from "../model/stealing_costs.ts";
 import { MANY_WORKERS } from "./placement.ts";
 import type { TaskState } from "../model/task_state.ts";
 import { decideOtherWorker, Thief, Thieves } from "./thieves.ts";

@@ -8,7 +8,7 @@
  */
 
 import type { SchedulerMachine } from "../model/machine.ts";
-import type { Pool } from "../model/pool.ts";
+import type { Pool } from "../model/worker_pool.ts";
 import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
 import { A, ALICE, B, keys, SchedulerFixture, status } from "../../../tests/support/scheduler_fixture.ts";
 import { type GraphRowSpec, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 import type { SchedulerStateOptions } from "../model/machine.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
 import type { PythonRow } from "../../../protocol/messages/types/python_graph.ts";
-import { canonicalForm } from "../../../protocol/msgpack/keys.ts";
+import { canonicalForm } from "../../../protocol/msgpack/canonical_keys.ts";
 import { A, ALICE, B, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { pythonGraph, taskErred, taskFinished } from "../../../tests/support/scheduler_simulation.ts";
 import type { SchedulerStateOptions } from "../model/machine.ts";

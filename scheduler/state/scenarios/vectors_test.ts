@@ -12,22 +12,22 @@ import type {
   FunctionHash,
   Key,
   WorkerStatus,
-} from "../../../protocol/messages/types/common.ts";
-import { type ComputeTask, inputsOf } from "../../../protocol/messages/streams/scheduler_worker.ts";
+} from "../../../protocol/messages/types/fields.ts";
+import { type ComputeTask, inputsOf } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import {
   type GraphAnnotations,
   parseClientStreamMessage,
   type TaskRow,
   type UpdateGraph,
-} from "../../../protocol/messages/streams/client_scheduler.ts";
+} from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import { parseUpdateData, type UpdateData } from "../../../protocol/messages/types/update_data.ts";
 import type { CoordinationRequest } from "../../../protocol/messages/requests/coordination.ts";
 import {
   parseWorkerStreamMessage,
   type WorkerStreamMessage,
-} from "../../../protocol/messages/streams/worker_scheduler.ts";
+} from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
-import { canonicalKey, rawKey } from "../../../protocol/msgpack/keys.ts";
+import { canonicalKey, rawKey } from "../../../protocol/msgpack/canonical_keys.ts";
 import { METRICS } from "../../../tests/support/scheduler_fixture.ts";
 import { type Compared, DIFFERENCES, SCENARIOS } from "../../../tools/parity/scenarios.ts";
 import { standardExtensions } from "../../driver/standard_state.ts";
@@ -37,13 +37,13 @@ import { registerClient } from "../handlers/client_stimuli.ts";
 import { addTasks, startTasks, wantTask } from "../handlers/graph.ts";
 import { keySplit } from "../../../protocol/messages/types/key_split.ts";
 import { type Afterwards, SchedulerMachine } from "../model/machine.ts";
-import { addWorker, removeWorker } from "../handlers/membership.ts";
+import { addWorker, removeWorker } from "../handlers/worker_membership.ts";
 import { COUNT_OF_FREES } from "../model/outbox.ts";
 import { occupancy, totalOccupancy } from "../placement/placement.ts";
 import { updatePythonGraph } from "../handlers/python_graph.ts";
-import { isToFetch } from "../placement/replicas.ts";
+import { isToFetch } from "../dispatch/worker_accounting.ts";
 import { stealTasks } from "../stealing/stealing.ts";
-import type { TaskPrefix } from "../model/task_prefix.ts";
+import type { TaskPrefix } from "../model/load/task_prefix.ts";
 import { State, type TaskState } from "../model/task_state.ts";
 import type { ClientMessage } from "../model/stimulus.ts";
 import { handleClient, handleStimulus } from "../handlers/stimuli.ts";

@@ -6,12 +6,12 @@
  * @module
  */
 
-import { canRunElsewhere } from "../placement/detour.ts";
+import { canRunElsewhere } from "../placement/rerouting.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
-import { noteRecall } from "../model/moving_costs.ts";
+import { noteRecall } from "../model/stealing_costs.ts";
 import { secondsForResources } from "../placement/placement.ts";
-import type { Pool } from "../model/pool.ts";
-import { Demand } from "../model/resource_demand.ts";
+import type { Pool } from "../model/worker_pool.ts";
+import { Demand } from "../model/load/resource_demand.ts";
 import type { TaskState } from "../model/task_state.ts";
 import { type Thief, Thieves } from "../placement/thieves.ts";
 import type { WorkerState } from "../model/worker_state.ts";

@@ -11,16 +11,16 @@
  * - The new worker is chosen when the task is given back, as more is known then.
  *
  * Between two scans, `spreading.ts` moves tasks that are cheap to move. `resource_stealing.ts` chooses tasks
- * that wait for resources rather than threads, and `overtaking.ts` those that wait behind lower-priority
+ * that wait for resources rather than threads, and `urgent_tasks.ts` those that wait behind lower-priority
  * tasks.
  *
  * @module
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
-import { canRunElsewhere } from "../placement/detour.ts";
+import { canRunElsewhere } from "../placement/rerouting.ts";
 import {
   COST_MULTIPLIERS,
   levelOf,
@@ -28,10 +28,10 @@ import {
   RECALL_SECONDS_MIN,
   secondsToFetch,
   stuckSeconds,
-} from "../model/moving_costs.ts";
-import { urgentTasksToMove } from "../placement/overtaking.ts";
+} from "../model/stealing_costs.ts";
+import { urgentTasksToMove } from "../placement/urgent_tasks.ts";
 import { occupancy, threadsInUse } from "../placement/placement.ts";
-import type { Pool } from "../model/pool.ts";
+import type { Pool } from "../model/worker_pool.ts";
 import { ResourceScan } from "./resource_stealing.ts";
 import type { TaskState } from "../model/task_state.ts";
 import { Thieves } from "../placement/thieves.ts";

@@ -11,10 +11,10 @@ import { assert, AssertionError } from "../../../internal/assert.ts";
 import { NO_STATE } from "../../../internal/machine/recommendations.ts";
 import { InvalidTransition, TRANSITION } from "../../../internal/machine/story.ts";
 import { TransitionTable } from "../../../internal/machine/transition_table.ts";
-import type { TaskFinished } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
 import { mayOvertake } from "../placement/placement.ts";
-import type { Pool } from "../model/pool.ts";
+import type { Pool } from "../model/worker_pool.ts";
 import { State, STATE_NAMES, stateName, type TaskState } from "../model/task_state.ts";
 import {
   forget,
@@ -24,8 +24,8 @@ import {
   releasedErred,
   releasedWaiting,
   unplacedReleased,
-} from "./transitions_down.ts";
-import { erredReleased, waitingReleased } from "./transitions_down.ts";
+} from "./start_release_fail.ts";
+import { erredReleased, waitingReleased } from "./start_release_fail.ts";
 import {
   noWorkerProcessing,
   processingMemory,
@@ -33,7 +33,7 @@ import {
   waitingNoWorker,
   waitingProcessing,
   waitingQueued,
-} from "./transitions_up.ts";
+} from "./assign_and_finish.ts";
 import { validateTask } from "./validate.ts";
 
 /**

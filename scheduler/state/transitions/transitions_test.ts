@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { InvalidTransition } from "../../../internal/machine/story.ts";
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import { SchedulerMachine } from "../model/machine.ts";
 import { NO_DETAILS } from "../model/task_details.ts";
 import { State } from "../model/task_state.ts";

@@ -9,7 +9,7 @@ import { sum } from "../../../internal/sum.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
 import type { Check } from "../model/extension.ts";
 import { isWorkerFull } from "../placement/placement.ts";
-import type { Pool } from "../model/pool.ts";
+import type { Pool } from "../model/worker_pool.ts";
 import type { TaskGroup } from "../model/task_group.ts";
 import { State, STATE_NAMES, type TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";

@@ -5,12 +5,12 @@
  * @module
  */
 
-import { keyText, rawKey } from "../../../protocol/msgpack/keys.ts";
-import { decodeError } from "../../../protocol/values/remote_error.ts";
+import { keyText, rawKey } from "../../../protocol/msgpack/canonical_keys.ts";
+import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import type { ClientState } from "../model/client_state.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
-import { isActorOf } from "../handlers/membership.ts";
-import { memoryOf } from "../model/memory.ts";
+import { isActorOf } from "../handlers/worker_membership.ts";
+import { memoryOf } from "../model/worker_memory.ts";
 import { occupancy } from "../placement/placement.ts";
 import type { TaskFailure } from "../model/task_details.ts";
 import type { TaskGroup } from "../model/task_group.ts";

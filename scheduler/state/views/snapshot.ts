@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Address, ClientId, Key } from "../../../protocol/messages/types/common.ts";
+import type { Address, ClientId, Key } from "../../../protocol/messages/types/fields.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
 import type { Span } from "../model/spans.ts";
 import type { StateName, TaskState } from "../model/task_state.ts";

@@ -4,20 +4,20 @@
  */
 
 import { assertEquals } from "@std/assert";
-import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_scheduler.ts";
-import type { ClientReport } from "../../../protocol/messages/streams/scheduler_client.ts";
-import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
+import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
 import {
   named,
   OBSERVE,
   plain,
   type ServedBy,
   unimplemented,
-} from "../../../protocol/messages/types/operations.ts";
+} from "../../../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../../protocol/messages/requests/worker_operations.ts";
-import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_worker.ts";
-import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
+import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { BatchedSend } from "../../../comm/rpc/batched.ts";
 import { DONT_REPLY, type Handlers, serve } from "../../../comm/rpc/handlers.ts";
 import type { ConnectionPool } from "../../../comm/rpc/pool.ts";

@@ -49,7 +49,7 @@ export const CALLS: Faults = {
         "an object that occurs twice, or in itself, is one object at the other end",
       ],
       ["protocol/values/exact_values_test.ts", "nesting has no limit"],
-      ["client/shared/plain_test.ts", "refuses values that would not round-trip, and gives their path"],
+      ["client/shared/plain_data_test.ts", "refuses values that would not round-trip, and gives their path"],
       ["tests/api/map_test.ts", "Client.map refuses what can't be iterated, and says what it takes"],
       [
         "tests/api/map_test.ts",

@@ -23,7 +23,7 @@ export const LINKS: Faults = {
         "What is on a worker that nobody can reach is computed elsewhere",
       ],
       ["tests/cluster/unreachable_test.ts", "Scattered values on a worker that others can't reach any more"],
-      ["scheduler/state/placement/detour_test.ts", "retire of a worker that others can't reach"],
+      ["scheduler/state/placement/rerouting_test.ts", "retire of a worker that others can't reach"],
     ],
   },
   L3: {
@@ -55,10 +55,13 @@ export const LINKS: Faults = {
     what: "A task that needs lost scattered data did not say so, and the log promised to compute it again.",
     tests: [
       [
-        "scheduler/state/handlers/data_test.ts",
+        "scheduler/state/handlers/scattered_data_test.ts",
         "a value that is lost is cancelled, with all that waits for it",
       ],
-      ["scheduler/state/handlers/membership_test.ts", "takes results with it that can't be computed again"],
+      [
+        "scheduler/state/handlers/worker_membership_test.ts",
+        "takes results with it that can't be computed again",
+      ],
     ],
   },
 };

@@ -23,15 +23,15 @@ export const SECURITY: Faults = {
     tests: [
       ["comm/core/message_limits_test.ts", "messageLimitsFor gives observers small limits"],
       [
-        "protocol/messages/types/metrics_test.ts",
+        "protocol/messages/types/worker_metrics_test.ts",
         "Registrations limit the size of a peer's description",
       ],
       ["tests/security/hostile_messages_test.ts", "keeps nothing of a registration that it does not use"],
-      ["protocol/messages/types/common_test.ts", "checkNames removes duplicate workers"],
-      ["scheduler/state/scenarios/readers_test.ts", "SchedulerState lists what a worker has once"],
-      ["scheduler/state/scenarios/readers_test.ts", "keeps names that a peer chose to collide as others"],
-      ["comm/rpc/turns_test.ts", "handleStream yields to the event loop in the middle of a large message"],
-      ["comm/rpc/turns_test.ts", "answers other peers while it encodes a very long reply"],
+      ["protocol/messages/types/fields_test.ts", "checkNames removes duplicate workers"],
+      ["scheduler/state/scenarios/queries_test.ts", "SchedulerState lists what a worker has once"],
+      ["scheduler/state/scenarios/queries_test.ts", "keeps names that a peer chose to collide as others"],
+      ["comm/rpc/yielding_test.ts", "handleStream yields to the event loop in the middle of a large message"],
+      ["comm/rpc/yielding_test.ts", "answers other peers while it encodes a very long reply"],
       ["tests/fuzz/fairness_test.ts", "a modest peer between the expensive questions of another one"],
     ],
   },
@@ -51,7 +51,7 @@ export const SECURITY: Faults = {
         "nodeTls.listen does not parse an untrusted certificate of 57 KB",
       ],
       ["comm/transport/tls/refusal_test.ts", "nodeTls.listen charges the time that TLS spends on path"],
-      ["comm/core/limits/admission_test.ts", "Admission charges slow refused handshakes in proportion"],
+      ["comm/core/limits/rate_limit_test.ts", "Admission charges slow refused handshakes in proportion"],
       ["security/x509/diagnosis_test.ts", "diagnose checks few signatures for a chain"],
     ],
   },
@@ -84,12 +84,15 @@ export const SECURITY: Faults = {
   },
   S7: {
     what: "A worker could be named by the address of another one, and got the tasks that were meant for it.",
-    tests: [["scheduler/state/handlers/membership_test.ts", "is refused whose name is an address of others"]],
+    tests: [[
+      "scheduler/state/handlers/worker_membership_test.ts",
+      "is refused whose name is an address of others",
+    ]],
   },
   S8: {
     what: "One worker's metrics, nested 509 deep, kept all clients from asking for the workers.",
     tests: [
-      ["protocol/messages/types/metrics_test.ts", "metricsOf drops nested values"],
+      ["protocol/messages/types/worker_metrics_test.ts", "metricsOf drops nested values"],
       ["tests/security/hostile_messages_test.ts", "A worker's metrics can't keep others from asking"],
     ],
   },
@@ -97,7 +100,7 @@ export const SECURITY: Faults = {
     what:
       "`require-encryption: false` in a file let workers in over plain text beside TLS flags, without a word.",
     tests: [[
-      "comm/core/secure_test.ts",
+      "comm/core/load_options_test.ts",
       "linkOptions warns once where a setting allows plain text beside certificates",
     ]],
   },
@@ -122,7 +125,7 @@ export const SECURITY: Faults = {
       ["tests/cli/plain_text_test.ts", "scheduler.ts without certificates serves this machine only"],
       ["tests/cli/plain_text_test.ts", "ends with 2, and says both ways"],
       ["tests/cli/plain_text_test.ts", "refuse it with the code PLAIN_TEXT"],
-      ["comm/core/plain_text_test.ts", "plain text by default listens on loopback only"],
+      ["comm/core/plaintext_policy_test.ts", "plain text by default listens on loopback only"],
     ],
   },
   S12: {

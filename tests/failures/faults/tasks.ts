@@ -40,9 +40,12 @@ export const TASKS: Faults = {
   T4: {
     what: "A task that changed JavaScript's built-ins broke its thread, and the next task never settled.",
     tests: [
-      ["worker/executor/threads/unruly_tasks_test.ts", "after one that modified built-ins"],
-      ["worker/executor/threads/unruly_tasks_test.ts", "after one that tampered with its thread"],
-      ["worker/executor/threads/unruly_tasks_test.ts", "a timer that a task left behind blocks its thread"],
+      ["worker/executor/threads/misbehaving_tasks_test.ts", "after one that modified built-ins"],
+      ["worker/executor/threads/misbehaving_tasks_test.ts", "after one that tampered with its thread"],
+      [
+        "worker/executor/threads/misbehaving_tasks_test.ts",
+        "a timer that a task left behind blocks its thread",
+      ],
     ],
   },
   T5: {
@@ -85,8 +88,8 @@ export const TASKS: Faults = {
     what:
       "The console of tasks went to the worker's stdout, and a full heap was told with a flag that is none.",
     tests: [
-      ["worker/executor/threads/unruly_tasks_test.ts", "writes what tasks print to the log"],
-      ["worker/executor/threads/unruly_tasks_test.ts", "names the task that ran out of memory"],
+      ["worker/executor/threads/misbehaving_tasks_test.ts", "writes what tasks print to the log"],
+      ["worker/executor/threads/misbehaving_tasks_test.ts", "names the task that ran out of memory"],
     ],
   },
   T11: {

@@ -7,15 +7,15 @@
  */
 
 import type { ByteStream } from "../../../comm/transport/byte_stream.ts";
-import { Multiplexer } from "../../../comm/transport/carrier.ts";
+import { Multiplexer } from "../../../comm/transport/multiplexer.ts";
 import { Kind } from "../../../comm/transport/channel.ts";
 import { handshakeInfo } from "../../../comm/core/handshake.ts";
 import { dialTcp } from "../../../comm/transport/tcp.ts";
 import { tlsTransport } from "../../../comm/transport/tls/transport.ts";
 import { setLogLevel } from "../../../runtime/config/logging.ts";
-import type { RawMessage } from "../../../protocol/messages/types/common.ts";
-import { isRecord } from "../../../protocol/messages/types/common.ts";
-import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_worker.ts";
+import type { RawMessage } from "../../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../../protocol/messages/types/fields.ts";
+import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import { encodeFrames, FrameReader } from "../../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../../protocol/framing/message.ts";
 import { loadTlsContext, type TlsContext } from "../../../security/live/context.ts";

@@ -6,14 +6,14 @@
 
 import { createHash } from "node:crypto";
 import { encodeFrames, FrameReader } from "../../../protocol/framing/frames.ts";
-import { SHORT_FORMS } from "../../../protocol/messages/streams/short_forms.ts";
+import { SHORT_FORMS } from "../../../protocol/messages/streams/compact_forms.ts";
 import { decodeLimits, decodeMessage, encodeMessage } from "../../../protocol/framing/message.ts";
-import type { RawMessage } from "../../../protocol/messages/types/common.ts";
+import type { RawMessage } from "../../../protocol/messages/types/fields.ts";
 import { DASK_MESSAGES, DASK_REQUESTS } from "../dask_requests.ts";
-import { splitPayload } from "../../../protocol/framing/payload.ts";
+import { splitPayload } from "../../../protocol/framing/payload_shards.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { serializeArguments, serializeValue } from "../../../protocol/values/values.ts";
-import { encodeError } from "../../../protocol/values/remote_error.ts";
+import { encodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { fromBase64, loadVectors } from "../vectors.ts";
 
 /** One message. */

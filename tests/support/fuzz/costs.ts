@@ -5,7 +5,7 @@
  * @module
  */
 
-import { isRecord, MessageError, type RawMessage } from "../../../protocol/messages/types/common.ts";
+import { isRecord, MessageError, type RawMessage } from "../../../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import { FrameReader } from "../../../protocol/framing/frames.ts";
 import { decodeLimits, decodeMessage, MsgpackError } from "../../../protocol/framing/message.ts";

@@ -5,7 +5,7 @@
  */
 
 import { connect } from "../../../comm/core/connect.ts";
-import { linkOptions } from "../../../comm/core/secure.ts";
+import { linkOptions } from "../../../comm/core/load_options.ts";
 import type { Security } from "../../../mod.ts";
 
 const BATCH = Array.from({ length: 1000 }, () => ({ op: "report-key", key: "x" }));

@@ -6,10 +6,10 @@
  * @module
  */
 
-import type { Address, Key, RawMessage } from "../../../protocol/messages/types/common.ts";
-import { isRecord } from "../../../protocol/messages/types/common.ts";
-import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_worker.ts";
-import { encodeError } from "../../../protocol/values/remote_error.ts";
+import type { Address, Key, RawMessage } from "../../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../../protocol/messages/types/fields.ts";
+import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
+import { encodeError } from "../../../protocol/values/errors/remote_error.ts";
 import type { Random } from "../../../internal/random.ts";
 import type { Instruction } from "../../../worker/state/instruction.ts";
 import type { Stimulus } from "../../../worker/state/stimulus.ts";

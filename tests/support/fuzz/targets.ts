@@ -5,21 +5,21 @@
  */
 
 import { negotiate, parseHandshake } from "../../../comm/core/handshake.ts";
-import { parseClientStreamMessage } from "../../../protocol/messages/streams/client_scheduler.ts";
-import { parseClientReport } from "../../../protocol/messages/streams/scheduler_client.ts";
+import { parseClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
+import { parseClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import {
   type Address,
   type ClientId,
   isRecord,
   MessageError,
   type RawMessage,
-} from "../../../protocol/messages/types/common.ts";
-import { parseWorkerCommand } from "../../../protocol/messages/streams/scheduler_worker.ts";
-import { parseWorkerStreamMessage } from "../../../protocol/messages/streams/worker_scheduler.ts";
+} from "../../../protocol/messages/types/fields.ts";
+import { parseWorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
+import { parseWorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { FrameError, FrameReader } from "../../../protocol/framing/frames.ts";
 import { MsgpackError } from "../../../protocol/msgpack/msgpack.ts";
-import { decodePickle } from "../../../protocol/pickle/pickle.ts";
-import { decodeError } from "../../../protocol/values/remote_error.ts";
+import { decodePickle } from "../../../protocol/pickle/decode.ts";
+import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { Pickled, SerializationError, Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { deserializeValue } from "../../../protocol/values/values.ts";
 import { parseRegisterWorker } from "../../../protocol/messages/requests/membership.ts";

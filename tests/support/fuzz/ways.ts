@@ -4,16 +4,16 @@
  * @module
  */
 
-import { isRecord, type RawMessage } from "../../../protocol/messages/types/common.ts";
-import { CLIENT_STREAM } from "../../../protocol/messages/streams/client_scheduler.ts";
+import { isRecord, type RawMessage } from "../../../protocol/messages/types/fields.ts";
+import { CLIENT_STREAM } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import {
   isLacking,
   type OperationTable,
   type StreamTable,
-} from "../../../protocol/messages/types/operations.ts";
+} from "../../../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../../protocol/messages/requests/worker_operations.ts";
-import { WORKER_STREAM } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import { WORKER_STREAM } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Random } from "../../../internal/random.ts";
 import { type Corpus, registration, type Seed } from "./corpus.ts";
 

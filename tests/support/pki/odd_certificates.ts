@@ -1,5 +1,5 @@
 /**
- * Certificates of any shape, part by part: what `security/x509/issue.ts` would not write.
+ * Certificates of any shape, part by part: what `security/x509/issue_certificate.ts` would not write.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import {
   type KeyPair,
   keyPem,
   makeKeys,
-} from "../../../security/x509/issue.ts";
+} from "../../../security/x509/issue_certificate.ts";
 import { pem } from "../../../security/x509/pem.ts";
 import type { Security } from "../../../security/security.ts";
 import { type Claim, signer } from "../raw_tls/raw_tls.ts";

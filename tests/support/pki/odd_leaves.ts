@@ -6,7 +6,7 @@
  */
 
 import { der, derBitString, derOid, Tag } from "../../../security/x509/der.ts";
-import { derExtension, type KeyPair } from "../../../security/x509/issue.ts";
+import { derExtension, type KeyPair } from "../../../security/x509/issue_certificate.ts";
 import {
   alternativeNames,
   basicConstraints,

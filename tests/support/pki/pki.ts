@@ -11,7 +11,7 @@ import {
   keyPem,
   makeCertificate,
   makeKeys,
-} from "../../../security/x509/issue.ts";
+} from "../../../security/x509/issue_certificate.ts";
 import { pem } from "../../../security/x509/pem.ts";
 import { makeRevocationList } from "./revocation_list.ts";
 import type { Security } from "../../../security/security.ts";

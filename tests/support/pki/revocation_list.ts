@@ -6,7 +6,13 @@
 
 import { fromHex } from "../../../internal/bytes.ts";
 import { der, derInteger, Tag } from "../../../security/x509/der.ts";
-import { derName, derTime, type Issuer, SIGNATURE_ALGORITHM, signed } from "../../../security/x509/issue.ts";
+import {
+  derName,
+  derTime,
+  type Issuer,
+  SIGNATURE_ALGORITHM,
+  signed,
+} from "../../../security/x509/issue_certificate.ts";
 
 /** Contents of a revocation list. */
 export interface RevocationListContent {

@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { parseLists } from "../../../security/revocation.ts";
 import { parseCertificate } from "../../../security/x509/certificate.ts";
 import { DerReader, Tag } from "../../../security/x509/der.ts";
-import { makeCertificate, makeKeys } from "../../../security/x509/issue.ts";
+import { makeCertificate, makeKeys } from "../../../security/x509/issue_certificate.ts";
 import { isSignedBy } from "../../../security/x509/signatures.ts";
 import { makeRevocationList } from "./revocation_list.ts";
 

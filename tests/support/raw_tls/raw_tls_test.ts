@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { TlsRefusedError } from "../../../security/verdict.ts";
+import { TlsRefusedError } from "../../../security/tls_errors.ts";
 import { claim, OddCa } from "../pki/odd_certificates.ts";
 import { rawDial, RawServer } from "./raw_tls.ts";
 import { dialAs, TestListener } from "../tls_pair.ts";

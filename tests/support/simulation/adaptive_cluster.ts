@@ -9,7 +9,7 @@ import { silenceLogs } from "../../../runtime/config/logging.ts";
 import type { AdaptOptions } from "../../../launcher/adaptive.ts";
 import { ClusterRoles } from "../../../launcher/cluster_roles.ts";
 import type { ClusterRole, StartWorker } from "../../../launcher/spec.ts";
-import type { Address } from "../../../protocol/messages/types/common.ts";
+import type { Address } from "../../../protocol/messages/types/fields.ts";
 import { Commons } from "./commons.ts";
 import { RandomFaults } from "./faults.ts";
 import { configOf, makeProfile, type Profile } from "./profile.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
 import type { Program } from "./program.ts";
 import type { SchedulerMember } from "./scheduler_member.ts";
 import type { WorkerMember } from "./worker_member.ts";

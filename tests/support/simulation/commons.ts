@@ -8,11 +8,11 @@
 
 import type { Future } from "../../../client/futures/future.ts";
 import { SharedEvent } from "../../../client/shared/event.ts";
-import type { SharedHost } from "../../../client/shared/host.ts";
+import type { SharedHost } from "../../../client/shared/requests.ts";
 import { Semaphore } from "../../../client/shared/semaphore.ts";
-import { Queue, Variable } from "../../../client/shared/values.ts";
+import { Queue, Variable } from "../../../client/shared/variable_and_queue.ts";
 import { TimeoutError } from "../../../internal/errors.ts";
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import { RpcError } from "../../../comm/rpc/errors.ts";
 import type { Random } from "../../../internal/random.ts";

@@ -4,11 +4,11 @@
  * @module
  */
 
-import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_scheduler.ts";
-import type { ClientReport } from "../../../protocol/messages/streams/scheduler_client.ts";
-import { isRecord } from "../../../protocol/messages/types/common.ts";
-import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_worker.ts";
-import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
+import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
+import { isRecord } from "../../../protocol/messages/types/fields.ts";
+import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
+import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Profile } from "./profile.ts";
 import { briefly, isBatch } from "../../../testing/world/record.ts";
 import type { Role } from "../../../testing/world/role.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { SentLog } from "../../../client/state/sent_log.ts";
-import type { ClientReport } from "../../../protocol/messages/streams/scheduler_client.ts";
+import { SentLog } from "../../../client/state/resend_buffer.ts";
+import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import type { PlantedBug } from "./planted_bugs.ts";
 import { Parts } from "./setting.ts";
 

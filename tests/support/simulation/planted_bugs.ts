@@ -7,23 +7,23 @@
 import { ClientState } from "../../../client/state/client_state.ts";
 import type { ClientEffects } from "../../../client/state/effects.ts";
 import type { ClientStimulus } from "../../../client/state/stimulus.ts";
-import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_scheduler.ts";
-import type { ClientReport } from "../../../protocol/messages/streams/scheduler_client.ts";
+import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
+import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
 import {
   type Address,
   type FunctionHash,
   isRecord,
   type Key,
-} from "../../../protocol/messages/types/common.ts";
+} from "../../../protocol/messages/types/fields.ts";
 import { isNative } from "../../../protocol/messages/types/run_spec.ts";
-import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_worker.ts";
+import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type {
   TaskFinished,
   WorkerStreamMessage,
-} from "../../../protocol/messages/streams/worker_scheduler.ts";
+} from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { Semaphores } from "../../../scheduler/extensions/coordination/semaphores.ts";
 import { GraphQueue } from "../../../scheduler/python/graph_queue.ts";
-import { addReplica } from "../../../scheduler/state/placement/replicas.ts";
+import { addReplica } from "../../../scheduler/state/dispatch/worker_accounting.ts";
 import type { Extension } from "../../../scheduler/state/model/extension.ts";
 import type { SchedulerStateOptions } from "../../../scheduler/state/model/machine.ts";
 import type { Effects } from "../../../scheduler/state/model/effects.ts";
@@ -32,7 +32,7 @@ import type { SchedulerStimulus } from "../../../scheduler/state/model/stimulus.
 import { Peers, type WorkerPeer } from "../../../scheduler/driver/peers.ts";
 import { ConnectionPool } from "../../../comm/rpc/pool.ts";
 import { Heartbeats } from "../../../worker/registration/heartbeats.ts";
-import { Transfers } from "../../../worker/driver/transfers.ts";
+import { Transfers } from "../../../worker/driver/outgoing_transfers.ts";
 import type { Profile } from "./profile.ts";
 import { Parts } from "./setting.ts";
 import type { Random } from "../../../internal/random.ts";

@@ -19,12 +19,12 @@ import type {
   ClientStreamMessage,
   GraphAnnotations,
   TaskRow,
-} from "../../../protocol/messages/streams/client_scheduler.ts";
-import type { ClientReport } from "../../../protocol/messages/streams/scheduler_client.ts";
-import type { Address, ClientId, Key } from "../../../protocol/messages/types/common.ts";
+} from "../../../protocol/messages/streams/client_to_scheduler.ts";
+import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
+import type { Address, ClientId, Key } from "../../../protocol/messages/types/fields.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
-import { decodeError } from "../../../protocol/values/remote_error.ts";
+import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { deserializeInline } from "../../../protocol/values/values.ts";
 import { Member } from "./commons.ts";
 import { PythonClientSpeech } from "./python_client.ts";

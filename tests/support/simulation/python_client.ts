@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isRecord } from "../../../protocol/messages/types/common.ts";
+import { isRecord } from "../../../protocol/messages/types/fields.ts";
 import { isBatch } from "../../../testing/world/record.ts";
 import { checkFields, readByPython, type StreamMessage } from "./speech.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";

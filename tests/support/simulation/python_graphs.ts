@@ -5,11 +5,11 @@
  * @module
  */
 
-import { isRecord, type Key } from "../../../protocol/messages/types/common.ts";
-import { decodeMsgpack } from "../../../protocol/msgpack/msgpack_decode.ts";
-import { encodeMsgpack } from "../../../protocol/msgpack/msgpack_encode.ts";
-import { joinBytes, joinFrames } from "../../../protocol/framing/payload.ts";
-import { decodePickle, PyObject, PyTuple } from "../../../protocol/pickle/pickle.ts";
+import { isRecord, type Key } from "../../../protocol/messages/types/fields.ts";
+import { decodeMsgpack } from "../../../protocol/msgpack/decode.ts";
+import { encodeMsgpack } from "../../../protocol/msgpack/encode.ts";
+import { joinBytes, joinFrames } from "../../../protocol/framing/payload_shards.ts";
+import { decodePickle, PyObject, PyTuple } from "../../../protocol/pickle/decode.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { Catalogue } from "./workload.ts";
 import { check } from "../../../testing/world/world.ts";

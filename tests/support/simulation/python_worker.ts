@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
-import { isRecord } from "../../../protocol/messages/types/common.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import { isRecord } from "../../../protocol/messages/types/fields.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { StateName } from "../../../worker/state/task_state.ts";

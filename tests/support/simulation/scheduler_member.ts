@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Address, Key } from "../../../protocol/messages/types/common.ts";
-import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import { standardArguments } from "../../../scheduler/driver/standard_state.ts";
 import { FunctionBodies } from "../../../scheduler/extensions/functions/function_bodies.ts";
 import { SchedulerShell } from "../../../scheduler/shell.ts";

@@ -7,11 +7,11 @@
 
 import { ClientState, type ClientStateOptions } from "../../../client/state/client_state.ts";
 import type { Config } from "../../../runtime/config/config.ts";
-import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_scheduler.ts";
-import type { ClientReport } from "../../../protocol/messages/streams/scheduler_client.ts";
-import type { ClientId, Key } from "../../../protocol/messages/types/common.ts";
-import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_worker.ts";
-import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
+import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/fields.ts";
+import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
+import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Extension } from "../../../scheduler/state/model/extension.ts";
 import type { SchedulerStateOptions } from "../../../scheduler/state/model/machine.ts";
 import { SchedulerState } from "../../../scheduler/state/scheduler_state.ts";

@@ -5,11 +5,11 @@
  */
 
 import { setLogLevel } from "../../../runtime/config/logging.ts";
-import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_scheduler.ts";
-import type { ClientReport } from "../../../protocol/messages/streams/scheduler_client.ts";
-import { type Address, isRecord, type Key } from "../../../protocol/messages/types/common.ts";
+import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_to_scheduler.ts";
+import type { ClientReport } from "../../../protocol/messages/streams/scheduler_to_client.ts";
+import { type Address, isRecord, type Key } from "../../../protocol/messages/types/fields.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
-import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import {
   checkAgreement,
   checkNothingIsLeft,

@@ -5,9 +5,9 @@
  * @module
  */
 
-import { isRecord } from "../../../protocol/messages/types/common.ts";
-import { joinBytes, joinFrames } from "../../../protocol/framing/payload.ts";
-import { decodePickle, PyObject } from "../../../protocol/pickle/pickle.ts";
+import { isRecord } from "../../../protocol/messages/types/fields.ts";
+import { joinBytes, joinFrames } from "../../../protocol/framing/payload_shards.ts";
+import { decodePickle, PyObject } from "../../../protocol/pickle/decode.ts";
 import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { loadVectors } from "../vectors.ts";
 import { check } from "../../../testing/world/world.ts";
@@ -49,7 +49,7 @@ export function readByPython(message: unknown): unknown {
   return { ...message, data: Object.fromEntries(data) };
 }
 
-/** A list that comes as a pickle of the call that reads it (`protocol/values/packed_data.ts`). */
+/** A list that comes as a pickle of the call that reads it (`protocol/values/python/packed_data.ts`). */
 function plainValue(value: unknown): unknown {
   if (!(value instanceof Serialized) || value.header["serializer"] !== "pickle") return value;
   const call = decodePickle(joinBytes(joinFrames(value)));

@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
-import { encodeError } from "../../../protocol/values/remote_error.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import { encodeError } from "../../../protocol/values/errors/remote_error.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type {
   ExecutionOutcome,
@@ -15,7 +15,7 @@ import type {
   StopReason,
   Threads,
 } from "../../../worker/executor/executor.ts";
-import { placeCarried } from "../../../worker/executor/guest/loading/references.ts";
+import { placeCarried } from "../../../worker/executor/argument_paths.ts";
 import type { Role } from "../../../testing/world/role.ts";
 import { type Catalogue, type Definition, errorTextOf, unpackResult, unpackValue } from "./workload.ts";
 import { check, type World } from "../../../testing/world/world.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Address } from "../../../protocol/messages/types/common.ts";
+import type { Address } from "../../../protocol/messages/types/fields.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import { MemoryStore } from "../../../worker/memory/memory_store.ts";
 import type { WorkerState } from "../../../worker/state/worker_state.ts";

@@ -6,8 +6,8 @@
 
 import { createHash } from "node:crypto";
 import type { FunctionBody } from "../../../client/state/stimulus.ts";
-import type { GraphAnnotations } from "../../../protocol/messages/streams/client_scheduler.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
+import type { GraphAnnotations } from "../../../protocol/messages/streams/client_to_scheduler.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
 import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values/values.ts";

@@ -5,12 +5,12 @@
  */
 
 import type { MessagePort } from "node:worker_threads";
-import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
 import type { Profile } from "../../../protocol/messages/types/profile.ts";
 import type { LineLevel } from "../executor.ts";
-import type { LinkMessage } from "../links.ts";
-import type { PackedBytes } from "./packing.ts";
-import type { TaskRules } from "./task_rules.ts";
+import type { LinkMessage } from "../connection_proxy.ts";
+import type { PackedBytes } from "./batch_format.ts";
+import type { TaskRules } from "../task_settings.ts";
 
 /** Minimum bytes of a proxied connection's chunk that is transferred, not copied, to the other thread. */
 const MOVED_BYTES_MIN = 4096;
@@ -25,7 +25,7 @@ export interface RunTasks<Large = ArrayBufferLike> {
   readonly bytes: PackedBytes<Large>;
 }
 
-/** A batch of actor calls from tasks, or one part of the reply (`packed_calls.ts`). */
+/** A batch of actor calls from tasks, or one part of the reply (`actor_calls.ts`). */
 export interface PackedCalls<Large = ArrayBufferLike> extends Omit<RunTasks<Large>, "op"> {
   /** Operation. */
   readonly op: "calls";

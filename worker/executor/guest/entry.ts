@@ -14,13 +14,13 @@ import { clearInterval, setInterval } from "node:timers";
 import { getHeapStatistics } from "node:v8";
 import { parentPort, workerData } from "node:worker_threads";
 import { noteDropped } from "../../../internal/v8/shared_memory.ts";
-import { startTaskLoop } from "./begin.ts";
-import { ThreadChannel } from "../channel/line.ts";
-import { noteProgram } from "./loading/locked_ranges.ts";
+import { startTaskLoop } from "./setup.ts";
+import { ThreadChannel } from "../channel/thread_channel.ts";
+import { noteProgram } from "./modules/locked_ranges.ts";
 import { movedWith, type ThreadCommand, type ThreadData, type ThreadReport } from "../channel/messages.ts";
-import { shared, transferList } from "../channel/packing.ts";
+import { shared, transferList } from "../channel/batch_format.ts";
 import { Slots } from "../channel/slots.ts";
-import type { TaskRules } from "../channel/task_rules.ts";
+import type { TaskRules } from "../task_settings.ts";
 
 const data = workerData as ThreadData | null;
 const port = data?.port;
@@ -149,7 +149,7 @@ const { handle, end } = startTaskLoop({
 channel.listen(handle);
 void slots.onClosing(end);
 if (settings.sampling !== undefined) {
-  const { sampleStacks } = await import("./guards/stack_sampler.ts"); // most threads never need the inspector
+  const { sampleStacks } = await import("./stack_sampler.ts"); // most threads never need the inspector
   sampleStacks(settings.sampling, (stacks) => post({ op: "stacks", stacks }));
 }
 post({ op: "ready", timeOrigin: performance.timeOrigin });

@@ -4,13 +4,13 @@
  * @module
  */
 
-import { encodeFailure } from "../../../protocol/values/remote_error.ts";
+import { encodeFailure } from "../../../protocol/values/errors/remote_error.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
-import type { Job } from "./loading/job.ts";
+import type { Job } from "./task/job.ts";
 import type { ThreadReport } from "../channel/messages.ts";
-import { OutcomeKind, type PackedOutcome, Packer } from "../channel/packing.ts";
-import { cleanStack } from "./loading/positions.ts";
-import { intoSpares, sparesOf } from "./inputs/spare_memory.ts";
+import { OutcomeKind, type PackedOutcome, Packer } from "../channel/batch_format.ts";
+import { cleanStack } from "./functions/stack_positions.ts";
+import { intoSpares, sparesOf } from "./inputs/spare_buffers.ts";
 
 /** Collects outcomes for one report. */
 export class OutcomeBatch<Large> {

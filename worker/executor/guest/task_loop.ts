@@ -10,32 +10,38 @@ import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { DistributedError } from "../../../internal/errors.ts";
 import { isPromiseLike } from "../../../internal/async/promise_like.ts";
 import { sum } from "../../../internal/sum.ts";
-import type { ClientTask } from "../../../internal/task_place.ts";
-import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import type { ClientTask } from "../../../internal/task_services.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
 import { serializeValue, serializeWithoutColumns, typenameOf } from "../../../protocol/values/values.ts";
 import { type Builtins, type Change, isArrayIterationIntact } from "./guards/builtins.ts";
 import type { CurrentTask } from "../current_task.ts";
 import { isReschedule } from "../reschedule.ts";
-import { Inbox } from "./inbox.ts";
-import { type Batch, Job, TaskInfo } from "./loading/job.ts";
-import { isLargeString, shareString } from "./inputs/large_texts.ts";
-import { GcTrigger } from "./inputs/left_garbage.ts";
-import { callImportedBy } from "./loading/load_function.ts";
-import { LoadedFunctions } from "./loading/loaded_functions.ts";
-import { explainImportError } from "./loading/missing_import.ts";
+import { Inbox } from "./batch_queue.ts";
+import { type Batch, Job, TaskInfo } from "./task/job.ts";
+import { isLargeString, shareString } from "./inputs/large_strings.ts";
+import { GcTrigger } from "./inputs/gc_trigger.ts";
+import { callImportedBy } from "./functions/load_function.ts";
+import { LoadedFunctions } from "./functions/function_cache.ts";
+import { explainImportError } from "./modules/import_errors.ts";
 import { explainPermissionError } from "./guards/missing_permission.ts";
-import { type IoPauses, LONG_MS } from "./link_pauses.ts";
+import { type IoPauses, LONG_MS } from "./io_pauses.ts";
 import { OutcomeBatch } from "./outcome_batch.ts";
 import type { RunTasks, ThreadReport } from "../channel/messages.ts";
-import { frameView, isShared, OutcomeKind, type PackedTask, type PackedTasks } from "../channel/packing.ts";
+import {
+  frameView,
+  isShared,
+  OutcomeKind,
+  type PackedTask,
+  type PackedTasks,
+} from "../channel/batch_format.ts";
 import { NOBODY, type Slots, SlotState, STOP, StopRequest } from "../channel/slots.ts";
-import { RunSpans } from "./run_spans.ts";
-import { Series } from "./series.ts";
-import { sparesOf } from "./inputs/spare_memory.ts";
-import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./loading/stop_checks.ts";
+import { RunSpans } from "./task/tracing_spans.ts";
+import { Series } from "./task/series_budget.ts";
+import { sparesOf } from "./inputs/spare_buffers.ts";
+import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./functions/stop_checks.ts";
 import { type ArgumentParts, checkViewed, decodeArguments, functionOf } from "./inputs/task_arguments.ts";
-import type { TaskRules } from "../channel/task_rules.ts";
-import { callLater, callWithin } from "./guards/time_guard.ts";
+import type { TaskRules } from "../task_settings.ts";
+import { callLater, callWithin } from "./guards/sync_timeout.ts";
 import { UsedInputs } from "./inputs/used_inputs.ts";
 
 /** Maximum milliseconds that outcomes are buffered. They are flushed before any task that may take longer. */

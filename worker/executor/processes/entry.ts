@@ -10,13 +10,13 @@
  */
 
 import process from "node:process";
-import { startTaskLoop } from "../guest/begin.ts";
+import { startTaskLoop } from "../guest/setup.ts";
 import { Slots } from "../channel/slots.ts";
-import { KeptFrames } from "./kept_frames.ts";
+import { KeptFrames } from "./frame_cache.ts";
 import type { EntryArguments } from "./launch.ts";
-import { commandFrom, encodeReport } from "./messages.ts";
-import { writeIpcMessage } from "./parcel.ts";
-import { PipedInputGc } from "./piped_garbage.ts";
+import { commandFrom, encodeReport } from "./ipc_messages.ts";
+import { writeIpcMessage } from "./ipc_framing.ts";
+import { PipedInputGc } from "./piped_input_gc.ts";
 import { startRelay } from "./relay.ts";
 import { revokeStartPermissions } from "./start_permissions.ts";
 

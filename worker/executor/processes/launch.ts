@@ -16,9 +16,9 @@ import {
   permissionsText,
 } from "../../../protocol/messages/types/permissions.ts";
 import { NPM_HOST } from "../guest/guards/missing_permission.ts";
-import type { TaskRules } from "../channel/task_rules.ts";
+import type { TaskRules } from "../task_settings.ts";
 import type { CallActor } from "../executor.ts";
-import type { ServeLinks } from "../links.ts";
+import type { ServeLinks } from "../connection_proxy.ts";
 import type {} from "./sandbox_entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 import type { StartPermissions } from "./start_permissions.ts";
 import { flagsWithoutNpm, mayUseNpm } from "./without_npm.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { Launched } from "./launch.ts";
-import { type IpcMessage, IpcReader } from "./parcel.ts";
+import { type IpcMessage, IpcReader } from "./ipc_framing.ts";
 
 /** Number of trailing stderr characters that are kept to explain a crash. */
 const STDERR_TAIL_LENGTH = 4096;

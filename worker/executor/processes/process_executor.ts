@@ -8,7 +8,7 @@ import { getLogger } from "../../../runtime/config/logging.ts";
 import { warnOfUnknownRegistries } from "../../../runtime/config/npm_registries.ts";
 import { PACKAGE } from "../../../internal/modules/package_files.ts";
 import { bytesText } from "../../../internal/units.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
 import {
   areSame,
   excessOf,
@@ -16,7 +16,7 @@ import {
   permissionsText,
 } from "../../../protocol/messages/types/permissions.ts";
 import { BaseExecutor } from "../base_executor.ts";
-import { blame, secededLast, withActorCaveat } from "../blame.ts";
+import { blame, secededLast, withActorCaveat } from "../crash_attribution.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -26,11 +26,11 @@ import type {
   StopReason,
 } from "../executor.ts";
 import { SLOTS } from "../channel/slots.ts";
-import { heapMibOf, settingsOf } from "../channel/task_rules.ts";
+import { heapMibOf, settingsOf } from "../task_settings.ts";
 import { logFromTask } from "../reports.ts";
 import { timeoutError } from "../stop_errors.ts";
 import type {} from "./entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
-import { keptBytesOf } from "./kept_frames.ts";
+import { keptBytesOf } from "./frame_cache.ts";
 import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions } from "./launch.ts";
 import { TaskPermissionError } from "./permission_error.ts";
 import { SpareProcesses } from "./spare_processes.ts";
@@ -311,7 +311,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       process.sandbox === sandbox && process.canTake(tasksPerThread)
     );
     for (let left = free.length; left > 0 && waiting.length > 0; left--) {
-      const process = free[left - 1] as TaskProcess; // the newest first, as `blame.ts` needs it
+      const process = free[left - 1] as TaskProcess; // the newest first, as `crash_attribution.ts` needs it
       if (process.load > 0 && waiting[0]?.isAlone) continue;
       const most = process.isIdle ? process.room : Math.min(tasksPerThread - process.load, process.room);
       const unused = this.#tasksPerProcess - process.taskCount;

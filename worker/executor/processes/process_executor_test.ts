@@ -1,7 +1,7 @@
 // deno-lint-ignore-file no-console
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import type { Key } from "../../../protocol/messages/types/common.ts";
-import { decodeError } from "../../../protocol/values/remote_error.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
+import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { deserializeValue } from "../../../protocol/values/values.ts";
 import { failure, Harness, success, waitForFile } from "../../../tests/support/executor_harness.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";

@@ -12,7 +12,7 @@
 import { parentPort } from "node:worker_threads";
 import { moduleUrl } from "../../../internal/modules/import_module.ts";
 import { FIRST_REQUEST, HAS_SIGNAL, type Slots, SlotState, STOP, StopRequest } from "../channel/slots.ts";
-import { IpcKind, type IpcMessage, IpcReader, writeIpcMessage } from "./parcel.ts";
+import { IpcKind, type IpcMessage, IpcReader, writeIpcMessage } from "./ipc_framing.ts";
 
 /** The relay's start-up message from the task thread. */
 export interface RelayStart extends Pick<Slots, "states" | "stops"> {

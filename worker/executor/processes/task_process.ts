@@ -6,17 +6,17 @@
 
 import { timeOrigin } from "../../../internal/async/clock.ts";
 import { runtime } from "../../../internal/runtime.ts";
-import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
 import type { Permissions } from "../../../protocol/messages/types/permissions.ts";
 import type { ExecutionOutcome, ExecutionRequest, LineLevel, ProcessUsage, StopReason } from "../executor.ts";
-import { type LinkMessage, type LinkServer, NO_LINKS, type ServeLinks } from "../links.ts";
+import { type LinkMessage, type LinkServer, NO_LINKS, type ServeLinks } from "../connection_proxy.ts";
 import { isRegistered } from "../../../runtime/telemetry/api.ts";
-import { TaskPacker, unpackOutcome } from "../channel/handover.ts";
-import { CallServer } from "../channel/packed_calls.ts";
+import { TaskPacker, unpackOutcome } from "../channel/task_packer.ts";
+import { CallServer } from "../channel/actor_calls.ts";
 import type { ThreadCommand } from "../channel/messages.ts";
-import { OutcomeKind, type PackedBytes } from "../channel/packing.ts";
+import { OutcomeKind, type PackedBytes } from "../channel/batch_format.ts";
 import { SLOTS, StopRequest } from "../channel/slots.ts";
-import { PipedFrames } from "./kept_frames.ts";
+import { PipedFrames } from "./frame_cache.ts";
 import { launch, type Launched, type ProcessOptions } from "./launch.ts";
 import {
   encodeCallReply,
@@ -28,9 +28,9 @@ import {
   outcomesFrom,
   type ProcessReport,
   reportFrom,
-} from "./messages.ts";
+} from "./ipc_messages.ts";
 import { Pipes } from "./pipes.ts";
-import { maxMemory, plausibleUsage } from "./possible_usage.ts";
+import { maxMemory, plausibleUsage } from "./usage_validation.ts";
 
 const NO_BODY = new Uint8Array(0);
 /** Polls without progress after which finished tasks with unreported outcomes are taken back and rerun. */
@@ -86,7 +86,7 @@ export class Entry {
    * the request is taken back from there, as the process may just be slow every time.
    */
   backOff = 1;
-  /** Suspicion score for crash attribution; see `blame.ts`. */
+  /** Suspicion score for crash attribution; see `crash_attribution.ts`. */
   suspicion = 0;
 
   /** Creates the record of an unassigned request. */

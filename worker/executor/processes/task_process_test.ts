@@ -1,12 +1,12 @@
 import { assertEquals } from "@std/assert";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
 import { serializeArguments } from "../../../protocol/values/values.ts";
 import { OutcomeBatch } from "../guest/outcome_batch.ts";
-import { OutcomeKind } from "../channel/packing.ts";
+import { OutcomeKind } from "../channel/batch_format.ts";
 import { SLOTS } from "../channel/slots.ts";
-import { settingsOf } from "../channel/task_rules.ts";
-import { encodeReport, encodeWithdraw } from "./messages.ts";
-import { encodeIpcMessage, IpcKind } from "./parcel.ts";
+import { settingsOf } from "../task_settings.ts";
+import { encodeReport, encodeWithdraw } from "./ipc_messages.ts";
+import { encodeIpcMessage, IpcKind } from "./ipc_framing.ts";
 import { Entry, TaskProcess } from "./task_process.ts";
 
 const SANDBOX = { name: "none", permissions: {}, byClient: false };

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { IndexedLine } from "../../../internal/collections/indexed_line.ts";
+import { IndexedLine } from "../../../internal/collections/intrusive_ordered_set.ts";
 import type { ExecutionRequest, StopReason } from "../executor.ts";
 import { SLOTS } from "../channel/slots.ts";
 import type { ExecutorThread } from "./thread.ts";
@@ -31,7 +31,7 @@ export class Entry {
   isAlone = false;
   /** Whether the task seceded in its latest run. Stays set after the thread exits, for crash attribution. */
   hasSeceded = false;
-  /** Suspicion score for crash attribution; see `blame.ts`. */
+  /** Suspicion score for crash attribution; see `crash_attribution.ts`. */
   suspicion = 0;
   /**
    * Number of threads that the request was sent to, excluding those from which it was withdrawn before

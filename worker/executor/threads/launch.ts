@@ -9,13 +9,13 @@
 import { MessageChannel, type MessagePort, SHARE_ENV, Worker } from "node:worker_threads";
 import { threadUrl } from "../../../internal/modules/import_module.ts";
 import { mayLoadPackage, PACKAGE } from "../../../internal/modules/package_files.ts";
-import { processMemoryLimit } from "../../../internal/process_limit.ts";
+import { processMemoryLimit } from "../../../internal/process_memory_limit.ts";
 import { runtime } from "../../../internal/runtime.ts";
 import type {} from "../guest/entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
-import { CHANNEL_BYTES } from "../channel/line.ts";
+import { CHANNEL_BYTES } from "../channel/thread_channel.ts";
 import type { ThreadData } from "../channel/messages.ts";
 import { Slots } from "../channel/slots.ts";
-import { heapMibOf, type TaskRules } from "../channel/task_rules.ts";
+import { heapMibOf, type TaskRules } from "../task_settings.ts";
 
 /** URL of the module that threads run. */
 export const ENTRY: string = new URL("worker/executor/guest/entry.ts", PACKAGE).href;

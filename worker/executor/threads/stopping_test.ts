@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
-import type { Address, Key } from "../../../protocol/messages/types/common.ts";
-import { decodeError } from "../../../protocol/values/remote_error.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { deserializeValue } from "../../../protocol/values/values.ts";
 import {
   type AnyFunction,

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
 import { bodyOfSource } from "../../../protocol/messages/types/packed_task.ts";
 import { deserializeValue } from "../../../protocol/values/values.ts";
 import { Harness, success } from "../../../tests/support/executor_harness.ts";

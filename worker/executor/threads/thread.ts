@@ -7,13 +7,13 @@
 import type { MessagePort, Worker } from "node:worker_threads";
 import { timeOrigin } from "../../../internal/async/clock.ts";
 import { messageOf } from "../../../internal/errors.ts";
-import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
 import type { Profile } from "../../../protocol/messages/types/profile.ts";
 import type { CallActor, ExecutionOutcome, ExecutionRequest, LineLevel, StopReason } from "../executor.ts";
-import { type LinkMessage, type LinkServer, NO_LINKS, type ServeLinks } from "../links.ts";
-import { TaskPacker, unpackOutcome } from "../channel/handover.ts";
-import { ThreadChannel } from "../channel/line.ts";
-import { CallServer } from "../channel/packed_calls.ts";
+import { type LinkMessage, type LinkServer, NO_LINKS, type ServeLinks } from "../connection_proxy.ts";
+import { TaskPacker, unpackOutcome } from "../channel/task_packer.ts";
+import { ThreadChannel } from "../channel/thread_channel.ts";
+import { CallServer } from "../channel/actor_calls.ts";
 import {
   type DroppedCalls,
   movedWith,
@@ -21,9 +21,9 @@ import {
   type ThreadCommand,
   type ThreadReport,
 } from "../channel/messages.ts";
-import { movable, OutcomeKind, type PackedOutcome, shared, transferList } from "../channel/packing.ts";
+import { movable, OutcomeKind, type PackedOutcome, shared, transferList } from "../channel/batch_format.ts";
 import { ALL, SLOTS, type Slots, SlotState, StopRequest } from "../channel/slots.ts";
-import type { TaskRules } from "../channel/task_rules.ts";
+import type { TaskRules } from "../task_settings.ts";
 import { Entries, type Entry } from "./entries.ts";
 import { launchThread } from "./launch.ts";
 

@@ -5,10 +5,10 @@
  */
 
 import { getLogger } from "../../../runtime/config/logging.ts";
-import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
 import type { Profile, Profiled } from "../../../protocol/messages/types/profile.ts";
 import { BaseExecutor } from "../base_executor.ts";
-import { blame, secededLast, withActorCaveat } from "../blame.ts";
+import { blame, secededLast, withActorCaveat } from "../crash_attribution.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -18,12 +18,12 @@ import type {
   Threads,
 } from "../executor.ts";
 import { SLOTS } from "../channel/slots.ts";
-import { heapMibOf, settingsOf } from "../channel/task_rules.ts";
+import { heapMibOf, settingsOf } from "../task_settings.ts";
 import { logFromTask } from "../reports.ts";
 import { timeoutError } from "../stop_errors.ts";
 import { AbandonedThreads } from "./abandoned_threads.ts";
 import { ENTRY } from "./launch.ts";
-import { StackHistory } from "./stack_history.ts";
+import { StackHistory } from "./profile_history.ts";
 import { Entry } from "./entries.ts";
 import { ExecutorThread, type ThreadEnd, type ThreadListener, type ThreadOptions } from "./thread.ts";
 

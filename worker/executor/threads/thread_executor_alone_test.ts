@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { collectGarbage } from "../../../internal/v8/garbage.ts";
+import { collectGarbage } from "../../../internal/v8/garbage_collection.ts";
 import { Harness } from "../../../tests/support/executor_harness.ts";
 
 Deno.test("ThreadExecutor.collectGarbage frees the inputs of a task, also if it left a timer", async () => {

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { PACKAGE } from "../../../internal/modules/package_files.ts";
-import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values/values.ts";
 import { failure, Harness, success, waitForFile } from "../../../tests/support/executor_harness.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";

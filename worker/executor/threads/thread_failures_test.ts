@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
-import { decodeError } from "../../../protocol/values/remote_error.ts";
+import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { deserializeValue } from "../../../protocol/values/values.ts";
 import { type AnyFunction, failure, Harness, success } from "../../../tests/support/executor_harness.ts";
 import { LogWatch } from "../../../tests/support/logs.ts";

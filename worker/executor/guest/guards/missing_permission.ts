@@ -8,7 +8,7 @@
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { PACKAGE } from "../../../../internal/modules/package_files.ts";
-import type { GivenPermissions } from "../../channel/task_rules.ts";
+import type { GivenPermissions } from "../../task_settings.ts";
 
 /** Matches Deno's error message for a missing permission. */
 const MISSING = /Requires (\w+) access(?: to "([^"\n]*)")?, run again with the --allow-\w+ flag/g;

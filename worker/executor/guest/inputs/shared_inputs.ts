@@ -19,11 +19,11 @@ import { watchAdditions } from "./builtin_additions.ts";
 import type { Builtins } from "../guards/builtins.ts";
 import { InputCache } from "./input_cache.ts";
 import { measureInput } from "./input_size.ts";
-import type { Job } from "../loading/job.ts";
-import type { LoadedFunction } from "../loading/loaded_functions.ts";
-import { REUSED_BYTES_MIN } from "../../channel/packing.ts";
+import type { Job } from "../task/job.ts";
+import type { LoadedFunction } from "../functions/function_cache.ts";
+import { REUSED_BYTES_MIN } from "../../channel/batch_format.ts";
 import { RepeatedDecoding } from "./repeated_decoding.ts";
-import type { TaskRules } from "../../channel/task_rules.ts";
+import type { TaskRules } from "../../task_settings.ts";
 
 /** Part of the thread's heap that cached inputs may take. */
 const HEAP_PART = 1 / 4;

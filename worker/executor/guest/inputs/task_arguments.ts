@@ -8,9 +8,9 @@
 
 import { crc32 } from "node:zlib";
 import type { InputUse } from "../../../../protocol/messages/types/input_use.ts";
-import type { ActorAt } from "../../../../protocol/pickle/clone_format.ts";
-import { decodeColumns } from "../../../../protocol/values/columns_decode.ts";
-import { isColumns } from "../../../../protocol/values/columns_format.ts";
+import type { ActorAt } from "../../../../protocol/values/clone/format.ts";
+import { decodeColumns } from "../../../../protocol/values/columns/decode.ts";
+import { isColumns } from "../../../../protocol/values/columns/format.ts";
 import type { Serialized } from "../../../../protocol/msgpack/serialized.ts";
 import {
   deserializeArguments,
@@ -18,9 +18,9 @@ import {
   deserializeValue,
   deserializeWithViews,
 } from "../../../../protocol/values/values.ts";
-import type { Batch, Job } from "../loading/job.ts";
-import { largeAsciiIn } from "./large_texts.ts";
-import { FunctionLoadError, inputUseOfFunction, type TaskFunction } from "../loading/load_function.ts";
+import type { Batch, Job } from "../task/job.ts";
+import { largeAsciiIn } from "./large_strings.ts";
+import { FunctionLoadError, inputUseOfFunction, type TaskFunction } from "../functions/load_function.ts";
 import {
   Copied,
   frameView,
@@ -31,8 +31,8 @@ import {
   PLAIN,
   REUSED_BYTES_MIN,
   unpackPayload,
-} from "../../channel/packing.ts";
-import { placeCarried, placeInputs } from "../loading/references.ts";
+} from "../../channel/batch_format.ts";
+import { placeCarried, placeInputs } from "../../argument_paths.ts";
 import type { SharedInputs } from "./shared_inputs.ts";
 
 /** What a thread provides for the arguments of its tasks. */

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { onCollected } from "../../../../internal/v8/garbage.ts";
+import { onCollected } from "../../../../internal/v8/garbage_collection.ts";
 import { freeDropped } from "../../../../internal/v8/shared_memory.ts";
 import { UsedInputs } from "./used_inputs.ts";
 

@@ -1,0 +1,51 @@
+/**
+ * Registers this package's exported error classes, so that errors keep their class when they pass through
+ * tasks. Import it for its side effect: the code that decodes errors is in a lower layer than most of these
+ * classes. Classes that a client may not import register themselves in their own modules.
+ *
+ * @module
+ */
+
+import { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "../comm/core/errors.ts";
+import { ConfigError } from "../runtime/config/errors.ts";
+import { DistributedError, keepErrorClasses, TimeoutError } from "../internal/errors.ts";
+import { ActorLostError } from "../protocol/messages/requests/actor_handles.ts";
+import { MessageError } from "../protocol/messages/types/fields.ts";
+import { MessageTooLarge } from "../protocol/framing/message_limits.ts";
+import { SerializationError } from "../protocol/msgpack/serialized.ts";
+import { RpcError } from "../comm/rpc/errors.ts";
+import { SecurityError } from "../security/material/errors.ts";
+import { TlsRefusedError } from "../security/tls_errors.ts";
+import { FunctionSourceError } from "./functions/function_source.ts";
+import * as cluster from "./futures/cluster_errors.ts";
+import { CancelledError, SchedulerClosed, TaskError } from "./futures/errors.ts";
+import { RunError } from "./run.ts";
+
+keepErrorClasses(
+  [ActorLostError, "ACTOR_LOST"],
+  [AddressError, "BAD_ADDRESS"],
+  [CancelledError, "CANCELLED"],
+  [CommAuthError, "COMM_AUTH"],
+  [CommClosed, "COMM_CLOSED"],
+  [CommTimeoutError, "TIMEOUT"],
+  [ConfigError, "CONFIG"],
+  [DistributedError],
+  [FunctionSourceError, "FUNCTION_SOURCE"],
+  [MessageError, "BAD_MESSAGE"],
+  [MessageTooLarge, "MESSAGE_TOO_LARGE"],
+  [RpcError, "RPC_ERROR"],
+  [RunError, "RUN_FAILED"],
+  [SchedulerClosed, "SCHEDULER_CLOSED"],
+  [SecurityError, "SECURITY"],
+  [SerializationError, "SERIALIZATION"],
+  [TaskError, "TASK_ERROR"],
+  [TimeoutError, "TIMEOUT"],
+  [TlsRefusedError, "TLS_REFUSED"],
+  [cluster.FunctionLoadError, "FUNCTION_LOAD"],
+  [cluster.KilledWorker, "KILLED_WORKER"],
+  [cluster.NoWorkerError, "NO_WORKER"],
+  [cluster.ProcessEndedError, "PROCESS_ENDED"],
+  [cluster.TaskPermissionError, "TASK_PERMISSION"],
+  [cluster.TaskTimeoutError, "TASK_TIMEOUT"],
+  [cluster.ThreadEndedError, "THREAD_ENDED"],
+);

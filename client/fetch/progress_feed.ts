@@ -1,0 +1,204 @@
+/**
+ * Streams the progress of tasks from the scheduler's `feed`, whose counts include all dependencies.
+ *
+ * @module
+ */
+
+import type { Comm } from "../../comm/core/comm.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import { type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
+import { type Address, isRecord, type Key } from "../../protocol/messages/types/fields.ts";
+import { keyFromWire } from "../../protocol/messages/types/keys.ts";
+import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { type ProgressReport, reportOf, type TaskCounts } from "../futures/progress_report.ts";
+import type { KeyState } from "../state/key_state.ts";
+import { FetchRetries } from "./fetch_retries.ts";
+
+/** Maximum number of tasks in one feed. With more, progress is computed from the client's own state. */
+const FOLLOWED_MAX = 50_000;
+/** Maximum number of open feeds per client. Further calls compute progress from the client's own state. */
+const FEEDS_MAX = 32;
+/** Maximum milliseconds between checks for released tasks. */
+const POLL_MS = 250;
+
+/** Number of open feed connections, by client. */
+const feeds = new WeakMap<FollowHost, number>();
+
+/** The parts of a session that progress feeds use. */
+export interface FollowHost extends EndWatch {
+  /** Clock and network. */
+  readonly platform: Platform;
+  /** Address of the scheduler. */
+  readonly schedulerAddress: Address;
+  /** @throws {SchedulerClosed} If the scheduler is gone. */
+  checkOpen(): void;
+  /** Returns the state of a key that the client holds a Future of. */
+  get(key: Key): KeyState | undefined;
+  /** Resolves when the tasks have ended. */
+  waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
+}
+
+/** Options of a progress feed. */
+export interface FollowOptions {
+  /**
+   * Connection options; undefined for Dask's scheduler, whose `feed` would have to run a pickled function.
+   */
+  readonly links: LinkOptions | undefined;
+  /** Milliseconds between two reports. */
+  readonly intervalMs: number;
+  /** Stops the feed. */
+  readonly signal: AbortSignal | undefined;
+}
+
+/** Yields reports until the tasks have ended, or one has failed. */
+export async function* follow(
+  host: FollowHost,
+  states: readonly KeyState[],
+  { links, intervalMs, signal }: FollowOptions,
+): AsyncGenerator<ProgressReport, undefined> {
+  const { clock, ids, network } = host.platform;
+  const retries = new FetchRetries();
+  const count = (step: number) => feeds.set(host, (feeds.get(host) ?? 0) + step);
+  while (links !== undefined && states.length <= FOLLOWED_MAX && (feeds.get(host) ?? 0) < FEEDS_MAX) {
+    count(1);
+    let comm: Comm | undefined;
+    try {
+      const options = { ...links, expect: "scheduler", signal, clock, random: () => ids.random() } as const;
+      comm = await network.connect(host.schedulerAddress, options);
+      const keys = states.map(({ key }) => key);
+      await comm.write({ op: "feed", setup: { progress: keys }, interval: intervalMs / 1000, reply: false });
+      // The scheduler waits for keys that it does not know, so stop waiting if the tasks were released.
+      const given = new AbortController();
+      const gone = givenUp(host, states, intervalMs, given.signal).catch(() =>
+        new Promise<undefined>(() => {})
+      );
+      let message = await orAborted(Promise.race([comm.read(), gone]), signal).finally(() => given.abort());
+      for (; message !== undefined; message = await orAborted(comm.read(), signal)) {
+        const report = checked(host, parseReport(message));
+        yield report;
+        if (report.status !== "running") return undefined;
+      }
+      break;
+    } catch (error) {
+      if (error instanceof MessageTooLarge) break; // fall back, as with more than `FOLLOWED_MAX` tasks
+      if (!(error instanceof CommClosed) || signal?.aborted === true) throw error;
+      host.checkOpen();
+      await clock.sleep(retries.broke(error), signal);
+    } finally {
+      comm?.abort();
+      count(-1);
+    }
+  }
+  using pause = new ProgressSleep(host, states);
+  const named = Map.groupBy(states, ({ key }) => nameOf(key));
+  for (;;) {
+    const report = checked(host, ownReport(named));
+    yield report;
+    if (report.status !== "running") return undefined;
+    await pause.sleep(clock, intervalMs, signal);
+  }
+}
+
+/**
+ * Returns `report`, but throws instead of reporting a failure that is only due to the client having closed.
+ */
+function checked(host: FollowHost, report: ProgressReport): ProgressReport {
+  if (report.status === "error") host.checkOpen();
+  return report;
+}
+
+/** Resolves when all tasks have ended and the client has released at least one of them. */
+async function givenUp(
+  host: FollowHost,
+  states: readonly KeyState[],
+  intervalMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  await host.waitFor(states, { signal });
+  while (states.every(({ key }) => host.get(key) !== undefined)) {
+    await host.platform.clock.sleep(Math.min(intervalMs, POLL_MS), signal);
+  }
+}
+
+/** Parses a `feed` message (`scheduler/extensions/diagnostics/progress.ts`). */
+function parseReport(message: unknown): ProgressReport {
+  const { all, remaining, status, key } = isRecord(message) ? message : {};
+  const left = isRecord(remaining) ? remaining : {};
+  const byName: Record<string, TaskCounts> = Object.create(null);
+  for (const [name, count] of Object.entries(isRecord(all) ? all : {})) {
+    byName[name] = { all: Number(count), done: Number(count) - Number(left[name] ?? 0) };
+  }
+  if (status === "finished") return reportOf(byName, status);
+  return status === "error" ? reportOf(byName, status, keyFromWire(key)) : reportOf(byName, "running");
+}
+
+/**
+ * Computes progress from the client's own state, which covers the requested tasks but not their dependencies.
+ */
+function ownReport(named: ReadonlyMap<string, readonly KeyState[]>): ProgressReport {
+  const byName: Record<string, TaskCounts> = Object.create(null);
+  let [isRunning, failed] = [false, undefined as Key | undefined];
+  for (const [name, states] of named) {
+    let done = 0;
+    for (const state of states) {
+      if (state.status === "finished") done++;
+      else if (state.ended) failed ??= state.key;
+      else isRunning = true;
+    }
+    byName[name] = { all: states.length, done };
+  }
+  if (failed !== undefined) return reportOf(byName, "error", failed);
+  return reportOf(byName, isRunning ? "running" : "finished");
+}
+
+/** Extracts the function name from a key that this package generated. */
+function nameOf(key: Key): string {
+  return key.replace(/-[0-9a-f]{32}$/, "");
+}
+
+/** Notifies watchers when tasks end. */
+interface EndWatch {
+  /** Calls `watcher` once, when the task ends. */
+  watch(state: KeyState, watcher: () => void): void;
+  /** Removes a watcher. */
+  unwatch(state: KeyState, watcher: () => void): void;
+}
+
+/** The sleep between two progress reports. It ends early when all tasks finish, or one fails. */
+class ProgressSleep implements Disposable {
+  readonly #host: EndWatch;
+  readonly #watchers = new Map<KeyState, () => void>();
+  #due = new AbortController();
+
+  constructor(host: EndWatch, states: readonly KeyState[]) {
+    this.#host = host;
+    for (const state of states) {
+      if (state.ended || this.#watchers.has(state)) continue;
+      const watcher = () => {
+        this.#watchers.delete(state);
+        if (this.#watchers.size === 0 || state.status !== "finished") this.#due.abort();
+      };
+      this.#watchers.set(state, watcher);
+      host.watch(state, watcher);
+    }
+  }
+
+  /** Waits for at most `milliseconds`. */
+  async sleep(clock: Clock, milliseconds: number, signal: AbortSignal | undefined): Promise<void> {
+    const { signal: due } = this.#due;
+    try {
+      await clock.sleep(milliseconds, signal === undefined ? due : AbortSignal.any([signal, due]));
+    } catch (error) {
+      if (error !== due.reason) throw error;
+      this.#due = new AbortController(); // reports continue if a result was lost meanwhile
+    }
+  }
+
+  /** Stops watching. */
+  [Symbol.dispose](): void {
+    for (const [state, watcher] of this.#watchers) this.#host.unwatch(state, watcher);
+  }
+}

@@ -1,0 +1,302 @@
+/**
+ * Fetches results from the workers that hold them, with one request per worker for all of its keys. Results
+ * go through the scheduler if a worker is unreachable, and small ones also if latency is high.
+ *
+ * @module
+ */
+
+import type { Platform } from "../../comm/core/platform.ts";
+import { CommClosed, CommTimeoutError, isLinkFailure } from "../../comm/core/errors.ts";
+import { orAborted } from "../../internal/async/deadline.ts";
+import { TextMap } from "../../internal/collections/string_map.ts";
+import { isolated } from "../../protocol/framing/payload_copies.ts";
+import { gatherFromWorkers, type Results, untilFree } from "../../comm/rpc/gather_from_workers.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
+import { inParts } from "../../comm/rpc/split_requests.ts";
+import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
+import { looksRefused } from "../../comm/core/retry.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import type { GetDataReply } from "../../protocol/messages/requests/results.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { deserializeInline, deserializeValue } from "../../protocol/values/values.ts";
+import { sharesMemory } from "../submit/argument_copies.ts";
+import type { FetchWindow } from "../futures/prefetch_window.ts";
+import { FetchBatcher, type Fetched } from "./fetch_batching.ts";
+import { whileWorkerAlive } from "./worker_liveness.ts";
+import { SHORT_DIAL, WorkerRoutes } from "./worker_routes.ts";
+import type { KeyState } from "../state/key_state.ts";
+
+const logger = getLogger("distributed.client");
+
+/** Maximum number of keys in a check whether a worker still holds results. */
+const CHECKED_KEYS_MAX = 100;
+/** Once this number of checks is in flight, fetches from the same worker share one check. */
+const CHECKS_MAX = 8;
+
+/**
+ * Serializers that clients can read. Python workers try them in this order and stop at `error`, so they never
+ * reach the last one, which they don't know.
+ */
+const SERIALIZERS: readonly string[] = ["dask", "pickle", "error", "javascript"];
+
+/**
+ * The states whose results are missing, by key. A key that was submitted in several turns has several states.
+ */
+type Wanted = Map<Key, KeyState[]>;
+
+/** Fetches results in serialized form. */
+export class ResultFetcher {
+  #pool: Pick<ConnectionPool, "call">;
+  #platform: Pick<Platform, "clock" | "ids">;
+  #scheduler: Address;
+  #sharesMemory: boolean;
+  readonly #routes: WorkerRoutes;
+  /** The last error from each worker that failed to reply, by address. */
+  #failures = new Map<Address, Error>();
+  /** Checks in flight of whether a worker still holds results. */
+  readonly #checks = new Set<{ readonly worker: Address; readonly holds: Promise<boolean> }>();
+  readonly #batcher = new FetchBatcher((...args) => this.#fetch(...args));
+
+  constructor(
+    pool: Pick<ConnectionPool, "call" | "openComms">,
+    scheduler: Address,
+    platform: Pick<Platform, "clock" | "ids">,
+    routes = new WorkerRoutes({ pool, clock: platform.clock }),
+  ) {
+    this.#routes = routes;
+    this.#platform = platform;
+    this.#pool = pool;
+    this.#scheduler = scheduler;
+    this.#sharesMemory = sharesMemory(scheduler);
+  }
+
+  /**
+   * Adds the results of finished tasks to `fetched`. Returns the tasks whose results could not be fetched.
+   *
+   * @param ahead The prefetch window of the calling stream, which is told the sizes of the results.
+   */
+  async fetch(
+    states: readonly KeyState[],
+    fetched: Fetched,
+    signal: AbortSignal | undefined,
+    ahead?: FetchWindow,
+  ): Promise<KeyState[]> {
+    const missing = await this.#batcher.fetch(states, fetched, signal, ahead?.areSmall);
+    if (ahead !== undefined) fetched.forEach((result) => ahead.note(result));
+    return missing;
+  }
+
+  async #fetch(
+    states: readonly KeyState[],
+    fetched: Fetched,
+    signal: AbortSignal | undefined,
+    isAbandoned?: (key: Key) => boolean,
+  ): Promise<KeyState[]> {
+    const wanted: Wanted = new TextMap();
+    let nbytes = 0;
+    let holder: Address | undefined;
+    for (const state of states) {
+      // hot: the result was inlined in its report
+      if (state.result !== undefined || fetched.has(state)) continue;
+      const same = wanted.get(state.key);
+      if (same !== undefined) {
+        same.push(state);
+        continue;
+      }
+      wanted.set(state.key, [state]);
+      nbytes += state.nbytes;
+      holder ??= state.workers[0];
+    }
+    if (wanted.size === 0) return [];
+    if (this.#routes.shouldGather(nbytes, holder)) await this.#tryScheduler(wanted, fetched, signal);
+    if (wanted.size > 0) await this.#directly(wanted, fetched, signal);
+    // These keys were probably released. The scheduler would log an error, and the other callers would wait.
+    for (const key of wanted.keys()) if (isAbandoned?.(key) === true) wanted.delete(key);
+    const missing: KeyState[][] = [];
+    while (wanted.size > 0) missing.push(await this.#fromScheduler(wanted, fetched, signal));
+    return missing.flat();
+  }
+
+  /** Tries the scheduler once, and removes the keys that it delivered from `wanted`. */
+  async #tryScheduler(wanted: Wanted, fetched: Fetched, signal: AbortSignal | undefined): Promise<void> {
+    try {
+      await this.#fromScheduler(new TextMap(wanted), fetched, signal, SHORT_DIAL);
+    } catch (error) {
+      if (signal?.aborted === true) throw error;
+      if (error instanceof RpcError) this.#routes.noteGatherRefused();
+      else if (!isLinkFailure(error)) throw error;
+    }
+    for (const [key, states] of wanted) if (states.every((state) => fetched.has(state))) wanted.delete(key);
+  }
+
+  /** Fetches from reachable workers, and removes the keys that they delivered from `wanted`. */
+  async #directly(wanted: Wanted, fetched: Fetched, signal: AbortSignal | undefined): Promise<void> {
+    const routes = this.#routes;
+    const holders = new TextMap<Key, Address[]>();
+    for (const [key, [state]] of wanted) {
+      // One holder is enough: the scheduler knows the others, and whether they are reachable.
+      const worker = state?.workers.find((one) => routes.shouldDial(one) && !routes.isUnresponsive(one));
+      if (worker !== undefined) holders.set(key, [worker]);
+    }
+    await this.#fromHolders(holders, wanted, fetched, signal);
+    if (routes.isCutOff) return;
+    // The scheduler would also wait for an unresponsive holder, so try other holders first.
+    const unanswered = [...wanted.keys()].filter((key) =>
+      wanted.get(key)?.[0]?.workers.some((one) => routes.isUnresponsive(one))
+    );
+    if (unanswered.length > 0) {
+      await this.#fromHolders(await this.#otherHolders(unanswered, signal), wanted, fetched, signal);
+    }
+  }
+
+  /** Returns the message of a worker's last failure to reply. */
+  failureOf(worker: Address): string | undefined {
+    return this.#failures.get(worker)?.message;
+  }
+
+  async #fromHolders(
+    holders: ReadonlyMap<Key, readonly Address[]>,
+    wanted: Wanted,
+    fetched: Fetched,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    const { data } = await gatherFromWorkers([...holders.keys()], {
+      holders: (keys) => new TextMap(keys.map((key) => [key, holders.get(key) ?? []])),
+      ask: (worker, keys, given) => this.#fromWorker(worker, keys, given),
+    }, signal);
+    this.#keep(data, wanted, fetched);
+  }
+
+  /** Returns one holder for each key that has a holder not known to be unresponsive. */
+  async #otherHolders(keys: readonly Key[], signal: AbortSignal | undefined): Promise<Map<Key, Address[]>> {
+    const holders = new TextMap<Key, Address[]>();
+    await inParts(keys, async (some) => {
+      const all = await this.#pool.call(
+        this.#scheduler,
+        SCHEDULER_OPERATIONS.who_has,
+        { keys: some },
+        signal,
+      );
+      for (const key of some) {
+        const worker = Object.hasOwn(all, key)
+          ? all[key]?.find((one) => !this.#routes.isUnresponsive(one))
+          : undefined;
+        if (worker !== undefined) holders.set(key, [worker]);
+      }
+    });
+    return holders;
+  }
+
+  async #fromWorker(
+    worker: Address,
+    keys: readonly Key[],
+    signal: AbortSignal,
+  ): Promise<Results | undefined> {
+    try {
+      const results = await whileWorkerAlive(
+        (given) => {
+          const ask = (some: readonly Key[]) => this.#ask(worker, some, given);
+          return untilFree(keys, ask, this.#platform, given, () => this.#failures.get(worker));
+        },
+        (given) => this.#check(worker, keys, given),
+        signal,
+        this.#platform.clock,
+      );
+      this.#failures.delete(worker);
+      return results;
+    } catch (error) {
+      if (signal.aborted || !isLinkFailure(error)) throw error;
+      if (error instanceof CommTimeoutError) this.#routes.markUnresponsive(worker, error);
+      // A refused certificate stays refused until it is replaced, and every fetch is rerouted: warn only
+      // once.
+      const isNews = looksRefused(error) && this.failureOf(worker) !== error.message;
+      this.#failures.set(worker, error);
+      logger[isNews ? "warning" : "debug"](
+        `Cannot fetch from ${worker}, asking the scheduler: ${error.message}`,
+      );
+      return undefined;
+    }
+  }
+
+  #ask(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<GetDataReply> {
+    return this.#routes.call(worker, WORKER_OPERATIONS.get_data, { keys, who: null }, signal, SHORT_DIAL);
+  }
+
+  /** Returns why waiting for a worker is pointless; undefined if the worker still holds the keys. */
+  async #check(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<Error | undefined> {
+    // Thousands of fetches may wait for one worker. If it holds the keys of one fetch, it is alive for all.
+    const other = this.#checks.size < CHECKS_MAX
+      ? undefined
+      : this.#checks.values().find((one) => one.worker === worker);
+    if (other !== undefined && await orAborted(other.holds.catch(() => false), signal)) return undefined;
+    const check = { worker, holds: this.#holdsAny(worker, keys.slice(0, CHECKED_KEYS_MAX), signal) };
+    this.#checks.add(check);
+    const holds = await check.holds.finally(() => this.#checks.delete(check));
+    return holds ? undefined : new CommClosed(worker, `"${worker}" no longer holds "${keys[0]}"`);
+  }
+
+  async #holdsAny(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<boolean> {
+    const holders = await this.#pool.call(this.#scheduler, SCHEDULER_OPERATIONS.who_has, { keys }, signal);
+    return keys.some((key) => holders[key]?.includes(worker) === true);
+  }
+
+  /** Removes at least one key from `wanted`. Returns the tasks whose results could not be fetched. */
+  async #fromScheduler(
+    wanted: Wanted,
+    fetched: Fetched,
+    signal: AbortSignal | undefined,
+    dial?: DialLimits,
+  ): Promise<KeyState[]> {
+    const keys = [...wanted.keys()];
+    const parts = await inParts(keys, async (some) => {
+      const request = { keys: some, serializers: SERIALIZERS };
+      const reply = await this.#pool.call(
+        this.#scheduler,
+        SCHEDULER_OPERATIONS.gather,
+        request,
+        signal,
+        dial,
+      );
+      if (reply.status !== "OK") return reply.keys;
+      this.#keep(Object.entries(reply.data) as [Key, unknown][], wanted, fetched);
+      return some;
+    });
+    const failed = parts.flat();
+    const missing: KeyState[] = [];
+    for (const key of failed.some((name) => wanted.has(name)) ? failed : keys) {
+      for (const state of wanted.get(key) ?? []) missing.push(state);
+      wanted.delete(key);
+    }
+    return missing;
+  }
+
+  #keep(results: Iterable<[Key, unknown]>, wanted: Wanted, fetched: Fetched): void {
+    for (const [key, value] of results) {
+      const states = wanted.get(key);
+      if (states === undefined || !(value instanceof Serialized)) continue;
+      const own = this.#sharesMemory ? isolated(value) : value;
+      for (const state of states) fetched.set(state, own);
+      wanted.delete(key);
+    }
+  }
+}
+
+/** Whether all results were fetched. */
+export function areFetched(states: readonly KeyState[], fetched: Fetched): boolean {
+  return states.every((state) => state.result !== undefined || fetched.has(state));
+}
+
+/** Deserializes the fetched results of tasks. A result that is needed twice gives two separate values. */
+export function valuesOf(states: readonly KeyState[], fetched: Fetched): unknown[] {
+  const lastUse = new Map<Serialized | undefined, number>();
+  if (fetched.size > 0) states.forEach((state, i) => lastUse.set(fetched.get(state), i));
+  return states.map((state, i) => {
+    if (state.result !== undefined) return deserializeInline(state.result);
+    const serialized = fetched.get(state);
+    if (serialized === undefined) throw new Error(`The result of "${state.key}" has not been fetched`);
+    return deserializeValue(lastUse.get(serialized) === i ? serialized : isolated(serialized));
+  });
+}

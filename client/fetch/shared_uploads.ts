@@ -1,0 +1,51 @@
+/**
+ * Lets concurrent calls that scatter an equal value share one upload.
+ *
+ * @module
+ */
+
+import { onAbort } from "../../internal/async/abort.ts";
+import { TextMap } from "../../internal/collections/string_map.ts";
+
+/** Wakes a waiting call: with its own reference to the value, or with undefined if it must upload itself. */
+type Follower<Hold> = (hold: Hold | undefined) => void;
+
+/** Uploads the value of one call. */
+type Store<Hold> = () => Promise<Hold>;
+
+/** The uploads in flight. Each call resolves to a `Hold`: a reference to the value, such as a Future. */
+export class SharedUploads<Hold> {
+  readonly #followers = new TextMap<string, Set<Follower<Hold>>>();
+  readonly #hold: (first: Hold) => Hold;
+
+  /** @param hold Returns another reference to a value that was just stored. */
+  constructor(hold: (first: Hold) => Hold) {
+    this.#hold = hold;
+  }
+
+  /** Calls `store`, unless a call with the same `order` (value and placement) is in flight and succeeds. */
+  async store(order: string, store: Store<Hold>, signal: AbortSignal | undefined): Promise<Hold> {
+    const followers = this.#followers.get(order);
+    if (followers === undefined) return await this.#lead(order, store);
+    signal?.throwIfAborted();
+    const { promise, resolve, reject } = Promise.withResolvers<Hold | undefined>();
+    followers.add(resolve);
+    const stop = signal && onAbort(signal, () => followers.delete(resolve) && reject(signal.reason));
+    // The first call may have failed by its own timeout or signal. All others then try concurrently.
+    return await promise.finally(stop) ?? await store();
+  }
+
+  async #lead(order: string, store: Store<Hold>): Promise<Hold> {
+    const followers = new Set<Follower<Hold>>();
+    this.#followers.set(order, followers);
+    try {
+      const hold = await store();
+      for (const follower of followers) follower(this.#hold(hold)); // before the first caller can release it
+      return hold;
+    } finally {
+      this.#followers.delete(order);
+      for (const follower of followers) follower(undefined); // no effect on followers that have a reference
+      followers.clear();
+    }
+  }
+}

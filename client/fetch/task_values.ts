@@ -1,0 +1,94 @@
+/**
+ * Gets the values of tasks: waits for the tasks, fetches their results with `result_fetcher.ts`, and starts over if
+ * a result is lost.
+ *
+ * @module
+ */
+
+import { CommClosed } from "../../comm/core/errors.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import type { Deadline, DeadlineOptions } from "../../internal/async/deadline.ts";
+import type { FetchWindow } from "../futures/prefetch_window.ts";
+import { describeTasks, type KeyState } from "../state/key_state.ts";
+import type { ClientStimulus } from "../state/stimulus.ts";
+import type { Fetched } from "./fetch_batching.ts";
+import { areFetched, type ResultFetcher, valuesOf } from "./result_fetcher.ts";
+import { FetchRetries } from "./fetch_retries.ts";
+
+/** What {@linkcode TaskValues} needs from its session. */
+interface Host {
+  readonly platform: Pick<Platform, "clock">;
+  checkOpen(): void;
+  deadline(options: DeadlineOptions | undefined, what: string): Deadline;
+  waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
+  whenReconnected(signal: AbortSignal | undefined): Promise<void>;
+  errorOf(state: KeyState): Error;
+}
+
+/** What {@linkcode TaskValues} needs from the driver of the client's state machine. */
+interface Machine {
+  has(state: KeyState): boolean;
+  handle(stimuli: readonly ClientStimulus[]): unknown;
+}
+
+/** Gets the values of one client's tasks. */
+export class TaskValues {
+  readonly #host: Host;
+  readonly #machine: Machine;
+  readonly #fetcher: ResultFetcher;
+
+  constructor(host: Host, machine: Machine, fetcher: ResultFetcher) {
+    this.#host = host;
+    this.#machine = machine;
+    this.#fetcher = fetcher;
+  }
+
+  /** See `Session.fetch`. */
+  async fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: FetchWindow): Promise<unknown[]> {
+    using deadline = this.#host.deadline(wait, describeTasks(states));
+    const fetched: Fetched = new Map();
+    const retries = new FetchRetries();
+    for (;;) {
+      await this.#host.waitFor(states, deadline);
+      for (const state of states) if (!this.#isAvailable(state, fetched)) throw this.#host.errorOf(state);
+      // Small results were inlined in their reports.
+      if (areFetched(states, fetched)) return valuesOf(states, fetched);
+      const missing = await this.#fetchOnce(states, fetched, retries, deadline.signal, ahead);
+      const [first] = missing;
+      if (first === undefined) {
+        if (areFetched(states, fetched)) return valuesOf(states, fetched);
+        continue; // an inlined result was lost while the others were fetched
+      }
+      const pause = retries.failed(first, (worker) => this.#fetcher.failureOf(worker));
+      await this.#host.platform.clock.sleep(pause, deadline.signal);
+      this.#machine.handle([{ op: "lacking", keyRefs: missing }]);
+    }
+  }
+
+  /** Whether the result of an ended task is available: it was fetched, or this client still holds its key. */
+  #isAvailable(state: KeyState, fetched: Fetched): boolean {
+    if (state.ended && state.status !== "finished") return false;
+    return state.result !== undefined || fetched.has(state) || this.#machine.has(state);
+  }
+
+  async #fetchOnce(
+    states: readonly KeyState[],
+    fetched: Fetched,
+    retries: FetchRetries,
+    signal: AbortSignal | undefined,
+    ahead: FetchWindow | undefined,
+  ): Promise<KeyState[]> {
+    try {
+      return await this.#fetcher.fetch(states, fetched, signal, ahead);
+    } catch (error) {
+      if (!(error instanceof CommClosed)) throw error;
+      // Closing the client cancelled the tasks.
+      for (const state of states) if (state.status === "cancelled") throw this.#host.errorOf(state);
+      this.#host.checkOpen();
+      // The scheduler stream may have broken too, which is noticed a moment later.
+      await this.#host.platform.clock.sleep(retries.broke(error), signal);
+      await this.#host.whenReconnected(signal);
+      return [];
+    }
+  }
+}

@@ -1,0 +1,57 @@
+/**
+ * Limits the concurrent uploads to each worker. An upload's timeout must not run while it is queued behind
+ * thousands of others in this client.
+ *
+ * @module
+ */
+
+import { CommAuthError } from "../../comm/core/errors.ts";
+import { TimeoutError } from "../../internal/errors.ts";
+import { ConcurrencyLimiter } from "../../internal/async/concurrency_limiter.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+
+/** Maximum number of concurrent uploads to one worker. */
+export const UPLOADS_MAX = 16;
+/** An upload takes one slot per 8 MiB, because a worker can't spill data that is still arriving. */
+const UPLOAD_BYTES = 8 * 2 ** 20;
+/** Maximum number of slots for one upload, so that a single large one does not block all others. */
+const WEIGHT_MAX = UPLOADS_MAX / 2;
+
+/** The uploads of one client. */
+export class Uploads {
+  /** The upload queue of each worker; `taken` counts its successful uploads. */
+  readonly #queues = new Map<Address, { readonly gate: ConcurrencyLimiter; taken: number }>();
+
+  /**
+   * Calls `upload` when slots are free. If an upload times out or is refused, and the worker has accepted no
+   * other meanwhile, all uploads that are queued for that worker fail with the same error.
+   */
+  async inTurn<T>(
+    worker: Address,
+    upload: () => Promise<T>,
+    signal: AbortSignal | undefined,
+    nbytes = 0,
+  ): Promise<T> {
+    const weight = Math.min(Math.ceil(nbytes / UPLOAD_BYTES) || 1, WEIGHT_MAX);
+    const queue = this.#queues.get(worker) ?? { gate: new ConcurrencyLimiter(UPLOADS_MAX), taken: 0 };
+    this.#queues.set(worker, queue);
+    const { gate } = queue;
+    const wait = gate.enter(signal, weight);
+    if (wait !== undefined) await wait;
+    const { taken } = queue;
+    try {
+      const reply = await upload();
+      queue.taken++;
+      return reply;
+    } catch (error) {
+      // Fail the queue too, or the timeouts would add up. A caller's own timeout says nothing about the
+      // worker.
+      const isSlowFailure = error instanceof TimeoutError || error instanceof CommAuthError;
+      if (isSlowFailure && queue.taken === taken && signal?.aborted !== true) gate.turnAway(error);
+      throw error;
+    } finally {
+      gate.leave(weight);
+      if (gate.inside === 0) this.#queues.delete(worker);
+    }
+  }
+}

@@ -1,0 +1,69 @@
+/**
+ * Logs task failures that user code never observed. One bug can fail thousands of tasks, so only the first
+ * few of each kind are logged, and the rest are counted.
+ *
+ * @module
+ */
+
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { keySplit } from "../../protocol/messages/types/key_split.ts";
+import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
+import { decodeError } from "../../protocol/values/errors/remote_error.ts";
+import type { KeyState } from "../state/key_state.ts";
+import { taskError } from "./task_error.ts";
+
+const logger = getLogger("distributed.client");
+
+/** Maximum number of failures of one kind that are logged per period. */
+const LOGGED_MAX = 5;
+/** Maximum number of distinct stacks per period. A recursive function can have a new one for each failure. */
+const PLACES_MAX = 20;
+/** Length of a period in milliseconds. Logging resumes after it, as later failures may have another cause. */
+const PERIOD_MS = 60_000;
+/** Matches a frame of a JavaScript or Python stack trace. */
+const FRAME = /^ +(?:at|File) .*/gm;
+
+/** The unobserved failures of one client. It uses no timer, which could keep the process alive. */
+export class UnobservedFailureLog {
+  readonly #clock: Pick<Clock, "now">;
+  /** Failure counts in this period, by error name and stack. The first failure provides the title. */
+  readonly #kinds = new Map<string, { readonly title: string; count: number }>();
+  #periodEnd = -Infinity;
+
+  constructor(clock: Pick<Clock, "now">) {
+    this.#clock = clock;
+  }
+
+  /** Logs a failed task, or counts it. */
+  add({ key, exception, blame }: Pick<KeyState, "key" | "exception" | "blame">): void {
+    const now = this.#clock.now();
+    if (now >= this.#periodEnd) {
+      this.flush();
+      this.#periodEnd = now + PERIOD_MS;
+    }
+    const info = decodeError(exception);
+    const title = `"${keySplit(keyText(blame?.path[0] ?? key))}" with ${info.name}`;
+    // Group by stack, not by task name: all anonymous functions are named "lambda".
+    const place = `${info.name} ${info.stack?.match(FRAME)?.join() ?? title}`;
+    const id = this.#kinds.size < PLACES_MAX || this.#kinds.has(place) ? place : title;
+    const kind = this.#kinds.get(id) ?? { title, count: 0 };
+    this.#kinds.set(id, kind);
+    const count = ++kind.count;
+    if (count <= LOGGED_MAX) {
+      const { stack } = taskError(key, info, blame);
+      logger.error(`Task "${keyText(key)}" failed, and the program never checked its Future: ${stack}`);
+    } else if (count === LOGGED_MAX + 1) {
+      logger.error(`Further unobserved failures of ${kind.title} are only counted for up to a minute`);
+    }
+  }
+
+  /** Logs the counts, and resets them. */
+  flush(): void {
+    for (const { title, count } of this.#kinds.values()) {
+      if (count <= LOGGED_MAX) continue;
+      logger.error(`Unobserved failures that were not logged: ${count - LOGGED_MAX} of ${title}`);
+    }
+    this.#kinds.clear();
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * Replicates and rebalances results across workers (`Client.replicate` and `Client.rebalance` in
+ * distributed/client.py).
+ *
+ * @module
+ */
+
+import type { Deadline } from "../internal/async/deadline.ts";
+import { DistributedError } from "../internal/errors.ts";
+import { whole } from "../internal/options/validators.ts";
+import { checkOptions, type Validators } from "../internal/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
+import type { Key } from "../protocol/messages/types/fields.ts";
+import type { CopyReply } from "../protocol/messages/requests/coordination.ts";
+import { PLACES } from "../protocol/messages/types/name_validators.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { inParts } from "../comm/rpc/split_requests.ts";
+import { firstError } from "./futures/future.ts";
+import type { Session } from "./session/session.ts";
+import type { KeyState } from "./state/key_state.ts";
+
+/** Options of {@linkcode Client.rebalance}. */
+export interface RebalanceOptions extends WaitOptions {
+  /** Addresses, names or hosts of the workers to choose from. Default: all. */
+  workers?: readonly string[];
+}
+
+/** Options of {@linkcode Client.replicate}. */
+export interface ReplicateOptions extends RebalanceOptions {
+  /**
+   * Number of workers that should hold each result. Once a result is fully replicated, the active memory
+   * manager drops replicas that no task needs: stop it first to keep them. Default: all eligible workers.
+   */
+  n?: number;
+}
+
+/** Maximum number of keys that an error message lists. */
+const KEYS_NAMED = 10;
+
+/** The reason given for failed keys when the scheduler gives none. */
+const NOT_THERE = "they were lost with a worker, or released. Wait for them, and try again";
+
+const REBALANCE_OPTIONS: Validators<RebalanceOptions> = { ...WAIT_OPTIONS, workers: PLACES };
+const REPLICATE_OPTIONS: Validators<ReplicateOptions> = { ...REBALANCE_OPTIONS, n: whole(1, 2 ** 32) };
+
+/** See `Client.replicate`. */
+export async function replicate(
+  session: Session,
+  states: readonly KeyState[],
+  options: ReplicateOptions = {},
+): Promise<void> {
+  checkOptions("Client.replicate", options, REPLICATE_OPTIONS);
+  using deadline = session.deadline(options, "replicate");
+  await finished(session, states, deadline);
+  const { n = null, workers = null } = options;
+  const ask = (keys: readonly Key[]) =>
+    session.ask(SCHEDULER_OPERATIONS.replicate, { keys, n, workers, delete: true }, deadline, "replicate");
+  check(await inParts(states.map(({ key }) => key), ask), "copied");
+}
+
+/** See `Client.rebalance`. */
+export async function rebalance(
+  session: Session,
+  states: readonly KeyState[] | null,
+  options: RebalanceOptions = {},
+): Promise<void> {
+  checkOptions("Client.rebalance", options, REBALANCE_OPTIONS);
+  using deadline = session.deadline(options, "rebalance");
+  await finished(session, states ?? [], deadline);
+  const named = options.workers ?? null;
+  const workers = session.isPython ? await withoutRetiring(session, named, deadline) : named;
+  const ask = (keys: readonly Key[] | null) =>
+    session.ask(SCHEDULER_OPERATIONS.rebalance, { keys, workers }, deadline, "rebalance");
+  check(states === null ? [await ask(null)] : await inParts(states.map(({ key }) => key), ask), "moved");
+}
+
+/**
+ * Excludes retiring workers. Dask's scheduler plans its moves, waits for retirements, and then dials the
+ * departed workers for 30 s. If no worker is retiring, null ("all workers") stays null, because the request
+ * fails if a listed worker has left in the meantime.
+ */
+async function withoutRetiring(
+  session: Session,
+  named: readonly string[] | null,
+  deadline: Deadline,
+): Promise<readonly string[] | null> {
+  const { workers } = await session.ask(
+    SCHEDULER_OPERATIONS.identity,
+    { n_workers: -1 },
+    deadline,
+    "rebalance",
+  );
+  const all = Object.keys(workers);
+  const retiring = new Set(all.filter((address) => workers[address]?.status === "closing_gracefully"));
+  return retiring.size === 0 ? named : (named ?? all).filter((address) => !retiring.has(address));
+}
+
+async function finished(session: Session, states: readonly KeyState[], deadline: Deadline): Promise<void> {
+  const error = await firstError(session, states, deadline);
+  if (error !== undefined) throw error;
+}
+
+function check(replies: readonly (CopyReply | null)[], what: string): void {
+  const failures = replies.filter((reply) => reply?.status === "partial-fail");
+  if (failures.length === 0) return;
+  const keys = failures.flatMap((reply) => reply?.keys ?? []);
+  const named = keys.slice(0, KEYS_NAMED).join(", ") + (keys.length > KEYS_NAMED ? ", …" : "");
+  const reason = failures.map((reply) => reply?.reason).find((text) => typeof text === "string");
+  const why = reason ?? NOT_THERE;
+  throw new DistributedError("NOT_COPIED", `${keys.length} results could not be ${what}: ${named}; ${why}`);
+}

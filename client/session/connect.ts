@@ -1,0 +1,115 @@
+/**
+ * Connects a client to its scheduler and registers it for the first time. `reconnect.ts` handles reconnects.
+ *
+ * @module
+ */
+
+import { CONNECT_TIMEOUT } from "../../comm/core/connect.ts";
+import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import { defaultScheme } from "../../comm/core/plaintext_policy.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import { SchedulerRoute } from "../../comm/core/scheduler_route.ts";
+import { schedulerPlace, SchedulerSearch } from "../../comm/core/scheduler_search.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
+import { applyErrorLength } from "../../comm/core/settings.ts";
+import { startSteadily } from "../../comm/core/startup_retry.ts";
+import type { Config } from "../../runtime/config/config.ts";
+import { ConfigError } from "../../runtime/config/errors.ts";
+import { announceConfig, currentConfig } from "../../runtime/config/load.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { timeoutMs } from "../../internal/async/deadline.ts";
+import { wrongArgument } from "../../internal/errors.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { StreamStart } from "../../protocol/messages/requests/membership.ts";
+import { hasAuthority, seedTls } from "../../security/live/tls_warm_up.ts";
+import type { ClientOptions } from "./client_options.ts";
+import { firstAttempt, type FirstConnection, type Registration, type Ticket } from "./register.ts";
+
+const logger = getLogger("distributed.client");
+
+/** The setting for the heartbeat interval. */
+const HEARTBEAT = "distributed.client.heartbeat";
+/** Milliseconds between heartbeats if the setting is null. */
+const HEARTBEAT_MS = 5000;
+
+/** Options of a session: the public client options, and internal ones. */
+export interface SessionOptions extends ClientOptions {
+  /** Whether a background thread sends heartbeats while the event loop is blocked. Default: true. */
+  hasPulse?: boolean;
+  /** Key of the task that opened this client; absent for a client outside of tasks. */
+  task?: Key | undefined;
+}
+
+/** The settings of a session, which stay the same across reconnects. */
+export interface SessionSettings {
+  /** How the client registered. */
+  readonly registration: Registration;
+  /** Connection options. */
+  readonly links: LinkOptions;
+  /** Whether a background thread sends heartbeats while the event loop is blocked. */
+  readonly hasPulse: boolean;
+  /** Milliseconds between heartbeats. */
+  readonly heartbeatMs: number;
+  /** Size in bytes above which the arguments of a task cause a warning. */
+  readonly largeBytes: number;
+  /** Whether the client may transfer data to and from workers directly. */
+  readonly isDirect: boolean;
+  /** Configuration. */
+  readonly config: Config;
+  /** Clock, ids and network. */
+  readonly platform: Platform;
+}
+
+/**
+ * Connects to the scheduler at `address`, or at the one that `options` or the configuration name, and
+ * registers.
+ */
+export async function connectAndRegister(
+  address: string | undefined,
+  options: SessionOptions,
+  platform: Platform,
+): Promise<{ readonly first: FirstConnection; readonly settings: SessionSettings }> {
+  const { security, name, task, schedulerFile, config = currentConfig(), hasPulse = true } = options;
+  announceConfig(config, "client");
+  applyErrorLength(config);
+  const heartbeatMs = config.milliseconds(HEARTBEAT) ?? HEARTBEAT_MS;
+  if (heartbeatMs === 0) {
+    throw new ConfigError(`"${HEARTBEAT}" must be above 0 (${config.origin(HEARTBEAT)})`);
+  }
+  const reconnect = options.reconnect ?? config.milliseconds("distributed.client.reconnect") ?? 0;
+  const reconnectMs = timeoutMs(reconnect);
+  // Warm up TLS while certificates are read and the first packets travel. A task's client uses its worker's
+  // TLS.
+  const needsSeed = task === undefined && platform.isSimulated !== true && hasAuthority(security, config);
+  const seeding = needsSeed ? seedTls() : undefined;
+  await using _seeding = { [Symbol.asyncDispose]: async () => await seeding };
+  const links = { ...await linkOptions(security, "client", config), route: new SchedulerRoute() };
+  const hasTls = links.context !== undefined || links.requireEncryption === true;
+  const place = schedulerPlace({ address, schedulerFile }, defaultScheme(hasTls, config), config);
+  if (place === undefined) throw wrongArgument("A client needs the address of a scheduler");
+  const largeBytes = config.bytes("distributed.admin.large-graph-warning-threshold") ?? 10e6;
+  const isDirect = options.directToWorkers ?? config.boolean("distributed.client.direct-to-workers") ?? true;
+  using search = new SchedulerSearch(place, {
+    signal: options.signal,
+    timeout: options.timeout ?? links.timeout ?? CONNECT_TIMEOUT,
+    links,
+    platform,
+    logger,
+  });
+  const { start, hasReached } = firstAttempt(search, { name, task, reconnectMs }, platform);
+  const first = await startSteadily(start, {
+    clock: platform.clock,
+    logger,
+    signal: search.signal,
+    hasReached,
+  });
+  const registration = { name, client: first.client, task, reconnectMs, ticket: ticketOf(first.start) };
+  const limits = { heartbeatMs, largeBytes };
+  const settings = { registration, links, hasPulse, ...limits, isDirect, config, platform };
+  return { first, settings };
+}
+
+/** Returns the ticket for reconnecting; undefined if the scheduler does not keep disconnected clients. */
+function ticketOf({ id, session }: StreamStart): Ticket | undefined {
+  return id === undefined || session === undefined ? undefined : { scheduler: id, session };
+}

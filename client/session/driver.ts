@@ -1,0 +1,176 @@
+/**
+ * The driver of a client's state machine: it feeds in stimuli, sends the resulting messages, and notifies
+ * waiting callers. One timer serves all deadlines of the machine. Each call handles its own timeouts and
+ * back-off (`docs/architecture.md`, "Timers").
+ *
+ * @module
+ */
+
+import { assert } from "../../internal/assert.ts";
+import { Fifo } from "../../internal/collections/fifo.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import { parseClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
+import type { Key, RawMessage } from "../../protocol/messages/types/fields.ts";
+import { FlushTiming } from "./flush_timing.ts";
+import { TopicListeners } from "./topic_listeners.ts";
+import { GcTrigger } from "../futures/gc_trigger.ts";
+import { Watchers } from "../futures/watchers.ts";
+import type { ClientState } from "../state/client_state.ts";
+import type { ClientEffects } from "../state/effects.ts";
+import type { KeyRefId, KeyState } from "../state/key_state.ts";
+import type { ClientStimulus } from "../state/stimulus.ts";
+
+const FLUSH: ClientStimulus = { op: "flush" };
+const TICK: ClientStimulus = { op: "tick" };
+
+/** Constructor arguments of a {@linkcode Driver}. */
+export interface DriverParts {
+  /** The state machine. */
+  readonly state: ClientState;
+  /** The clock of the machine. */
+  readonly clock: Clock;
+  /** The initial connection to the scheduler. */
+  readonly connection: MessageSink;
+  /** Whether time is virtual. The garbage collector releases no Futures then. */
+  readonly isSimulated?: boolean | undefined;
+}
+
+/** The sending side of the connection to the scheduler. */
+interface MessageSink {
+  readonly isPython: boolean;
+  send(messages: readonly ClientStreamMessage[]): void;
+  hurry(): void;
+}
+
+/** Runs the state machine of one session. */
+export class Driver {
+  /** Callbacks that wait for tasks to end. */
+  readonly watchers: Watchers = new Watchers();
+  /** Callbacks that wait until a result is lost, or its holders change. */
+  readonly changes: Watchers = new Watchers();
+  /** Callbacks for topic events. */
+  readonly listeners: TopicListeners = new TopicListeners();
+  /** The current connection to the scheduler. */
+  connection: MessageSink;
+  readonly #state: ClientState;
+  readonly #clock: Clock;
+  readonly #forgotten: GcTrigger | undefined;
+  /** Callers that wait until the scheduler has acknowledged the message with a given number, in order. */
+  readonly #awaitingAck = new Fifo<PromiseWithResolvers<void> & { readonly number: number }>();
+  #confirmation: Promise<void> | undefined;
+  readonly #flushes = new FlushTiming(() => this.#clock.now(), () => this.handle([FLUSH]));
+  /** Start time of this event-loop turn, cached so that the clock is not read for each submit. */
+  #turn = 0;
+  /** Time of the machine's next deadline, for which a timer is set. */
+  #deadline = Infinity;
+  #cancelTimer: (() => void) | undefined;
+
+  constructor({ state, clock, connection, isSimulated }: DriverParts) {
+    this.#forgotten = isSimulated ? undefined : new GcTrigger((key) => state.get(key)?.status === "finished");
+    this.#state = state;
+    this.#clock = clock;
+    this.connection = connection;
+    this.handle([]);
+  }
+
+  /** Returns the state of a key that this client holds a Future of. */
+  get(key: Key): KeyState | undefined {
+    return this.#state.get(key);
+  }
+
+  /** Returns the state of each task that failed. */
+  failures(): readonly KeyState[] {
+    return this.#state.failures();
+  }
+
+  /** Whether a key reference is still live: neither released nor cancelled. */
+  has(want: KeyRefId): boolean {
+    return this.#state.has(want);
+  }
+
+  /** Passes stimuli to the machine, and carries out the effects. */
+  handle(stimuli: readonly ClientStimulus[]): ClientEffects { // hot: per task
+    if (!this.#flushes.isDue) this.#turn = this.#clock.now();
+    const effects = this.#state.handle(stimuli, this.#turn);
+    if (effects.messages.length > 0) this.connection.send(effects.messages);
+    if (effects.isFlushDue) this.#flushes.request(this.#turn, !this.connection.isPython);
+    if (effects.nextDeadline !== this.#deadline) this.#setTimer(effects.nextDeadline);
+    this.watchers.notify(effects.ended);
+    if (effects.changed.length > 0) this.changes.notify(effects.changed);
+    if (this.#awaitingAck.size > 0) this.#resolveAcked(effects.answered);
+    return effects;
+  }
+
+  /** Handles a stimulus that creates a Future, and returns the Future's state. */
+  want(stimulus: ClientStimulus): KeyState { // hot: per task
+    const { wanted } = this.handle([stimulus]);
+    assert(wanted !== undefined, "A stimulus that creates a Future produced no key reference");
+    return wanted;
+  }
+
+  /** Passes stimuli to the machine, and flushes the outbox immediately. */
+  handleNow(stimuli: readonly ClientStimulus[]): ClientEffects {
+    return this.handle([...stimuli, FLUSH]);
+  }
+
+  /** Writes batched messages immediately. */
+  hurry(): void {
+    if (this.#flushes.isWaiting) this.handle([FLUSH]);
+    this.connection.hurry();
+  }
+
+  /** Handles messages from the scheduler. */
+  readonly receive = (messages: readonly RawMessage[]): void => {
+    this.#flushes.endBurst();
+    const reports: ClientStimulus[] = [];
+    for (const message of messages) { // hot: per task
+      const report = parseClientReport(message);
+      if (report?.op === "event") this.listeners.notify(report);
+      else if (report !== undefined) reports.push(report);
+    }
+    for (const { key, nbytes } of this.handle(reports).ended) this.#forgotten?.add(key, nbytes);
+  };
+
+  /** Resolves when the scheduler has acknowledged all messages up to these effects, or is gone. */
+  answered({ last, answered }: ClientEffects): Promise<void> {
+    if (answered >= last) return Promise.resolve();
+    const wait = { number: last, ...Promise.withResolvers<void>() };
+    this.#awaitingAck.push(wait);
+    return wait.promise;
+  }
+
+  /** Like {@linkcode Driver.answered}, for a cancellation. The promise is kept as `confirmation`. */
+  confirmed(effects: ClientEffects): Promise<void> {
+    if (effects.answered >= effects.last) return Promise.resolve();
+    return this.#confirmation = this.answered(effects);
+  }
+
+  /** The last promise of {@linkcode Driver.confirmed}, while it is pending. */
+  get confirmation(): Promise<void> | undefined {
+    return this.#confirmation;
+  }
+
+  #resolveAcked(heard: number): void {
+    for (
+      let first = this.#awaitingAck.at(0);
+      first !== undefined && first.number <= heard;
+      first = this.#awaitingAck.at(0)
+    ) {
+      this.#awaitingAck.drop();
+      first.resolve();
+      if (first.promise === this.#confirmation) this.#confirmation = undefined;
+    }
+  }
+
+  #setTimer(deadline: number): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+    this.#deadline = deadline;
+    if (deadline === Infinity) return;
+    this.#cancelTimer = this.#clock.timer(Math.max(deadline - this.#clock.now(), 0), () => {
+      this.#deadline = Infinity;
+      this.handle([TICK, FLUSH]);
+    });
+  }
+}

@@ -1,0 +1,245 @@
+/**
+ * Reconnects a client whose connection to the scheduler broke, and resumes its registration.
+ *
+ * @module
+ */
+
+import type { Comm } from "../../comm/core/comm.ts";
+import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";
+import { ClosedBeforeHandshake } from "../../comm/core/handshake.ts";
+import { SchedulerSearch, type SearchOptions } from "../../comm/core/scheduler_search.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { Deadline } from "../../internal/async/deadline.ts";
+import { messageOf, TimeoutError } from "../../internal/errors.ts";
+import type { Ids } from "../../internal/ids.ts";
+import type { Address, ClientId } from "../../protocol/messages/types/fields.ts";
+import { TlsRefusedError } from "../../security/tls_errors.ts";
+import { isBreak } from "../../comm/rpc/disconnect_reason.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
+import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
+import type { SendMessage } from "../state/stimulus.ts";
+import { DaskMessages } from "../submit/dask_graph.ts";
+import type { SessionSettings } from "./connect.ts";
+import type { Driver } from "./driver.ts";
+import { SchedulerConnection } from "./scheduler_connection.ts";
+import { clientId, register, type RegisteredConnection, type Registration } from "./register.ts";
+
+const logger = getLogger("distributed.client");
+
+/** Milliseconds before the next attempt, if the scheduler accepted a connection and then closed it. */
+const PAUSE_MS = 200;
+/**
+ * Milliseconds to wait for the reply to the first attempt: a new connection may be dead, as behind a proxy.
+ * The wait doubles with each attempt, because a busy scheduler is slow to reply too.
+ */
+const ANSWER_MS = 2000;
+
+/** What a {@linkcode Reconnector} needs from its session. */
+interface ReconnectHost {
+  /** Aborted when the client closes, which stops a reconnect. */
+  readonly signal: AbortSignal;
+  /** Whether the session is still open, so that a broken connection should be replaced. */
+  needsConnection(): boolean;
+  /** Whether the scheduler has not acknowledged the last fire-and-forget tasks. */
+  hasUnconfirmedFireAndForget(): boolean;
+  /** Sends a topic subscription again, unless the session has closed. */
+  resubscribe(message: SendMessage["message"]): void;
+  /** Called if a message can't be sent. */
+  onUnsendable(message: ClientStreamMessage, error: Error): void;
+  /** Called when the connection has closed for good. `failure` is why reconnecting failed. */
+  onLost(cause: unknown, failure?: unknown): void;
+}
+
+/** Owns a session's connection to the scheduler: reads from it, and replaces it if it breaks. */
+export class Reconnector {
+  /** The current connection; during a reconnect, the one that broke. */
+  connection: SchedulerConnection;
+  /** The client's id on that connection. */
+  id: ClientId;
+  /** Set during a reconnect; resolves when that has succeeded or failed. Never rejects. */
+  pending: Promise<void> | undefined;
+  /** Resolves when reading from the current connection has finished. */
+  reading: Promise<void> | undefined;
+  readonly #settings: SessionSettings;
+  readonly #pool: ConnectionPool;
+  readonly #host: ReconnectHost;
+  readonly #dask: DaskMessages;
+  /** Set by `start`, because the driver is constructed with the first connection. */
+  #driver!: Driver;
+
+  constructor(
+    first: RegisteredConnection,
+    settings: SessionSettings,
+    pool: ConnectionPool,
+    host: ReconnectHost,
+  ) {
+    this.#settings = settings;
+    this.#pool = pool;
+    this.#host = host;
+    this.#dask = new DaskMessages(settings.platform.ids, settings.registration.task);
+    this.id = first.client;
+    this.connection = this.#wrap(first);
+  }
+
+  /** Starts passing the scheduler's messages on the first connection to the driver. */
+  start(driver: Driver, first: RegisteredConnection): void {
+    this.#driver = driver;
+    this.reading = this.#read(this.connection, first);
+  }
+
+  #wrap({ client, comm, start: { pulse } }: RegisteredConnection): SchedulerConnection {
+    const { platform: { clock }, links, hasPulse } = this.#settings;
+    const connection = new SchedulerConnection(comm, this.#pool, clock, this.#dask, {
+      onUnsendable: (message, error) => this.#host.onUnsendable(message, error),
+      onGone: (reason) => this.#onClosed(connection, reason),
+    });
+    if (pulse !== undefined && hasPulse) connection.startHeartbeats(client, pulse, links.context);
+    return connection;
+  }
+
+  async #read(connection: SchedulerConnection, { rest }: RegisteredConnection): Promise<void> {
+    const cause = await connection.read((messages) => {
+      if (connection === this.connection && this.pending === undefined) this.#driver.receive(messages);
+    }, rest);
+    this.#onClosed(connection, cause);
+  }
+
+  /** Handles the end of a connection, which both the reader and the liveness check may report. */
+  #onClosed(connection: SchedulerConnection, cause: unknown): void {
+    connection.abort();
+    if (connection !== this.connection || this.pending !== undefined) return;
+    if (this.#host.needsConnection() && this.#canReconnect(connection, cause)) {
+      this.pending = this.#reconnect(connection, cause);
+    } else this.#host.onLost(cause);
+  }
+
+  #canReconnect({ comm, isPython }: SchedulerConnection, cause: unknown): boolean {
+    const { reconnectMs, ticket } = this.#settings.registration;
+    const canBreak = comm.receivedBytes !== undefined; // an in-process connection can't break
+    if (reconnectMs === 0 || !canBreak) return false;
+    return (isPython || ticket !== undefined) && isBreak(cause);
+  }
+
+  /**
+   * Reconnects and resumes. Dask's scheduler forgets a disconnected client's keys, so those are cancelled.
+   */
+  async #reconnect({ isPython, address }: SchedulerConnection, cause: unknown): Promise<void> {
+    const { registration, links, platform } = this.#settings;
+    const driver = this.#driver;
+    const reason = `The connection to the scheduler at "${address}" broke: ${messageOf(cause)}`;
+    const then = isPython
+      ? "All Futures are cancelled, because Dask's scheduler forgets them"
+      : "Futures are kept";
+    logger.warning(`${reason}. ${then}. Trying to reconnect for ${registration.reconnectMs / 1000} s`);
+    if (isPython && this.#host.hasUnconfirmedFireAndForget()) warnOfFireAndForget(cause);
+    driver.handle([{ op: "interrupt", keeps: !isPython, reason }]);
+    this.#pool.dropIdle(address);
+    try {
+      const { signal } = this.#host;
+      const found = await reconnectWithRetries(address, registration, { signal, links, platform, logger });
+      driver.connection = this.connection = this.#wrap(found);
+      this.id = found.client;
+      this.pending = undefined;
+      logger.warning(`Reconnected to the scheduler at "${address}"`);
+      driver.handleNow([{ op: "resume", heard: found.start.heard ?? 0 }, { op: "beat" }]);
+      for (const [topic, heard] of driver.listeners.heard) {
+        this.#host.resubscribe({ op: "subscribe-topic", topic, ...!isPython && { heard } });
+      }
+      this.reading = this.#read(this.connection, found);
+    } catch (error) {
+      this.pending = undefined;
+      this.#host.onLost(cause, error);
+    }
+  }
+}
+
+/**
+ * Tries to reconnect and register for up to `registration.reconnectMs`.
+ *
+ * @throws {TimeoutError} If the scheduler is not reached in time.
+ * @throws {DistributedError} If the scheduler no longer knows this client.
+ * @throws {CommAuthError} If one side refuses the other's certificate.
+ */
+async function reconnectWithRetries(
+  address: Address,
+  registration: Registration,
+  options: Omit<SearchOptions, "timeout">,
+): Promise<RegisteredConnection> {
+  const { platform: { clock, ids } } = options;
+  const limited = { ...options, timeout: registration.reconnectMs };
+  using search = new SchedulerSearch({ address, isPlainByDefault: false }, limited);
+  for (let answerMs = ANSWER_MS;; answerMs *= 2) {
+    try {
+      const comm = await search.reach();
+      using answer = new Deadline(
+        { signal: search.signal, timeout: answerMs },
+        () => new Unanswered(),
+        clock,
+      );
+      return await registerAgain(comm, registration, ids, answer.signal);
+    } catch (error) {
+      if (!mayPass(error)) throw error;
+      await clock.sleep(PAUSE_MS, search.signal);
+    }
+  }
+}
+
+/** The scheduler accepted the connection, but did not reply. */
+class Unanswered extends Error {}
+
+/**
+ * Registers on `comm`. Without a ticket the client takes a new id: when Dask's scheduler eventually notices
+ * that the old connection broke, it removes whichever client has that connection's id.
+ */
+async function registerAgain(
+  comm: Comm,
+  registration: Registration,
+  ids: Ids,
+  signal: AbortSignal | undefined,
+): Promise<RegisteredConnection> {
+  const { name, client, ticket } = registration;
+  try {
+    const known = ticket === undefined ? clientId(name, ids) : client;
+    return await register(comm, { ...registration, client: known }, signal);
+  } catch (error) {
+    comm.abort();
+    throw error;
+  }
+}
+
+/**
+ * Whether a failure may be transient: the connection broke again, or a proxy accepted it but can't reach the
+ * scheduler. A connection that closes after the TLS handshake was closed by the scheduler itself, which
+ * refuses this client.
+ */
+function mayPass(error: unknown): boolean {
+  if (error instanceof Unanswered) return true;
+  if (!(error instanceof CommClosed)) return false;
+  const { cause } = error;
+  if (cause instanceof ClosedBeforeHandshake && cause.afterTls) return false;
+  return !(error instanceof CommAuthError && cause instanceof TlsRefusedError && cause.final);
+}
+
+/**
+ * Before a client closes, waits until the scheduler has acknowledged its fire-and-forget tasks. The
+ * connection may have broken without either side knowing yet.
+ *
+ * @param whyLost Returns why the scheduler is lost, if it is.
+ */
+export async function awaitFireAndForget(
+  session: { readonly platform: Platform; answered(deadline: Deadline): Promise<void> },
+  { reconnectMs: timeout }: Registration,
+  whyLost: () => Error | undefined,
+): Promise<void> {
+  if (timeout === 0) return;
+  const late = () => new TimeoutError(`the scheduler did not answer within ${timeout} ms`);
+  using deadline = new Deadline({ timeout }, late, session.platform.clock);
+  const failure: unknown = await session.answered(deadline).then(whyLost, (error) => error);
+  if (failure !== undefined) warnOfFireAndForget(failure);
+}
+
+/** Logs that the scheduler has not acknowledged the client's last fire-and-forget tasks. */
+function warnOfFireAndForget(failure: unknown): void {
+  logger.warning(`The last tasks of fireAndForget may be lost: ${messageOf(failure)}`);
+}

@@ -1,0 +1,64 @@
+/**
+ * Dispatches the scheduler's topic events to the client's subscribers, and logs the scheduler's warnings.
+ *
+ * @module
+ */
+
+import { getLogger } from "../../runtime/config/logging.ts";
+import { DistributedError } from "../../internal/errors.ts";
+import { SUBSCRIPTIONS_MAX, type TopicReport } from "../../protocol/messages/requests/coordination.ts";
+import type { TopicListener } from "../shared/requests.ts";
+
+const logger = getLogger("distributed.client");
+
+/** Listeners by topic. */
+export class TopicListeners {
+  readonly #byTopic = new Map<string, Set<TopicListener>>();
+  /** Number of events received on each topic since its current subscription started. */
+  readonly #heard = new Map<string, number>();
+
+  /** The subscribed topics, each with the number of events received. */
+  get heard(): ReadonlyMap<string, number> {
+    return this.#heard;
+  }
+
+  /**
+   * Throws if the scheduler would refuse another topic. Its own refusal would look like an ordinary event.
+   */
+  checkRoom(topic: string): void {
+    if (this.#byTopic.size < SUBSCRIPTIONS_MAX || this.#byTopic.has(topic)) return;
+    throw new DistributedError(
+      "TOO_MANY_TOPICS",
+      `Cannot subscribe to topic "${topic}": a client can have ${SUBSCRIPTIONS_MAX} topics at a time. ` +
+        "End a subscription, or connect another client",
+    );
+  }
+
+  /** Adds a listener. Returns whether it is the first one of its topic. */
+  add(topic: string, listener: TopicListener): boolean {
+    const listeners = this.#byTopic.get(topic);
+    if (listeners !== undefined) listeners.add(listener);
+    else {
+      this.#byTopic.set(topic, new Set([listener]));
+      this.#heard.set(topic, 0);
+    }
+    return listeners === undefined;
+  }
+
+  /** Removes a listener. Returns whether it was the last one of its topic. */
+  remove(topic: string, listener: TopicListener): boolean {
+    const listeners = this.#byTopic.get(topic);
+    if (listeners?.delete(listener) !== true || listeners.size > 0) return false;
+    this.#heard.delete(topic);
+    return this.#byTopic.delete(topic);
+  }
+
+  /** Passes an event to the listeners of its topic. Events of the topic `warn` are also logged. */
+  notify({ topic, event, refused }: TopicReport): void {
+    const [, text] = event;
+    if (topic === "warn" && !refused && typeof text === "string") logger.warning(text);
+    const heard = this.#heard.get(topic);
+    if (heard !== undefined) this.#heard.set(topic, heard + 1);
+    for (const listener of this.#byTopic.get(topic) ?? []) listener(event, refused === true);
+  }
+}

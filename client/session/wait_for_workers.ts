@@ -1,0 +1,132 @@
+/**
+ * Waits for running workers, and warns if a cluster has no TypeScript workers.
+ *
+ * @module
+ */
+
+import type { Platform } from "../../comm/core/platform.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { Deadline, DeadlineOptions } from "../../internal/async/deadline.ts";
+import { messageOf } from "../../internal/errors.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+
+const logger = getLogger("distributed.client");
+
+/** Milliseconds between two polls of Dask's scheduler (`Client._wait_for_workers`). */
+const PAUSE = 100;
+/** Milliseconds before the warning that tasks are waiting for a TypeScript worker. */
+const WARN_AFTER_MS = 3000;
+
+/** What the wait needs from its session. */
+interface Host {
+  readonly platform: Pick<Platform, "clock">;
+  ask<Request, Reply>(
+    operation: Operation<Request, Reply>,
+    request: FieldsOf<Request>,
+    options: DeadlineOptions | undefined,
+    what: string,
+  ): Promise<Reply>;
+}
+
+/** Workers to wait for. */
+interface Wanted {
+  /** Number of workers. */
+  readonly count: number;
+  /** Addresses, names or hosts of the workers that count; null for all. */
+  readonly names: readonly string[] | null;
+  /** The deadline of the wait. */
+  readonly deadline: Deadline;
+}
+
+/**
+ * Waits until enough workers are running. Returns their addresses.
+ *
+ * @param isPython Whether the scheduler is Dask's, which has to be polled.
+ */
+export async function runningWorkers(
+  host: Host,
+  isPython: boolean,
+  { count, names, deadline }: Wanted,
+): Promise<readonly Address[]> {
+  // The client enforces the deadline: the scheduler drops the wait when the request is aborted.
+  const request = { n: count, workers: names, timeout: null };
+  for (;;) {
+    const found = isPython
+      ? await runningNow(host, names, deadline)
+      : await host.ask(SCHEDULER_OPERATIONS.wait_for_workers, request, deadline, "workers");
+    if (found !== null && (!isPython || found.length >= count)) return found;
+    if (isPython) await host.platform.clock.sleep(PAUSE, deadline.signal);
+  }
+}
+
+/** Returns the addresses of the TypeScript workers that Dask's scheduler knows. */
+export async function typescriptWorkers(
+  host: Pick<Host, "ask">,
+  options: DeadlineOptions | undefined,
+): Promise<Address[]> {
+  const { workers } = await host.ask(SCHEDULER_OPERATIONS.identity, { n_workers: -1 }, options, "workers");
+  return Object.entries(workers)
+    .filter(([, worker]) => (worker as { readonly runtime?: unknown }).runtime === "deno")
+    .map(([address]) => address as Address);
+}
+
+/** Returns the message that a scheduler has no TypeScript workers, with advice. */
+export function noWorkersMessage(scheduler: Address): string {
+  return `the scheduler at "${scheduler}" has no worker for TypeScript functions. Start one ` +
+    "(jsr:@dask/distributed/worker), or call Python functions with client.python";
+}
+
+/** The kind of work that waits for a worker. */
+type Waiting = "Tasks" | "Actors";
+
+/** What a {@linkcode NoWorkerWarning} needs from its session. */
+interface NoWorkerWarningHost extends Host {
+  readonly schedulerAddress: Address;
+  readonly use: { readonly isAwaited: boolean };
+  own(resource: Disposable): () => void;
+}
+
+/** Warns if Dask's scheduler has no TypeScript workers, which that scheduler does not report itself. */
+export class NoWorkerWarning {
+  readonly #host: NoWorkerWarningHost;
+  readonly #scheduled = new Set<Waiting>();
+
+  constructor(host: NoWorkerWarningHost) {
+    this.#host = host;
+  }
+
+  /** Schedules a check: once for tasks, but repeatedly for actors, because user code blocks on each actor. */
+  scheduleCheck(waiting: Waiting): void {
+    if (this.#scheduled.has(waiting)) return;
+    this.#scheduled.add(waiting);
+    const cancel = this.#host.platform.clock.timer(WARN_AFTER_MS, () => {
+      disown();
+      const { isAwaited } = this.#host.use; // if nothing is awaited now, the next task triggers another check
+      if (!isAwaited || waiting === "Actors") this.#scheduled.delete(waiting);
+      if (!isAwaited) return;
+      this.#warn(waiting).catch((error) => logger.debug(`Cannot list the workers: ${messageOf(error)}`));
+    });
+    const disown = this.#host.own({ [Symbol.dispose]: cancel });
+  }
+
+  async #warn(waiting: Waiting): Promise<void> {
+    if ((await typescriptWorkers(this.#host, undefined)).length > 0) return;
+    logger.warning(`${waiting} are waiting: ${noWorkersMessage(this.#host.schedulerAddress)}`);
+  }
+}
+
+async function runningNow(
+  host: Host,
+  names: readonly string[] | null,
+  deadline: Deadline,
+): Promise<readonly Address[]> {
+  const { workers } = await host.ask(SCHEDULER_OPERATIONS.identity, { n_workers: -1 }, deadline, "workers");
+  return Object.entries(workers)
+    .filter(([address, { name, host, status }]) =>
+      status === "running" &&
+      (names === null || [address, String(name), host].some((own) => names.includes(own)))
+    )
+    .map(([address]) => address as Address);
+}

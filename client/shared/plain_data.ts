@@ -1,0 +1,105 @@
+/**
+ * Validates and copies the plain data that clients share through the scheduler.
+ *
+ * @module
+ */
+
+import { MARK } from "../../protocol/msgpack/canonical_keys.ts";
+import { TEXT_BYTES } from "../../protocol/framing/message.ts";
+import { isBareArray, isMarker } from "../../protocol/msgpack/plain_data.ts";
+import { SerializationError, shownPath } from "../../protocol/msgpack/serialized.ts";
+import { stepTo } from "../../protocol/values/clone/encode.ts";
+
+/** Data that every client can read, including Python clients. */
+export type PlainValue =
+  | null
+  | boolean
+  | number
+  | string
+  | Uint8Array
+  | readonly PlainValue[]
+  | { readonly [name: string]: PlainValue };
+
+/** Maximum nesting depth. A message allows 511 levels, of which its own fields need some. */
+const DEPTH_MAX = 500;
+
+/** The path to a nested value: the root's name, then property names and indices. Only errors format it. */
+type Path = (string | number | symbol)[];
+
+/**
+ * Validates a value and returns a copy: the request may wait for a connection, while user code mutates the
+ * original.
+ *
+ * @param name Name of the value in errors.
+ * @throws {SerializationError} If other clients could not read the value, or would read a different one.
+ */
+export function takePlain(value: unknown, name: string): PlainValue {
+  return take(value, [name]);
+}
+
+function take(value: unknown, path: Path): PlainValue { // hot: per value
+  if (path.length - 1 > DEPTH_MAX) {
+    throw refused(path, `it is nested deeper than ${DEPTH_MAX}, or contains itself`);
+  }
+  if (typeof value === "number" || typeof value === "boolean" || value === null) return value;
+  if (typeof value === "string") {
+    checkText(value, path);
+    return value;
+  }
+  if (value instanceof Uint8Array) return new Uint8Array(value); // copies only the view, not its whole buffer
+  const prototype = typeof value === "object" ? Object.getPrototypeOf(value) as unknown : undefined;
+  if (prototype !== Object.prototype && prototype !== Array.prototype) {
+    throw refused(path, "other clients can only read plain data and Futures");
+  }
+  checkNames(value as object, path);
+  if (Array.isArray(value)) return value.map((item, index) => takePart(item, path, index));
+  const copy: Record<string, PlainValue> = { ...value };
+  for (const name of Object.keys(copy)) copy[name] = takePart(copy[name], path, name);
+  return copy;
+}
+
+function takePart(part: unknown, path: Path, step: string | number): PlainValue { // hot: per value
+  path.push(step);
+  const copy = take(part, path);
+  path.pop();
+  return copy;
+}
+
+function checkText(text: string, path: Path): void {
+  if (!text.isWellFormed()) throw refused(path, "the string has half of a surrogate pair");
+  if (text.startsWith(MARK)) {
+    throw refused(path, "a string that starts with U+0001 would be mistaken for a key");
+  }
+  if (text.length <= TEXT_BYTES / 3) return; // a UTF-16 code unit takes at most 3 bytes in UTF-8
+  const bytes = new TextEncoder().encode(text).byteLength;
+  if (bytes > TEXT_BYTES) {
+    throw refused(path, `the string has ${bytes} bytes, and the limit is ${TEXT_BYTES}`);
+  }
+}
+
+function checkNames(object: object, path: Path): void {
+  const [symbol] = Object.getOwnPropertySymbols(object);
+  if (symbol !== undefined) throw refused([...path, symbol], "properties with symbol keys would be lost");
+  // Fast path: listing the keys of a long array would take longer than everything else.
+  if (Array.isArray(object) && isBareArray(object) && !object.includes(undefined)) return;
+  const names = Object.keys(object);
+  const marker = names.find(isMarker);
+  if (marker !== undefined) {
+    throw refused([...path, marker], "Dask reserves this property name as a type marker");
+  }
+  if (!Array.isArray(object)) return names.forEach((name) => checkText(name, path));
+  const last = names.at(-1); // named properties are listed after the elements
+  if (last !== undefined && stepTo(last) !== `[${last}]`) {
+    throw refused([...path, last], "named properties of an array would be lost");
+  }
+  if (names.length < object.length) throw refused(path, "an array with holes would be filled with null");
+}
+
+function refused([name, ...steps]: Path, why: string): SerializationError {
+  const path = String(name) +
+    steps.map((step) => typeof step === "string" ? stepTo(step) : `[${String(step)}]`).join("");
+  return new SerializationError(
+    `Cannot share ${shownPath(path)}: ${why}. Share a Future of it: client.scatter(value)`,
+    path,
+  );
+}

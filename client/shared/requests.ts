@@ -1,0 +1,192 @@
+/**
+ * The session interface and the request helpers that locks, events, variables and queues share.
+ *
+ * @module
+ */
+
+import { isLinkFailure } from "../../comm/core/errors.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import type { Config } from "../../runtime/config/config.ts";
+import { Deadline, type DeadlineOptions, timeoutMs } from "../../internal/async/deadline.ts";
+import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/fields.ts";
+import type { CoordinationMessage, TopicEvent } from "../../protocol/messages/requests/coordination.ts";
+import type { FieldsOf, Operation } from "../../protocol/messages/types/operation_table.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
+import { SchedulerClosed } from "../futures/errors.ts";
+import { type Future, keyOfFuture, whyUnusable } from "../futures/future.ts";
+import type { KeyState } from "../state/key_state.ts";
+
+/** Receives the events of a topic, or one event with the reason why the subscription was refused. */
+export type TopicListener = (event: TopicEvent, isRefusal: boolean) => void;
+
+/** The parts of a session that this folder uses. */
+export interface SharedHost {
+  /** The client's id. */
+  readonly id: ClientId;
+  /** Whether the scheduler is Dask's Python scheduler. */
+  readonly isPython: boolean;
+  /** The scheduler's address. */
+  readonly schedulerAddress: Address;
+  /** Configuration. */
+  readonly config: Config;
+  /** Clock and id generator. */
+  readonly platform: Pick<Platform, "clock" | "ids">;
+  /** Records when user code is waiting. */
+  readonly use: { wait(): Disposable };
+  /** Sends a request to the scheduler. */
+  ask<Request, Reply>(
+    operation: Operation<Request, Reply>,
+    request: FieldsOf<Request>,
+    options: DeadlineOptions | undefined,
+    what: string,
+  ): Promise<Reply>;
+  /** Sends a message on the client's stream, after all earlier messages. */
+  say(message: CoordinationMessage): void;
+  /**
+   * Sends a message, and holds back later requests until it is acknowledged. Requests use other connections,
+   * and would overtake a message that is queued behind a large graph.
+   */
+  sayAhead(message: CoordinationMessage): void;
+  /** Resolves when the scheduler has acknowledged all messages sent so far, or is gone. */
+  answered(options: DeadlineOptions | undefined): Promise<void>;
+  /** Registers a Future of a key that is on the cluster. */
+  desire(key: Key): KeyState;
+  /** Returns a Future of `state`. */
+  future<T>(state: KeyState): Future<T>;
+  /** Calls `listener` with each event of a topic, until the returned function is called. */
+  listen(topic: string, listener: TopicListener): () => void;
+  /** @throws {SchedulerClosed} If the session has ended. */
+  checkOpen(): void;
+  /** Disposes of `resource` when the session ends. The returned function cancels that. */
+  own(resource: Disposable): () => void;
+}
+
+/**
+ * Milliseconds past a timeout for which the client still waits for the scheduler's own timeout reply. The
+ * scheduler may just be busy, and its reply is better: some replies say what was done in time.
+ */
+const REPLY_GRACE_MS = 30_000;
+/** A shorter grace period in milliseconds, for waits that lose nothing without the scheduler's reply. */
+export const SHORT_REPLY_GRACE_MS = 2000;
+
+/**
+ * Returns the client-side limits for a wait that the scheduler times out: the timeout plus the grace period.
+ */
+export function withGracePeriod(options: DeadlineOptions | undefined): DeadlineOptions {
+  return { signal: options?.signal, timeout: timeoutMs(options?.timeout) + REPLY_GRACE_MS };
+}
+
+/** Whether `error` is a timeout reported by the scheduler. */
+export function isSchedulerTimeout(error: unknown): error is RpcError {
+  return error instanceof RpcError && error.remote.name === "TimeoutError";
+}
+
+/**
+ * Sends a request that may block on the scheduler. The timeout is passed along, because Dask's scheduler does
+ * not notice that the caller has left, and would hand a lock or an item to nobody.
+ *
+ * @param graceMs How long to wait for an unresponsive scheduler after `timeout` has passed.
+ * @throws {TimeoutError} If `timeout` passes first.
+ */
+export async function askWithTimeout<Request extends { readonly timeout: number | null }, Reply>(
+  host: SharedHost,
+  operation: Operation<Request, Reply>,
+  request: Omit<FieldsOf<Request>, "timeout">,
+  options: DeadlineOptions | undefined,
+  what: string,
+  graceMs = REPLY_GRACE_MS,
+): Promise<Reply> {
+  const milliseconds = timeoutMs(options?.timeout);
+  const timeout = milliseconds === Infinity ? null : milliseconds / 1000;
+  using limits = fallbackDeadline(host, options, what, graceMs);
+  try {
+    return await host.ask(operation, { ...request, timeout } as unknown as FieldsOf<Request>, limits, what);
+  } catch (cause) {
+    if (!isSchedulerTimeout(cause)) throw cause;
+    const why = timeout === null ? `: ${cause.remote.message}` : ` after ${milliseconds} ms`;
+    throw new TimeoutError(`Gave up waiting for ${what}${why}`, { cause });
+  }
+}
+
+/** Returns the error for a wait whose `timeout` has passed. */
+export function gaveUp(what: string, options: DeadlineOptions | undefined): TimeoutError {
+  return new TimeoutError(`Gave up waiting for ${what} after ${timeoutMs(options?.timeout)} ms`);
+}
+
+/** Starts the client-side fallback deadline for a wait, in case the scheduler does not reply. */
+function fallbackDeadline(
+  host: SharedHost,
+  options: DeadlineOptions | undefined,
+  what: string,
+  graceMs: number,
+): Deadline {
+  const { clock } = host.platform;
+  // Two timers in a row: a single one could expire while user code blocks, before the reply is read.
+  const timer = (milliseconds: number, end: () => void) => {
+    let cancel = clock.timer(milliseconds, () => cancel = clock.timer(graceMs, end));
+    return () => cancel();
+  };
+  return new Deadline(options, () => gaveUp(what, options), { timer });
+}
+
+/**
+ * Awaits a request that acquires a shared resource, and releases the resource if the wait fails: the
+ * scheduler may have granted it at that moment, and nothing else would free it. The release has no timeout,
+ * because an outage may last until the session ends.
+ */
+export async function orRelease<Reply>(
+  asking: Promise<Reply>,
+  release: () => Promise<unknown>,
+): Promise<Reply> {
+  try {
+    return await asking;
+  } catch (error) {
+    giveBack(release).catch(() => {});
+    throw error;
+  }
+}
+
+/** Maximum number of attempts to release if the connection breaks. */
+const RELEASE_TRIES = 3;
+
+/**
+ * Releases a shared resource, with retries. A release names its lease, so repeating it frees nothing else.
+ */
+export async function giveBack(ask: () => Promise<unknown>): Promise<void> {
+  for (let tries = 1;; tries++) {
+    try {
+      return void await ask();
+    } catch (error) {
+      // Dask's scheduler raises `KeyError` for a multi-lock that an earlier attempt has freed.
+      if (tries > 1 && error instanceof RpcError && error.remote.name === "KeyError") return;
+      if (!isLinkFailure(error) || tries === RELEASE_TRIES) return unlessClosed(error);
+    }
+  }
+}
+
+/** Rethrows an error, unless it means that the session has ended: nothing is left to release then. */
+export function unlessClosed(error: unknown): void {
+  if (!(error instanceof SchedulerClosed)) throw error;
+}
+
+/**
+ * Returns the key of a Future that is about to be shared.
+ *
+ * @throws {TypeError} If the Future was released, or belongs to another cluster.
+ */
+export function sharedKey({ schedulerAddress }: SharedHost, future: Future<unknown>): Key {
+  const reason = whyUnusable(future, schedulerAddress);
+  if (reason !== undefined) throw wrongArgument(`Cannot share the Future "${future.key}": ${reason}`);
+  return keyOfFuture(future);
+}
+
+/**
+ * Returns the fields that make a request wait until the scheduler has handled all earlier stream messages.
+ * Requests use a different connection than the stream, and could overtake them.
+ */
+export function afterEarlierMessages(host: SharedHost): { readonly client: ClientId; readonly uid: string } {
+  const uid = host.platform.ids.uuid();
+  host.say({ op: "publish_flush_batched_send", uid });
+  return { client: host.id, uid };
+}

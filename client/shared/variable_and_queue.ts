@@ -1,0 +1,378 @@
+/**
+ * Variables and queues that all clients of a cluster share (`distributed/variable.py`,
+ * `distributed/queues.py`).
+ *
+ * @module
+ */
+
+import { getLogger } from "../../runtime/config/logging.ts";
+import { Deadline, orAborted, timeoutMs } from "../../internal/async/deadline.ts";
+import { DistributedError, messageOf } from "../../internal/errors.ts";
+import { checkOptions } from "../../internal/options/options.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { SharedRecord } from "../../protocol/messages/requests/coordination.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
+import { type Future, isFuture, isReleased, ownerOf, stateOf } from "../futures/future.ts";
+import {
+  askWithTimeout,
+  gaveUp,
+  isSchedulerTimeout,
+  type SharedHost,
+  sharedKey,
+  unlessClosed,
+  withGracePeriod,
+} from "./requests.ts";
+import { type PlainValue, takePlain } from "./plain_data.ts";
+
+const logger = getLogger("distributed.client");
+
+/** Milliseconds that the scheduler waits for the task of a shared Future to arrive. */
+const ARRIVAL_MS = 30_000;
+/** Milliseconds between two checks of whether that task was cancelled meanwhile. */
+const CANCEL_POLL_MS = 1000;
+/** Timeout in milliseconds of one `queue_get` on Dask's scheduler, in case another caller took the item. */
+const ROUND_MS = 500;
+/** Initial and maximum milliseconds between two polls of an empty queue on Dask's scheduler. */
+const POLL_MS = { first: 5, most: 250 };
+/** Maximum milliseconds that an aborted `get` waits for its last request to Dask's scheduler. */
+const LAST_ROUND_MS = 2000;
+
+/** Returns the request fields that carry a value: a key for a Future, otherwise the data. */
+function fieldsOf(host: SharedHost, value: unknown): { key: Key | null; data: unknown } {
+  if (isFuture(value)) return { key: sharedKey(host, value), data: null };
+  return { key: null, data: takePlain(value, "value") };
+}
+
+/** Returns a token for a request, by which its outcome is reported later. Dask's scheduler accepts none. */
+function newToken({ id, isPython, platform }: SharedHost): string | undefined {
+  return isPython ? undefined : `${id}/${platform.ids.uuid()}`;
+}
+
+/**
+ * Returns the limits for waiting until the scheduler knows the task of a Future. The scheduler can't
+ * distinguish a task in flight from one that it has forgotten, as after a restart, but this client can.
+ */
+function arrivalOf(
+  host: SharedHost,
+  future: Future<unknown>,
+  options?: WaitOptions,
+): WaitOptions & Disposable {
+  const cancelled = new AbortController();
+  const state = stateOf(future);
+  const stop = host.platform.clock.every(CANCEL_POLL_MS, () => {
+    if (state.status === "cancelled" && !isReleased(future)) cancelled.abort(ownerOf(future).errorOf(state));
+  });
+  const timeout = timeoutMs(options?.timeout);
+  return {
+    timeout: timeout === Infinity ? ARRIVAL_MS : timeout,
+    signal: options?.signal === undefined
+      ? cancelled.signal
+      : AbortSignal.any([options.signal, cancelled.signal]),
+    [Symbol.dispose]: stop,
+  };
+}
+
+/**
+ * A cluster-wide variable that holds plain data or a Future. Created by `Client.variable`; a Python
+ * `Variable` of the same name is the same variable. Source:
+ * https://distributed.dask.org/en/stable/api.html#distributed.Variable
+ *
+ * ```ts
+ * import { Client, type Variable } from "jsr:@dask/distributed";
+ *
+ * await using client = await Client.connect();
+ * const best: Variable<{ loss: number }> = client.variable("best");
+ * await best.set({ loss: 0.5 });
+ * console.log((await best.get()).loss); // 0.5
+ * ```
+ */
+export class Variable<T extends PlainValue | Future<unknown>> {
+  /** The variable's cluster-wide name. */
+  readonly name: string;
+  readonly #host: SharedHost;
+
+  /** Use `Client.variable`. */
+  constructor(host: SharedHost, name: string) {
+    this.#host = host;
+    this.name = name;
+  }
+
+  /**
+   * Replaces the value. If it is a Future, its task is kept for as long as the variable holds it.
+   *
+   * @throws {TimeoutError} If `timeout` passes before the scheduler knows the task of a Future.
+   * @throws {CancelledError} If that task was cancelled, and the scheduler has forgotten it.
+   * @throws {SerializationError} If the value is neither plain data nor a Future.
+   * @throws {MessageTooLarge} If the value does not fit into one request, which holds just under 250,000
+   * values, counting property names and elements. Scatter it, and share its Future.
+   */
+  async set(value: T, options?: WaitOptions): Promise<void> {
+    checkOptions("Variable.set", options, WAIT_OPTIONS);
+    const request = { name: this.name as Key, ...fieldsOf(this.#host, value) };
+    const { variable_set: operation } = SCHEDULER_OPERATIONS;
+    using arrival = isFuture(value) ? arrivalOf(this.#host, value, options) : undefined;
+    await askWithTimeout(this.#host, operation, request, arrival ?? options, `variable "${this.name}"`);
+  }
+
+  /**
+   * Returns the value. Waits until there is one.
+   *
+   * @throws {TimeoutError} If `timeout` passes first.
+   */
+  async get(options?: WaitOptions): Promise<T> {
+    checkOptions("Variable.get", options, WAIT_OPTIONS);
+    const name = this.name as Key;
+    const record = await this.#read(name, options);
+    if (record.type === "msgpack") return record.value as T;
+    const future = this.#host.future(this.#host.desire(record.value)) as T;
+    const { value: key, token = "" } = record;
+    this.#host.say({ op: "variable-future-received-confirm", name, key, token });
+    return future;
+  }
+
+  /**
+   * Reads the variable. If the reply is lost, informs the scheduler, which would keep a task for this reader.
+   */
+  async #read(name: Key, options: WaitOptions | undefined): Promise<SharedRecord> {
+    const { variable_get: operation } = SCHEDULER_OPERATIONS;
+    const token = newToken(this.#host);
+    const request = { name, client: this.#host.id, ...token !== undefined && { token } };
+    try {
+      return await askWithTimeout(this.#host, operation, request, options, `variable "${name}"`);
+    } catch (error) {
+      const wasAnswered = error instanceof RpcError ||
+        isSchedulerTimeout((error as Error | undefined)?.cause);
+      if (token !== undefined && !wasAnswered) this.#giveUp(name, token);
+      throw error;
+    }
+  }
+
+  #giveUp(name: Key, token: string): void {
+    try {
+      this.#host.say({ op: "variable-get-ended", name, token });
+    } catch (error) {
+      unlessClosed(error);
+    }
+  }
+
+  /**
+   * Deletes the variable. Later calls of this client see the deletion. A Future that was read stays valid.
+   */
+  delete(): void {
+    this.#host.sayAhead({ op: "variable_delete", name: this.name as Key });
+  }
+}
+
+/**
+ * A cluster-wide queue of plain data or Futures. Created by `Client.queue`; a Python `Queue` of the same name
+ * is the same queue. Source: https://distributed.dask.org/en/stable/api.html#distributed.Queue
+ *
+ * ```ts
+ * import { Client, type Queue } from "jsr:@dask/distributed";
+ *
+ * await using client = await Client.connect();
+ * await using jobs: Queue<string> = await client.queue("jobs");
+ * await jobs.put("first");
+ * await jobs.put("second");
+ * console.log(await jobs.get(), await jobs.size()); // first 1
+ * ```
+ */
+export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDisposable {
+  /** The queue's cluster-wide name. */
+  readonly name: string;
+  readonly #host: SharedHost;
+  readonly #closed = new AbortController();
+  /** Pending `get` calls on Dask's scheduler, which may have to put an item back. */
+  readonly #gets = new Set<Promise<T>>();
+  #closing: Promise<void> | undefined;
+
+  /** Use `Client.queue`. */
+  constructor(host: SharedHost, name: string) {
+    this.#host = host;
+    this.name = name;
+  }
+
+  /**
+   * Adds an item. Waits while the queue is full. Concurrent calls may arrive in any order.
+   *
+   * @throws {TimeoutError} If `timeout` passes first. Without a timeout: if the scheduler does not know the
+   * task of a Future within 30 s, for example because it was cancelled. Dask's Python scheduler keeps waiting
+   * instead.
+   * @throws {SerializationError} If the item is neither plain data nor a Future.
+   * @throws {MessageTooLarge} If the item does not fit into one request, which holds just under 250,000
+   * values, counting property names and elements. Scatter it, and share its Future.
+   */
+  async put(item: T, options?: WaitOptions): Promise<void> {
+    checkOptions("Queue.put", options, WAIT_OPTIONS);
+    this.#closed.signal.throwIfAborted(); // a later close does not abort the put: the item may be queued
+    // Dask's scheduler has one timeout for both waits: for the task of a Future, and for room in the queue.
+    const needsLimit = isFuture(item) && timeoutMs(options?.timeout) === Infinity && !this.#host.isPython;
+    const limit = needsLimit && { arrival: ARRIVAL_MS / 1000 };
+    const request = { name: this.name as Key, ...fieldsOf(this.#host, item), ...limit };
+    const { queue_put: operation } = SCHEDULER_OPERATIONS;
+    await askWithTimeout(this.#host, operation, request, options, `queue "${this.name}"`);
+  }
+
+  /**
+   * Removes and returns the oldest item. Waits while the queue is empty. If this client is lost before it has
+   * acknowledged the item, the item returns to the front of the queue, so another client may receive it too.
+   *
+   * With Dask's Python scheduler, a `get` with a `signal` notices an item up to 0.25 s late. An item that is
+   * in flight at the abort is put back at the end of the queue; the call waits up to 2 s for that. Await the
+   * call, or {@linkcode Queue.close}, before you close the client: otherwise that item is lost.
+   *
+   * @throws {TimeoutError} If `timeout` passes first.
+   */
+  async get(options?: WaitOptions): Promise<T> {
+    checkOptions("Queue.get", options, WAIT_OPTIONS);
+    const limits = this.#whileOpen(options);
+    if (this.#host.isPython && limits?.signal !== undefined) {
+      const signal = AbortSignal.any([limits.signal, this.#closed.signal]);
+      const getting = this.#getFromDask(timeoutMs(limits.timeout), signal);
+      this.#gets.add(getting);
+      return await getting.finally(() => this.#gets.delete(getting));
+    }
+    return this.#itemOf(await this.#take(this.name as Key, limits));
+  }
+
+  /** Dask's scheduler can't cancel a request, so an item that arrives after an abort is put back. */
+  async #getFromDask(timeout: number, aborted: AbortSignal): Promise<T> {
+    const { clock } = this.#host.platform;
+    const tooLate = () => gaveUp(`queue "${this.name}"`, { timeout });
+    using deadline = new Deadline(withGracePeriod({ timeout, signal: aborted }), tooLate, clock);
+    const { signal = aborted } = deadline;
+    const taking = this.#takeInRounds(timeout, signal);
+    try {
+      return this.#itemOf(await orAborted(taking, signal));
+    } catch (error) {
+      const undone = taking.then((record) => this.#putBack(record), () => {});
+      using limit = new Deadline({ timeout: LAST_ROUND_MS }, () => error as Error, clock);
+      await orAborted(undone, limit.signal); // the caller may close the client next
+      throw error;
+    }
+  }
+
+  /**
+   * Takes an item with short requests, and sends none after an abort. It polls the size first, because Dask
+   * logs each request that times out as an error.
+   */
+  async #takeInRounds(milliseconds: number, signal: AbortSignal): Promise<SharedRecord> {
+    const { queue_get: get, queue_qsize: size } = SCHEDULER_OPERATIONS;
+    const name = this.name as Key;
+    const { clock } = this.#host.platform;
+    const what = `queue "${this.name}"`;
+    const until = clock.now() + milliseconds;
+    for (let pause = POLL_MS.first;; pause = Math.min(2 * pause, POLL_MS.most)) {
+      signal.throwIfAborted();
+      const left = Math.max(until - clock.now(), 0);
+      try {
+        if (await this.#host.ask(size, { name }, { signal }, what) > 0) {
+          const request = { name, batch: false, timeout: ROUND_MS / 1000 };
+          // Never abort this request: its reply has the only copy of the item.
+          return await this.#host.ask(get, request, undefined, what) as SharedRecord;
+        }
+      } catch (error) {
+        if (!isSchedulerTimeout(error)) throw error;
+      }
+      if (left === 0) throw gaveUp(what, { timeout: milliseconds });
+      await clock.sleep(Math.min(pause, left), signal);
+    }
+  }
+
+  async #putBack(record: SharedRecord): Promise<void> {
+    try {
+      const item = this.#itemOf(record);
+      using future = isFuture(item) ? item : undefined;
+      // Don't validate the data: Python may have queued a value that `put` refuses, such as a set.
+      const fields = future === undefined ? { key: null, data: item } : fieldsOf(this.#host, future);
+      const request = { name: this.name as Key, ...fields };
+      await askWithTimeout(
+        this.#host,
+        SCHEDULER_OPERATIONS.queue_put,
+        request,
+        undefined,
+        `queue "${this.name}"`,
+      );
+    } catch (error) {
+      logger.warning(`An item that was put back into queue "${this.name}" may be lost: ${messageOf(error)}`);
+    }
+  }
+
+  #itemOf({ type, value }: SharedRecord): T {
+    const name = this.name as Key;
+    if (type === "msgpack") return value as T;
+    const future = this.#host.future(this.#host.desire(value as Key)) as T;
+    this.#host.say({ op: "queue-future-release", name, key: value as Key });
+    return future;
+  }
+
+  /** Takes an item. If the reply is lost, informs the scheduler, so that another client gets the item. */
+  async #take(name: Key, options: WaitOptions | undefined): Promise<SharedRecord> {
+    const { queue_get: operation } = SCHEDULER_OPERATIONS;
+    const token = newToken(this.#host);
+    const request = { name, batch: false, ...token !== undefined && { token } };
+    let got = false;
+    try {
+      const record = await askWithTimeout(this.#host, operation, request, options, `queue "${name}"`);
+      got = true;
+      return record as SharedRecord;
+    } finally {
+      // This must throw if the client is closing: the scheduler then puts the item back, even one that
+      // arrived. An aborted wait must end on the scheduler before the next one starts, or it would take the
+      // first item.
+      const method = !got && options?.signal?.aborted === true ? "sayAhead" : "say";
+      if (token !== undefined) this.#host[method]({ op: "queue-get-ended", name, token, got });
+    }
+  }
+
+  /** Returns the number of items. */
+  async size(options?: WaitOptions): Promise<number> {
+    checkOptions("Queue.size", options, WAIT_OPTIONS);
+    return await this.#host.ask(
+      SCHEDULER_OPERATIONS.queue_qsize,
+      { name: this.name as Key },
+      this.#whileOpen(options),
+      "queue_qsize",
+    );
+  }
+
+  /** Returns `options` with a signal that also aborts when the queue is closed. Throws if it already is. */
+  #whileOpen(options: WaitOptions | undefined): WaitOptions | undefined {
+    const { signal: closed } = this.#closed;
+    closed.throwIfAborted();
+    if (this.#host.isPython) return options; // Dask would hand an item to an aborted wait
+    const signal = options?.signal === undefined ? closed : AbortSignal.any([options.signal, closed]);
+    return { ...options, signal };
+  }
+
+  /**
+   * Closes this handle. The queue and its items are deleted when all clients that opened it have called this.
+   * As in Dask, if a client closes or is lost before calling it, the queue and its items stay on the
+   * scheduler. Idempotent.
+   *
+   * Further calls on this object fail with code `QUEUE_CLOSED`, and so does a pending `get`. With Dask's
+   * Python scheduler, only a pending `get` with a `signal` fails, and `close` waits up to 2 s for it to put
+   * its item back. A pending `put` continues.
+   */
+  close(): Promise<void> {
+    return this.#closing ??= this.#close();
+  }
+
+  async #close(): Promise<void> {
+    const text = `Queue "${this.name}" is closed: open it again with client.queue`;
+    this.#closed.abort(new DistributedError("QUEUE_CLOSED", text));
+    if (this.#gets.size > 0) await Promise.allSettled(this.#gets); // the caller may close the client next
+    try {
+      this.#host.sayAhead({ op: "queue_release", name: this.name as Key });
+    } catch (error) {
+      unlessClosed(error);
+    }
+  }
+
+  /** Same as {@linkcode Queue.close}. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

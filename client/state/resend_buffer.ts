@@ -1,0 +1,72 @@
+/**
+ * Retains sent messages until the scheduler has acknowledged them, to send them again after a reconnect.
+ *
+ * Messages with sequence numbers are acknowledged by number (`docs/wire.md`). The others are idempotent: they
+ * release something, or request a report.
+ *
+ * @module
+ */
+
+import { assert } from "../../internal/assert.ts";
+import { Fifo } from "../../internal/collections/fifo.ts";
+import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
+
+/** Sent messages, the oldest first. */
+export class SentLog {
+  #messages = new Fifo<ClientStreamMessage>();
+
+  /** Number of messages. */
+  get size(): number {
+    return this.#messages.size;
+  }
+
+  /** Adds messages that are sent now. */
+  add(messages: readonly ClientStreamMessage[]): void { // hot: per batch
+    for (const message of messages) this.#messages.push(message);
+  }
+
+  /**
+   * Drops the messages before `number`. That message itself stays: the scheduler may have only a part of it.
+   */
+  heard(number: number): void { // hot: per batch
+    let count = 0;
+    for (let i = 0; i < this.#messages.size; i++) {
+      const own = numberOf(this.#messages.at(i));
+      if (own === undefined) continue;
+      if (own >= number) break;
+      count = i + 1;
+    }
+    this.#messages.drop(count);
+  }
+
+  /** Drops the messages up to the oldest heartbeat, which the scheduler has answered. */
+  answered(): void {
+    for (let i = 0; i < this.#messages.size; i++) {
+      if (isHeartbeat(this.#messages.at(i) as ClientStreamMessage)) return this.#messages.drop(i + 1);
+    }
+  }
+
+  /** Returns the messages to send again, given the last message that the scheduler handled completely. */
+  after(handled: number): readonly ClientStreamMessage[] {
+    this.heard(handled + 1);
+    const again = [...this.#messages].filter((message) => !isHeartbeat(message));
+    this.clear();
+    this.add(again);
+    const isHandled = (message: ClientStreamMessage) => (numberOf(message) ?? Infinity) <= handled;
+    assert(!again.some(isHandled), "An acknowledged message would be sent again");
+    return again;
+  }
+
+  /** Drops all messages. */
+  clear(): void {
+    this.#messages = new Fifo();
+  }
+}
+
+function numberOf(message: ClientStreamMessage | undefined): number | undefined { // hot: per batch
+  return message !== undefined && "number" in message ? message.number : undefined;
+}
+
+function isHeartbeat({ op }: ClientStreamMessage): boolean {
+  return op === "heartbeat-client";
+}

@@ -1,0 +1,28 @@
+/**
+ * Copies payloads for in-process connections, which pass bytes by reference (`comm/core/inproc.ts`). User
+ * code may mutate the arguments that it passed and the results that it received, so both are copied.
+ *
+ * @module
+ */
+
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { TaskArguments } from "../../protocol/messages/types/run_spec.ts";
+import { BIG_FRAME_BYTES } from "../../protocol/framing/frames.ts";
+import { isBorrowed, isolated } from "../../protocol/framing/payload_copies.ts";
+import { PayloadKind, payloadOfKind } from "../../protocol/values/payload_kinds.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
+
+/** Whether payloads must be copied on connections to `address`. */
+export function sharesMemory(address: Address): boolean {
+  return address.startsWith("inproc://");
+}
+
+/**
+ * Detaches freshly serialized arguments from user buffers, which may change before the message is sent. Large
+ * plain arguments become a separate frame, or every hop would copy them into a message body.
+ */
+export function argumentsToSend(args: TaskArguments, sharesMemory: boolean): TaskArguments { // hot: per task
+  if (args instanceof Serialized) return sharesMemory || isBorrowed(args) ? isolated(args) : args;
+  const own = sharesMemory ? isolated(args) : args;
+  return own.byteLength >= BIG_FRAME_BYTES ? payloadOfKind(PayloadKind.plain, own) : own;
+}

@@ -1,0 +1,23 @@
+/**
+ * Describes a role's open connections for diagnostics: the peer of each, and how it is secured.
+ *
+ * @module
+ */
+
+import type { LinkFacts } from "../../protocol/messages/types/cluster_info.ts";
+import type { Comm } from "../core/comm.ts";
+
+/** Describes accepted and dialled comms. Channels are omitted, because their connection is listed. */
+export function linksOf(accepted: Iterable<Comm>, dialled: Iterable<Comm>): LinkFacts[] {
+  const describe = (comm: Comm, isDialled: boolean): LinkFacts => ({
+    peer: comm.peerAddress,
+    dialled: isDialled,
+    ...comm.tls !== undefined && { tls: comm.tls },
+  });
+  return [
+    ...Array.from(accepted).filter(({ carrier }) => carrier === undefined).map((comm) =>
+      describe(comm, false)
+    ),
+    ...Array.from(dialled, (comm) => describe(comm, true)),
+  ];
+}

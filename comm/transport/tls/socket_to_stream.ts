@@ -1,0 +1,228 @@
+/**
+ * Turns a TLS socket into a byte stream after checking the peer, and builds the options for `node:tls`. Both
+ * the dialling and the listening side use this module, and no other code creates TLS streams.
+ *
+ * Invariant: `rejectUnauthorized` is true on both sides, only our own CAs are trusted, and a stream with
+ * `tls` is returned only after `policy.ts` accepted the peer, before any byte was read or written. The stream
+ * of an unauthenticated peer has no `tls`, and comes only from listeners for such peers.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import type { ConnectionOptions, TlsOptions, TLSSocket } from "node:tls";
+import { runtime } from "../../../internal/runtime.ts";
+import { DENO_SUITES } from "../../../security/ciphers/ciphers.ts";
+import { admit } from "../../../security/live/verify_peer.ts";
+import { TlsContext } from "../../../security/live/context.ts";
+import type { TlsInfo } from "../../../security/peer.ts";
+import { checkPeer } from "../../../security/policy.ts";
+import { asRefusal, policyRefusal, type TlsPeer } from "../../../security/tls_errors.ts";
+import { type Certificate, certificateName } from "../../../security/x509/certificate.ts";
+import { diagnose } from "../../../security/x509/diagnosis.ts";
+import {
+  peerChain,
+  shownBytes,
+  type ShownCertificates,
+  withDoubt,
+} from "../../../security/x509/peer_chain.ts";
+import type { Inbox } from "./receive_buffer.ts";
+import { checkSocketInternals } from "./missing_internals.ts";
+import { field, shownCertificates, tcpBelow } from "./node_internals.ts";
+import { NodeStream } from "./node_stream.ts";
+import type { TlsDialOptions } from "./tls_transport.ts";
+
+/**
+ * Maximum size in bytes of a refused certificate chain that is analysed for the reason. A chain of four has 2
+ * to 6 KiB; parsing 57 KiB of names takes twice as long as the handshake.
+ */
+const DIAGNOSED_BYTES = 16 * 1024;
+
+/** Returns the `node:tls` options that dialling and listening share. */
+export function tlsOptions(context: TlsContext): ConnectionOptions & TlsOptions {
+  const { ca, cert, key } = TlsContext.material(context);
+  return {
+    ca: [...ca],
+    cert,
+    key,
+    minVersion: `TLSv${context.minVersion}`,
+    maxVersion: `TLSv${context.maxVersion}`,
+    rejectUnauthorized: true,
+    ...runtime.name !== "Deno" && forOpenssl(context),
+  };
+}
+
+/**
+ * Returns the options that make Node and Bun behave like Deno, which does not support these options: the same
+ * cipher suites, and trust in every certificate in "tlsCaFile", including intermediate CAs.
+ */
+function forOpenssl({ ciphers }: TlsContext) {
+  return { ciphers: [...ciphers ?? DENO_SUITES].join(":"), allowPartialTrustChain: true };
+}
+
+/** Returns the quoted name of our own certificate, for messages such as "the peer refused …". */
+export function own(context: TlsContext): string {
+  return `"${certificateName(context.certificate)}"`;
+}
+
+/** Formats `host:port`, with brackets around an IPv6 host. */
+export function hostPort(hostname: string, port: number): string {
+  return hostname.includes(":") ? `[${hostname}]:${port}` : `${hostname}:${port}`;
+}
+
+/** Returns the stream of an unauthenticated peer, which was not asked for a certificate. */
+export function unauthenticatedStream(
+  socket: TLSSocket,
+  inbox: Inbox,
+  context: TlsContext,
+  peer: TlsPeer,
+): NodeStream {
+  return streamOf(socket, inbox, context, undefined, peer);
+}
+
+/**
+ * Checks the peer against the TLS policy and returns its stream. No other function creates authenticated
+ * streams.
+ *
+ * @throws {TlsRefusedError} If the peer is refused.
+ */
+export function authenticatedStream(
+  socket: TLSSocket,
+  inbox: Inbox,
+  context: TlsContext,
+  peer: TlsPeer,
+  expect: TlsDialOptions["expect"],
+): NodeStream {
+  if (runtime.name !== "Deno") checkCompleted(socket, peer);
+  const shown = presentedBy(socket, context);
+  checkSocketInternals(socket, shown, peer.way === "accept");
+  const checked = checkedSession(socket, shown, context, peer);
+  const { tls, chain } = admit(checked, shown, context, peer, expect);
+  const stream = streamOf(socket, inbox, context, tls, peer);
+  const forget = context.links.add({
+    peer,
+    chain,
+    grant: tls.peer.grant,
+    end: (reason) => stream.abort(reason),
+  });
+  socket.once("close", forget);
+  return stream;
+}
+
+function streamOf(
+  socket: TLSSocket,
+  inbox: Inbox,
+  { noDelay, keepAlive }: TlsContext,
+  tls: TlsInfo | undefined,
+  peer: TlsPeer,
+): NodeStream {
+  socket.setNoDelay(noDelay);
+  // Node and Bun drop a connection after ten keep-alive probes one second apart; Deno leaves 75 s between
+  // probes. On Node and Bun we therefore trigger no probes ourselves, and let the system start after 20 s,
+  // which with its ten probes adds up to the default timeout of 30 s.
+  const isDeno = runtime.name === "Deno";
+  socket.setKeepAlive(keepAlive, isDeno ? 10_000 : 20_000);
+  inbox.onFlow((on) => flow(socket, on));
+  return new NodeStream(socket, inbox, tls, peer, keepAlive && isDeno);
+}
+
+/**
+ * Throws unless the handshake really completed. Bun reports a connection as secure even if its handshake
+ * failed, for example because the peer did not prove that it has its certificate's key. Only a completed
+ * handshake can export keying material.
+ */
+function checkCompleted(socket: TLSSocket, peer: TlsPeer): void {
+  let key: unknown;
+  let cause: unknown;
+  try {
+    key = socket.exportKeyingMaterial(32, "EXPORTER-dask-distributed", Buffer.alloc(0));
+  } catch (error) {
+    cause = error;
+  }
+  if (key instanceof Uint8Array && key.length === 32) return;
+  throw policyRefusal(
+    peer,
+    `the TLS handshake failed, and ${runtime.name} does not say why: the peer did not prove that it has the key of ` +
+      "its certificate, refused ours, or no TLS version, cipher suite or kind of key suits both",
+    { cause },
+  );
+}
+
+/**
+ * Returns the certificates that a peer presented. Bun exposes only the leaf, so there our own intermediates
+ * are used as a guess for the rest of the chain. A wrong guess is harmless, because the path is verified.
+ */
+export function presentedBy(
+  socket: TLSSocket,
+  { chain: [, ...intermediates] }: TlsContext,
+): ShownCertificates {
+  const shown = shownCertificates(socket);
+  const { linked } = shown;
+  if (runtime.name !== "Bun" || !(linked instanceof Object && "raw" in linked)) return shown;
+  if (!(linked.raw instanceof Uint8Array)) return shown;
+  return { sent: [linked.raw, ...intermediates.map(({ raw }) => raw)], linked, isGuess: true };
+}
+
+/**
+ * Returns a refusal that explains what is wrong with the peer's certificate; undefined if that is unknown.
+ */
+export function diagnosedRefusal(
+  shown: ShownCertificates | undefined,
+  cause: Error,
+  { trust: { cas } }: TlsContext,
+  peer: TlsPeer,
+): Error | undefined {
+  if (shown === undefined) return undefined;
+  const bytes = shownBytes(shown);
+  if (bytes > DIAGNOSED_BYTES) {
+    return policyRefusal(
+      peer,
+      `its certificates can't be verified, and with ${bytes} bytes they are too large to diagnose`,
+      { cause },
+    );
+  }
+  let chain: readonly Certificate[];
+  try {
+    chain = peerChain(shown);
+  } catch {
+    return undefined; // keep the TLS layer's original error
+  }
+  const why = diagnose(chain, cas, new Date(), peer.way === "dial" ? "server" : "client");
+  const [leaf] = chain;
+  if (why !== undefined) return policyRefusal(peer, `its ${withDoubt(why, shown)}`, { cause });
+  return leaf === undefined
+    ? undefined
+    : asRefusal(cause, { ...peer, shown: certificateName(leaf) }, "handshake");
+}
+
+function checkedSession(
+  socket: TLSSocket,
+  { sent, linked }: ShownCertificates,
+  context: TlsContext,
+  peer: TlsPeer,
+): TlsInfo {
+  const raw = sent?.[0] ?? field(linked, "raw");
+  return checkPeer(
+    {
+      authorized: socket.authorized,
+      certificate: raw instanceof Uint8Array ? raw : undefined,
+      protocol: socket.getProtocol(),
+      cipher: socket.getCipher()?.name ?? "",
+    },
+    context,
+    peer,
+  );
+}
+
+/**
+ * Pauses or resumes reading, for back-pressure. `socket.pause()` does not work: in Deno 2.9.6 the socket
+ * keeps receiving without limit, and may lose the end of the stream. Instead this stops reading from the
+ * underlying TCP handle, which is a private API. If that API is missing, there is no back-pressure, and
+ * `missing_internals.ts` warns.
+ */
+function flow(socket: TLSSocket, on: boolean): void {
+  if (runtime.name !== "Deno") return void (on ? socket.resume() : socket.pause());
+  const tcp = tcpBelow(socket);
+  if (on) tcp?.readStart();
+  else tcp?.readStop();
+}

@@ -1,0 +1,42 @@
+/**
+ * The `open_channels` request, which switches a connection to multiplexing several channels. Only this
+ * package's schedulers and workers support it.
+ *
+ * @module
+ */
+
+import { isRecord } from "../types/fields.ts";
+import {
+  expecting,
+  type Named,
+  named,
+  type Operation,
+  type Plain,
+  plain,
+  SUBMIT,
+} from "../types/operation_table.ts";
+
+/** The response: the last message before the connection is multiplexed or, on refusal, closed. */
+export interface ChannelsStart {
+  /** Why the request was refused; absent on success. */
+  readonly error?: string;
+}
+
+function isChannelsStart(value: unknown): value is ChannelsStart {
+  return isRecord(value) && (value["error"] === undefined || typeof value["error"] === "string");
+}
+
+/** The operation table for `open_channels`. */
+export const CHANNEL_OPERATIONS: Named<{
+  readonly open_channels: Omit<Operation<Plain<"open_channels">, ChannelsStart>, "op"> & {
+    readonly answer: "stream";
+  };
+}> = named({
+  "open_channels": {
+    access: SUBMIT, // not observers: their memory use is bounded by their number of connections
+    answer: "stream",
+    request: plain("open_channels"),
+    reply: expecting("a response to open_channels", isChannelsStart),
+    refusal: (error: string): ChannelsStart => ({ error }),
+  },
+});

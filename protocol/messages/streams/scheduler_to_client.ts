@@ -1,0 +1,221 @@
+/**
+ * Stream messages from the scheduler to a client; the other direction is in `client_to_scheduler.ts`. The fields
+ * follow Dask. This package's additions are marked "Not in Dask", and described in `docs/wire.md`.
+ *
+ * @module
+ */
+
+import type { Serialized } from "../../msgpack/serialized.ts";
+import {
+  type Address,
+  checkAboutKey,
+  checkKeys,
+  checkNumber,
+  isNameList,
+  type Key,
+  type RawMessage,
+  refuse,
+} from "../types/fields.ts";
+import { parseTopicReport } from "../requests/coordination.ts";
+import {
+  type MessageOf,
+  named,
+  streamParser,
+  streamParts,
+  THE_SCHEDULER,
+  unchecked,
+  unimplemented,
+} from "../types/operation_table.ts";
+import { keyParts, type Parts } from "../types/message_parts.ts";
+import { withShortError } from "../types/shorten_error.ts";
+import { aboutKey, type CloseStream } from "./client_to_scheduler.ts";
+
+/**
+ * Scheduler → client, not in Dask: acknowledges the client's message with this number. Later reports reflect
+ * that message; earlier ones don't.
+ */
+export interface Heard {
+  /** Operation name. */
+  readonly op: "heard";
+  /** Number of the message. */
+  readonly number: number;
+}
+
+/** Scheduler → client: the task's result is in the memory of a worker. */
+export interface KeyInMemory {
+  /** Operation name. */
+  readonly op: "key-in-memory";
+  /** Key of the task. */
+  readonly key: Key;
+  /** Pickle of the result's type, or of its name. */
+  readonly type?: Uint8Array | null;
+  /** Holders of the result; Python's scheduler usually leaves it out. */
+  readonly workers?: readonly Address[];
+  /** The result itself as an inline value, if it is small and was just computed (see `docs/wire.md`). */
+  readonly result?: Uint8Array | undefined;
+  /** Not in Dask: size in bytes of a result that must be fetched, as measured by its worker. */
+  readonly nbytes?: number | undefined;
+}
+
+/** Scheduler → client: the task failed. */
+export interface ClientTaskErred {
+  /** Operation name. */
+  readonly op: "task-erred";
+  /** Key of the task. */
+  readonly key: Key;
+  /** The error; see `protocol/values/errors/remote_error.ts`. */
+  readonly exception: Serialized | Uint8Array | string | null;
+  /** Python's traceback, or null. */
+  readonly traceback: unknown;
+  /** Not in Dask: where the error comes from. Not sent to Python, whose clients refuse unknown fields. */
+  readonly blame?: Blame;
+}
+
+/** The origin of a failed task's error. */
+export interface Blame {
+  /** Keys from the task that raised the error to the requested task. A long path has its middle omitted. */
+  readonly path: readonly Key[];
+  /** The worker that ran the task which raised the error; null if it never ran. */
+  readonly worker: Address | null;
+  /** Attempt number of that run, starting at 1. */
+  readonly attempt: number;
+}
+
+/** Scheduler → client: the result was lost. It is computed again if possible. */
+export interface LostData {
+  /** Operation name. */
+  readonly op: "lost-data";
+  /** Key of the task. */
+  readonly key: Key;
+}
+
+/** Scheduler → client: the failed task runs again. */
+export interface TaskRetried {
+  /** Operation name. */
+  readonly op: "task-retried";
+  /** Key of the task. */
+  readonly key: Key;
+}
+
+/** Scheduler → client: these keys will never be computed. */
+export interface CancelledKeys {
+  /** Operation name. */
+  readonly op: "cancelled-keys";
+  /** Keys of the tasks. */
+  readonly keys: readonly Key[];
+  /** Short reason for the cancellation. */
+  readonly reason?: string | null;
+  /** Longer explanation. */
+  readonly msg?: string | null;
+}
+
+/** Scheduler → client: the interval between {@linkcode HeartbeatClient}s. */
+export interface AdjustHeartbeatInterval {
+  /** Operation name. */
+  readonly op: "adjust-heartbeat-interval";
+  /** The interval in seconds. */
+  readonly interval: number;
+}
+
+/** Scheduler → client: the scheduler is closing the stream gracefully. */
+export interface StreamClosed {
+  /** Operation name. */
+  readonly op: "stream-closed";
+}
+
+/**
+ * Scheduler → client, not in Dask: after a reconnect, lists tasks that the scheduler still holds for the
+ * client. Any that are not listed before {@linkcode Resumed} were cancelled while it was disconnected.
+ */
+export interface StillWanted {
+  /** Operation name. */
+  readonly op: "still-wanted";
+  /** Status of these tasks. */
+  readonly status: "pending" | "finished" | "error";
+  /** Keys of the tasks. */
+  readonly keys: readonly Key[];
+}
+
+/** Scheduler → client, not in Dask: ends the {@linkcode StillWanted} messages of a reconnect. */
+export interface Resumed {
+  /** Operation name. */
+  readonly op: "resumed";
+}
+
+function parseStillWanted(message: RawMessage): StillWanted {
+  const { status } = message as { readonly status?: unknown };
+  if (status !== "pending" && status !== "finished" && status !== "error") {
+    return refuse(message, "status", '"pending", "finished" or "error"');
+  }
+  return { op: "still-wanted", status, keys: checkKeys(message, "keys") };
+}
+
+function parseKeyInMemory(message: RawMessage): KeyInMemory { // hot: per task
+  const { result, nbytes, workers } = message;
+  if (result !== undefined && !(result instanceof Uint8Array)) refuse(message, "result", "bytes");
+  if (nbytes !== undefined) checkNumber(message, "nbytes");
+  if (workers !== undefined && !isNameList(workers)) refuse(message, "workers", "a list of addresses");
+  return checkAboutKey(message) as unknown as KeyInMemory;
+}
+
+function parseCancelledKeys(message: RawMessage): CancelledKeys {
+  return {
+    op: "cancelled-keys",
+    keys: checkKeys(message, "keys"),
+    reason: message["reason"] as string | null,
+    msg: message["msg"] as string | null,
+  };
+}
+
+function parseHeard(message: RawMessage): Heard {
+  checkNumber(message, "number");
+  return message as unknown as Heard;
+}
+
+function parseAdjustHeartbeat(message: RawMessage): AdjustHeartbeatInterval {
+  checkNumber(message, "interval");
+  return message as unknown as AdjustHeartbeatInterval;
+}
+
+/** Scheduler → client: the cluster was restarted, and all of the client's tasks are gone. */
+export interface RestartReport {
+  /** Operation name. */
+  readonly op: "restart";
+}
+
+/** Messages from the scheduler on a client's stream, after the registration. */
+export const CLIENT_REPORTS = named({
+  "heard": { access: THE_SCHEDULER, parse: parseHeard },
+  "key-in-memory": { access: THE_SCHEDULER, parse: parseKeyInMemory },
+  "task-erred": {
+    access: THE_SCHEDULER,
+    parse: aboutKey<ClientTaskErred>,
+    brief: withShortError<ClientTaskErred>,
+  },
+  "lost-data": { access: THE_SCHEDULER, parse: aboutKey<LostData> },
+  "task-retried": { access: THE_SCHEDULER, parse: aboutKey<TaskRetried> },
+  "cancelled-keys": { access: THE_SCHEDULER, parse: parseCancelledKeys, parts: keyParts },
+  "adjust-heartbeat-interval": { access: THE_SCHEDULER, parse: parseAdjustHeartbeat },
+  "stream-closed": { access: THE_SCHEDULER, parse: unchecked<StreamClosed> },
+  "close-stream": { access: THE_SCHEDULER, parse: unchecked<CloseStream> },
+  "event": { access: THE_SCHEDULER, parse: parseTopicReport },
+  "restart": { access: THE_SCHEDULER, parse: unchecked<RestartReport> },
+  "still-wanted": { access: THE_SCHEDULER, parse: parseStillWanted, parts: keyParts },
+  "resumed": { access: THE_SCHEDULER, parse: unchecked<Resumed> },
+  ...unimplemented(["error"]),
+});
+
+/** Any message from the scheduler on a client's stream, after the registration. */
+export type ClientReport = MessageOf<typeof CLIENT_REPORTS>;
+
+/** Splits a large message from the scheduler to a client into parts. */
+export const clientReportParts: (message: RawMessage) => Parts | undefined = streamParts(CLIENT_REPORTS);
+
+/**
+ * Parses a message from the scheduler to a client. Returns `undefined` for an unknown op, which clients
+ * ignore, as in Dask. Throws {@linkcode MessageError} if the message is invalid.
+ */
+export const parseClientReport: (message: RawMessage) => ClientReport | undefined = streamParser(
+  CLIENT_REPORTS,
+  () => undefined,
+);

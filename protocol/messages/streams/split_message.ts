@@ -1,0 +1,65 @@
+/**
+ * Splits a stream message at the sender, because it exceeds the peer's limits or so that the peer can start
+ * sooner.
+ *
+ * @module
+ */
+
+import {
+  type ClientStreamMessage,
+  takesResults,
+  taskCount,
+  type UpdateGraph,
+} from "./client_to_scheduler.ts";
+import type { RawMessage } from "../types/fields.ts";
+import { isLacking, type StreamTable } from "../types/operation_table.ts";
+import { graphParts, PART_SIZE, type Parts } from "../types/message_parts.ts";
+
+/** Candidate numbers of tasks or keys per part. The largest one that splits the message is used. */
+const SIZES = [10_000, 1000, 100, 10, 1];
+/** Number of tasks in the first parts of a large map, while V8 has not yet optimized the scheduler's code. */
+const FIRST_PART_SIZE = 125;
+/** Number of leading parts that are split further, to that size. The first may hold only the function. */
+const FIRST_PARTS = 3;
+
+/**
+ * Returns smaller messages with the same meaning; an empty array if the message can't be made smaller.
+ *
+ * @param table Table of the messages in this direction of the stream.
+ */
+export function splitMessage<Message extends { readonly op: string }>(
+  table: StreamTable,
+  message: Message,
+): readonly Message[] {
+  const row = Object.hasOwn(table, message.op) ? table[message.op] : undefined;
+  if (row === undefined || isLacking(row)) return [];
+  for (const size of SIZES) {
+    const parts = row.parts?.(message as unknown as RawMessage, size);
+    if (parts !== undefined) return allOf(parts);
+  }
+  const brief = row.brief?.(message);
+  return brief === undefined ? [] : [brief as Message];
+}
+
+/**
+ * Splits a large graph of independent tasks, so that the first tasks run while the others are still being
+ * sent. Returns undefined for any other message.
+ */
+// hot: per message
+export function splitMap(message: ClientStreamMessage): readonly ClientStreamMessage[] | undefined {
+  if (message.op !== "update-graph") return undefined;
+  if (taskCount(message) <= PART_SIZE || takesResults(message)) return undefined;
+  // Parts with several functions stay whole: from a few tasks, the scheduler can't tell which to queue.
+  return cutTo(message, PART_SIZE).flatMap((part, i) =>
+    i < FIRST_PARTS && part.groups.length === 1 ? cutTo(part, FIRST_PART_SIZE) : part
+  );
+}
+
+function cutTo(graph: UpdateGraph, size: number): readonly UpdateGraph[] {
+  const parts = graphParts(graph as unknown as RawMessage, size);
+  return parts === undefined ? [graph] : allOf(parts);
+}
+
+function allOf<Message>(parts: Parts): Message[] {
+  return [...parts].filter((part) => part !== undefined) as unknown as Message[];
+}

@@ -1,0 +1,357 @@
+/**
+ * Stream messages from a worker to the scheduler; the other direction is in `scheduler_to_worker.ts`. The fields
+ * follow Dask. This package's additions are marked "Not in Dask", and described in `docs/wire.md`.
+ *
+ * @module
+ */
+
+import type { Serialized } from "../../msgpack/serialized.ts";
+import type { CloseStream } from "./client_to_scheduler.ts";
+import {
+  type Address,
+  checkAboutKey,
+  checkAddress,
+  checkKey,
+  checkKeys,
+  checkName,
+  checkNumber,
+  checkSize,
+  checkStatus,
+  checkString,
+  type Key,
+  type RawMessage,
+  refuse,
+  type WorkerStatus,
+} from "../types/fields.ts";
+import {
+  type MessageOf,
+  named,
+  streamParser,
+  streamParts,
+  unchecked,
+  WORKERS,
+} from "../types/operation_table.ts";
+import { keyParts, type Parts } from "../types/message_parts.ts";
+import { checkTopics } from "../requests/coordination.ts";
+import { withShortError } from "../types/shorten_error.ts";
+import type { StartStop } from "../types/start_stop.ts";
+
+/** Maximum characters of a {@linkcode FetchFailed.reason}; the rest is truncated. */
+const REASON_MAX = 1000;
+
+/** A message about several keys, with its stimulus ID. */
+export interface AboutKeys {
+  /** Keys of the tasks. */
+  readonly keys: readonly Key[];
+  /** ID of the stimulus that caused this message. */
+  readonly stimulus_id: string;
+}
+
+/** Worker → scheduler: a task's result is in memory here. */
+export interface TaskFinished {
+  /** Operation name. */
+  readonly op: "task-finished";
+  /** Always `"OK"`. */
+  readonly status: "OK";
+  /** Key of the task. */
+  readonly key: Key;
+  /** Echo of {@linkcode ComputeTask.run_id}. */
+  readonly run_id: number;
+  /** Bytes of the serialized result. */
+  readonly nbytes: number;
+  /** Pickle of the result's type, or of its name. */
+  readonly type: Uint8Array;
+  /** Name of the result's type. */
+  readonly typename: string;
+  /** Metadata that the worker attached to the task. */
+  readonly metadata: Readonly<Record<string, unknown>>;
+  /** ID of the thread that ran the task. */
+  readonly thread: number | null;
+  /** Start and stop times of each step of the task. */
+  readonly startstops: readonly StartStop[];
+  /** ID of the stimulus that caused this message. */
+  readonly stimulus_id: string;
+  /**
+   * Not in Dask: the result as an inline value, if {@linkcode ComputeTask.inline_result} asked for it
+   * and it is small.
+   */
+  readonly result?: Uint8Array;
+}
+
+/** Worker → scheduler: a task failed. */
+export interface TaskErred {
+  /** Operation name. */
+  readonly op: "task-erred";
+  /** Always `"error"`. */
+  readonly status: "error";
+  /** Key of the task. */
+  readonly key: Key;
+  /** Echo of {@linkcode ComputeTask.run_id}. */
+  readonly run_id: number;
+  /** The error; see `protocol/values/errors/remote_error.ts`. */
+  readonly exception: Serialized;
+  /** Python's traceback, or null. */
+  readonly traceback: Serialized | null;
+  /** Short description of the error. */
+  readonly exception_text: string;
+  /** Stack trace as a string. */
+  readonly traceback_text: string;
+  /** ID of the thread that ran the task. */
+  readonly thread: number | null;
+  /** Start and stop times of each step of the task. */
+  readonly startstops: readonly StartStop[];
+  /** ID of the stimulus that caused this message. */
+  readonly stimulus_id: string;
+}
+
+/** Worker → scheduler: the sender now holds copies of these results. */
+export interface AddKeys extends AboutKeys {
+  /** Operation name. */
+  readonly op: "add-keys";
+}
+
+/** Worker → scheduler: the sender no longer holds this result. */
+export interface ReleaseWorkerData {
+  /** Operation name. */
+  readonly op: "release-worker-data";
+  /** Key of the task. */
+  readonly key: Key;
+  /** ID of the stimulus that caused this message. */
+  readonly stimulus_id: string;
+}
+
+/** Worker → scheduler: the sender does not run this task after all; it has to be placed again. */
+export interface Reschedule {
+  /** Operation name. */
+  readonly op: "reschedule";
+  /** Key of the task. */
+  readonly key: Key;
+  /** Not in Dask: echo of {@linkcode ComputeTask.run_id}, in the response to {@linkcode RecallTasks}. */
+  readonly run_id?: number;
+  /** ID of the stimulus that caused this message. */
+  readonly stimulus_id: string;
+}
+
+/**
+ * Worker → scheduler: this task left the thread pool. It keeps running, but no longer occupies a thread of
+ * the pool.
+ */
+export interface LongRunning {
+  /** Operation name. */
+  readonly op: "long-running";
+  /** Key of the task. */
+  readonly key: Key;
+  /** Echo of {@linkcode ComputeTask.run_id}. */
+  readonly run_id: number;
+  /** Seconds that the task ran in the pool; null if unknown. */
+  readonly compute_duration: number | null;
+  /** ID of the stimulus that caused this message. */
+  readonly stimulus_id: string;
+}
+
+/** Worker → scheduler: none of the holders that the sender knows has these keys. */
+export interface RequestRefreshWhoHas extends AboutKeys {
+  /** Operation name. */
+  readonly op: "request-refresh-who-has";
+}
+
+/**
+ * Not in Dask, worker → scheduler: fetching these results from a peer that should hold them has failed
+ * permanently.
+ */
+export interface FetchFailed extends AboutKeys {
+  /** Operation name. */
+  readonly op: "fetch-failed";
+  /** Address of that peer. */
+  readonly worker: Address;
+  /** The reason, as a sentence that names both workers. */
+  readonly reason: string;
+}
+
+/**
+ * Not in Dask, worker → scheduler: these values were scattered to the worker over connections that have since
+ * closed. The scheduler orders it to free those that no client has announced.
+ */
+export interface CheckData extends AboutKeys {
+  /** Operation name. */
+  readonly op: "check-data";
+}
+
+/** Worker → scheduler: reports the worker's new status. Scheduler → worker: sets it. */
+export interface WorkerStatusChange {
+  /** Operation name. */
+  readonly op: "worker-status-change";
+  /** The new status. */
+  readonly status: WorkerStatus;
+  /** ID of the stimulus that caused this message. */
+  readonly stimulus_id: string;
+}
+
+/**
+ * Not in Dask, worker → scheduler: the number of tasks that the sender can run at once has changed, because
+ * cancelled tasks hold threads, or no longer do.
+ */
+export interface WorkerThreads {
+  /** Operation name. */
+  readonly op: "worker-threads";
+  /** Number of threads available for tasks; may be 0. */
+  readonly nthreads: number;
+  /** ID of the stimulus that caused this message. */
+  readonly stimulus_id: string;
+}
+
+/** Worker → scheduler: sent every minute, to keep the connection open. */
+export interface KeepAlive {
+  /** Operation name. */
+  readonly op: "keep-alive";
+}
+
+/** Worker → scheduler: an event for the log. */
+export interface LogEvent {
+  /** Operation name. */
+  readonly op: "log-event";
+  /** Topics under which the event is logged. */
+  readonly topic: readonly string[];
+  /** Any data. */
+  readonly msg: unknown;
+}
+
+function parseTaskFinished(message: RawMessage): TaskFinished { // hot: per task
+  checkNumber(message, "run_id");
+  checkSize(message, "nbytes");
+  checkName(message, "typename");
+  const { result } = message as { readonly result?: unknown };
+  if (result !== undefined && !(result instanceof Uint8Array)) refuse(message, "result", "bytes");
+  checkStartStops(message);
+  return checkAboutKey(message) as unknown as TaskFinished;
+}
+
+function parseTaskErred(message: RawMessage): TaskErred {
+  checkNumber(message, "run_id");
+  checkStartStops(message);
+  return checkAboutKey(message) as unknown as TaskErred;
+}
+
+function parseLongRunning(message: RawMessage): LongRunning {
+  checkNumber(message, "run_id");
+  if (message["compute_duration"] !== null) checkNumber(message, "compute_duration");
+  return checkAboutKey(message) as unknown as LongRunning;
+}
+
+function parseFetchFailed(message: RawMessage): FetchFailed {
+  return {
+    op: "fetch-failed",
+    worker: checkAddress(message, "worker"),
+    keys: checkKeys(message, "keys"),
+    reason: checkString(message, "reason").slice(0, REASON_MAX),
+    stimulus_id: checkString(message, "stimulus_id"),
+  };
+}
+
+function parseReschedule(message: RawMessage): Reschedule {
+  if (message["run_id"] !== undefined) checkNumber(message, "run_id");
+  return checkAboutKey(message) as unknown as Reschedule;
+}
+
+function parseWorkerThreads(message: RawMessage): WorkerThreads {
+  const nthreads = checkNumber(message, "nthreads");
+  if (!Number.isInteger(nthreads) || nthreads < 0) refuse(message, "nthreads", "a number of threads");
+  return message as unknown as WorkerThreads;
+}
+
+/** Parses a `worker-status-change` message. */
+export function parseStatusChange(message: RawMessage): WorkerStatusChange {
+  checkStatus(message);
+  return message as unknown as WorkerStatusChange;
+}
+
+/** Parses a message about one task of which only the key has to be checked. */
+function aboutTask<Message>(message: RawMessage): Message {
+  return checkAboutKey(message) as unknown as Message;
+}
+
+/** Returns a parser of messages of operation `op` about keys, which Python may send as a set. */
+export function aboutKeys<const Op extends string>(
+  op: Op,
+): (message: RawMessage) => AboutKeys & { readonly op: Op } {
+  return (message) => ({
+    op,
+    keys: checkKeys(message, "keys"),
+    stimulus_id: checkString(message, "stimulus_id"),
+  });
+}
+
+function checkStartStops(message: RawMessage): void {
+  const startstops = message["startstops"];
+  if (Array.isArray(startstops)) {
+    let valid = true;
+    for (let i = 0; i < startstops.length; i++) {
+      const { start, stop } = (startstops[i] ?? {}) as { start?: unknown; stop?: unknown };
+      if (typeof start !== "number" || typeof stop !== "number") valid = false;
+    }
+    if (valid) return;
+  }
+  refuse(message, "startstops", "a list of timed steps");
+}
+
+/** Worker → scheduler: response to {@linkcode StealRequest}. */
+export interface StealResponse {
+  /** Operation name. */
+  readonly op: "steal-response";
+  /** Key of the task. */
+  readonly key: Key;
+  /** The task's state when the request arrived. The worker gave it back if it had not started. */
+  readonly state: string | null;
+  /** Echo of {@linkcode StealRequest.stimulus_id}. */
+  readonly stimulus_id: string;
+}
+
+function parseStealResponse(message: RawMessage): StealResponse {
+  const { state } = message as { readonly state?: unknown };
+  return {
+    op: "steal-response",
+    key: checkKey(message, "key"),
+    state: typeof state === "string" ? state : null,
+    stimulus_id: checkString(message, "stimulus_id"),
+  };
+}
+
+function parseLogEvent(message: RawMessage): LogEvent {
+  return { op: "log-event", topic: checkTopics(message), msg: message["msg"] ?? null };
+}
+
+/** Messages from a worker on its stream, which only `register-worker` opens. */
+export const WORKER_STREAM = named({
+  "task-finished": { access: WORKERS, parse: parseTaskFinished },
+  "task-erred": { access: WORKERS, parse: parseTaskErred, brief: withShortError<TaskErred> },
+  "add-keys": { access: WORKERS, parse: aboutKeys("add-keys"), parts: keyParts },
+  "check-data": { access: WORKERS, parse: aboutKeys("check-data"), parts: keyParts },
+  "release-worker-data": { access: WORKERS, parse: aboutTask<ReleaseWorkerData>, isPatient: true },
+  "reschedule": { access: WORKERS, parse: parseReschedule },
+  "long-running": { access: WORKERS, parse: parseLongRunning },
+  "request-refresh-who-has": {
+    access: WORKERS,
+    parse: aboutKeys("request-refresh-who-has"),
+    parts: keyParts,
+  },
+  "fetch-failed": { access: WORKERS, parse: parseFetchFailed },
+  "worker-status-change": { access: WORKERS, parse: parseStatusChange },
+  "worker-threads": { access: WORKERS, parse: parseWorkerThreads },
+  "keep-alive": { access: WORKERS, parse: unchecked<KeepAlive> },
+  "log-event": { access: WORKERS, parse: parseLogEvent },
+  "close-stream": { access: WORKERS, parse: unchecked<CloseStream> },
+  "steal-response": { access: WORKERS, parse: parseStealResponse },
+});
+
+/** Any message from a worker on its stream. */
+export type WorkerStreamMessage = MessageOf<typeof WORKER_STREAM>;
+
+/**
+ * Parses a message from a worker. Returns `undefined` for an unknown op: as in Dask, it does not end the
+ * stream. Throws {@linkcode MessageError} if the message is invalid.
+ */
+export const parseWorkerStreamMessage: (message: RawMessage) => WorkerStreamMessage | undefined =
+  streamParser(WORKER_STREAM, () => undefined);
+
+/** Splits a large message from a worker into parts. */
+export const workerStreamParts: (message: RawMessage) => Parts | undefined = streamParts(WORKER_STREAM);

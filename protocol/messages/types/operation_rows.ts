@@ -1,0 +1,63 @@
+/**
+ * Shorthands that build rows of an operation table from a function that parses the request's fields.
+ *
+ * @module
+ */
+
+import type { RawMessage } from "./fields.ts";
+import { type Access, SUBMIT } from "./operation_table.ts";
+
+/**
+ * Access for clients that may submit tasks, and for workers, because Python tasks acquire semaphores and
+ * locks through their worker. For everything else a task uses its own client, with a client certificate.
+ */
+const TASKS: Access = { client: "submit", roles: ["worker"] };
+
+/** A row whose request has these fields. */
+interface RowOf<Op extends string, Fields extends object, Reply, Answer> {
+  readonly access: Access;
+  readonly answer: Answer;
+  request(message: RawMessage): Readonly<Fields> & { readonly op: Op };
+  reply(value: unknown): Reply;
+}
+
+/** Returns the row of a request with these fields, for clients that may submit tasks. */
+export function row<const Op extends string, Fields extends object, Reply>(
+  op: Op,
+  fields: (message: RawMessage) => Fields,
+  reply: (value: unknown) => Reply,
+): RowOf<Op, Fields, Reply, "small"> {
+  return { access: SUBMIT, answer: "small", request: (message) => ({ op, ...fields(message) }), reply };
+}
+
+/** Returns the row of a request that only reads, and whose response may be large. */
+export function question<const Op extends string, Fields extends object, Reply>(
+  op: Op,
+  fields: (message: RawMessage) => Fields,
+  reply: (value: unknown) => Reply,
+): RowOf<Op, Fields, Reply, "question"> {
+  return { ...row(op, fields, reply), answer: "question" };
+}
+
+/** Returns the row of a request whose response may take long. */
+export function waiting<const Op extends string, Fields extends object, Reply>(
+  op: Op,
+  fields: (message: RawMessage) => Fields,
+  reply: (value: unknown) => Reply,
+): RowOf<Op, Fields, Reply, "small"> & { readonly mayWait: true } {
+  return { ...row(op, fields, reply), mayWait: true };
+}
+
+/** Returns the row of a blocking request that the scheduler ends after the request's `timeout`. */
+export function timed<const Op extends string, Fields extends { readonly timeout: number | null }, Reply>(
+  op: Op,
+  fields: (message: RawMessage) => Fields,
+  reply: (value: unknown) => Reply,
+): RowOf<Op, Fields, Reply, "small"> & { readonly mayWait: true; readonly isTimed: true } {
+  return { ...waiting(op, fields, reply), isTimed: true };
+}
+
+/** Also allows workers to send a request, on behalf of their tasks. */
+export function forTasks<Row extends { readonly access: Access }>(given: Row): Row {
+  return { ...given, access: TASKS };
+}

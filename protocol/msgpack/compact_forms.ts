@@ -1,0 +1,80 @@
+/**
+ * The mechanism for *compact forms* of frequent messages. Between peers that support them, such a message is
+ * written without field names, and without the values that equal those of the previous message of the same
+ * form. The layout is: byte 0xc1 (unused in MessagePack), the number of the form, a 16-bit mask of the
+ * repeated fields, then the values.
+ *
+ * @module
+ */
+
+/** The tag that starts a compact form. */
+export const SHORT_FORM = 0xc1;
+/** Maximum number of values in a compact form, because it is decoded without yielding. */
+export const COMPACT_FORM_VALUES = 1000;
+
+/** Maximum number of repeatable fields in a form: one per bit of the mask. */
+export const REPEATED_FIELDS = 16;
+
+/** Writes the values of a compact form. */
+export interface ValueWriter {
+  /** Writes the next value. */
+  value(value: unknown): void;
+  /** Writes the next value, unless it equals that of the previous message. */
+  repeated(value: unknown): void;
+}
+
+/** Reads the values of a compact form. Calls must mirror those made to the {@linkcode ValueWriter}. */
+export interface ValueReader {
+  /** Returns the next value. */
+  next(): unknown;
+  /** Returns the next value, or that of the previous message. Several messages may share the same object. */
+  repeated(): unknown;
+}
+
+/** A compact form: how to write and read the messages of one operation without field names. */
+export interface CompactForm<Message = never> {
+  /** Operation of the messages that can have this form. */
+  readonly op: string;
+  /** Number of values that {@linkcode CompactForm.write} writes. */
+  readonly size: number;
+  /** Whether this form can represent all fields of a message. Other messages are written as maps. */
+  fits(message: Message): boolean;
+  /** Writes the values. */
+  write(message: Message, to: ValueWriter): void;
+  /** Reads a message. Like any decoded message, it still has to be validated. */
+  read(from: ValueReader): Readonly<Record<string, unknown>>;
+}
+
+/** The compact forms that both ends of a connection support. Their order is part of the protocol. */
+export class ShortForms {
+  readonly #forms: readonly CompactForm[];
+  readonly #numbers: ReadonlyMap<unknown, number>;
+  readonly #graphs: readonly unknown[];
+
+  /** `graphs` lists the operations whose messages repeat task keys, and so benefit from the string table. */
+  constructor(forms: readonly CompactForm[], { graphs }: { readonly graphs: readonly string[] }) {
+    this.#graphs = graphs;
+    this.#forms = forms;
+    this.#numbers = new Map(forms.map(({ op }, number) => [op, number]));
+  }
+
+  /** Returns the number of the form in which a message can be written; undefined if there is none. */
+  numberFor(message: unknown): number | undefined { // hot: per message
+    const number = this.#numbers.get(opOf(message));
+    return number !== undefined && this.#forms[number]?.fits(message as never) === true ? number : undefined;
+  }
+
+  /** Whether to use the string table (`string_table.ts`) for this message and the rest of its batch. */
+  repeatsStrings(message: unknown): boolean { // hot: per message
+    return this.#graphs.includes(opOf(message));
+  }
+
+  /** Returns a form by its number. */
+  at(number: number): CompactForm | undefined {
+    return this.#forms[number];
+  }
+}
+
+function opOf(message: unknown): unknown { // hot: per message
+  return (message as { readonly op?: unknown } | null | undefined)?.op;
+}

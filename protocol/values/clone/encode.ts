@@ -1,0 +1,550 @@
+/**
+ * Encodes all values that structured clone supports: the family `javascript`. Decoding restores them exactly,
+ * including identity, cycles, holes, `undefined`, `-0` and bigints. Methods and instances of classes are
+ * refused. The format is that of `format.ts`.
+ *
+ * @module
+ */
+
+import { isNumberList } from "../../../internal/v8/float_arrays.ts";
+import { nameOn } from "../../../internal/v8/named_properties.ts";
+import { classNameOf } from "../../../internal/short_names.ts";
+import { CloneBuffers } from "./buffers.ts";
+import {
+  type ActorAddress,
+  type AddressOf,
+  CloneKind,
+  DECIMALS_MAX,
+  DENO_ERRORS,
+  ERROR_FIELDS,
+} from "./format.ts";
+import { isStoredView } from "./stored_views.ts";
+import { LONG_STRING_LENGTH, LongStrings } from "../../msgpack/long_strings.ts";
+import { Encoder } from "../../msgpack/encode.ts";
+import {
+  areSameNames,
+  isBareArray,
+  isBareDate,
+  isIndex,
+  isPlainPrototype,
+  isShape,
+} from "../../msgpack/plain_data.ts";
+import { type RecordShape, shapeCacheFor } from "../../msgpack/record_shapes.ts";
+import { SerializationError, shownPath, Written } from "../../msgpack/serialized.ts";
+import { adviceFor } from "./serialization_advice.ts";
+
+/** An array with more holes than this, and with more holes than entries, is written as a list of entries. */
+const HOLES_MAX = 64;
+/** Maximum number of shapes per value, and per first field name. Further objects are written without one. */
+const SHAPES_MAX = 1024;
+const SIMILAR_SHAPES_MAX = 16;
+
+let cleaned = (stack: string): string => stack;
+
+/** Sets a function that rewrites the stacks of errors that this thread sends as values. Default: none. */
+export function cleanStacksBy(clean: (stack: string) => string): void {
+  cleaned = clean;
+}
+
+const SHORT_BIGINT = 10n ** BigInt(DECIMALS_MAX - 1);
+
+function bigintText(value: bigint): string {
+  if (-SHORT_BIGINT < value && value < SHORT_BIGINT) return String(value);
+  return value < 0n ? `-0x${(-value).toString(16)}` : `0x${value.toString(16)}`;
+}
+
+const TRANSFERRED = "its memory was transferred to another thread or object";
+
+/** An encoded value. */
+export interface ClonedValue {
+  /** The encoded value, except for its large buffers. */
+  readonly body: Uint8Array;
+  /** Large buffers, not copied. */
+  readonly buffers: readonly Uint8Array[];
+}
+
+/**
+ * One step of the path from an object to a part of it: a property name, or the position of a slot. It is
+ * formatted only for an error, because formatting takes longer than encoding the part.
+ */
+type Step = PropertyKey | undefined;
+
+/** A list of field names that several objects of a value share. */
+interface Shape {
+  readonly number: number;
+  readonly names: readonly string[];
+  recordShape: RecordShape | undefined;
+}
+
+/** The layout of an array, determined when its slot was written. */
+interface ArrayParts {
+  /** Number of elements that are written as slots. */
+  readonly length: number;
+  readonly hasHoles: boolean;
+  /** Names of the entries that are written as properties. */
+  readonly names: readonly string[];
+}
+
+const NO_NAMES: readonly string[] = [];
+
+/** A reusable encoder; undefined while in use, because a getter could start another encode. */
+let spare: Encoder | undefined = new Encoder(false);
+
+/**
+ * Encodes `value`; `path` names it in errors.
+ *
+ * @param addressOf Recognizes actor handles. Default: they are rejected.
+ * @throws {SerializationError} If it contains a value that structured clone does not support.
+ */
+export function encodeClone(value: unknown, path: string, addressOf?: AddressOf): ClonedValue {
+  const out = spare ?? new Encoder(false);
+  spare = undefined;
+  const cloned = new CloneWriter(out, path, addressOf).write(value);
+  spare = out;
+  return cloned;
+}
+
+class CloneWriter {
+  readonly #out: Encoder;
+  readonly #root: string;
+  readonly #addressOf: AddressOf | undefined;
+  readonly #ids = new Map<object, number>();
+  readonly #objects: object[] = [];
+  /** How the contents of each object are written. */
+  readonly #layouts: (CloneKind | ArrayParts)[] = [];
+  /** Where each object first occurred: its parent, and the step from there. Used for paths in errors. */
+  readonly #parents: number[] = [];
+  readonly #steps: Step[] = [];
+  /** The known shapes, by their first field name. */
+  readonly #shapes = new Map<string | undefined, Shape[]>();
+  #shapeCount = 0;
+  #buffers: CloneBuffers | undefined = undefined;
+  #texts: LongStrings | undefined = undefined;
+
+  constructor(out: Encoder, root: string, addressOf?: AddressOf) {
+    this.#out = out;
+    this.#root = root;
+    this.#addressOf = addressOf;
+  }
+
+  write(value: unknown): ClonedValue {
+    const out = this.#out;
+    out.begin();
+    out.value(null); // placeholder for the buffer table
+    this.#slot(value, -1, undefined);
+    for (let id = 0; id < this.#objects.length; id++) this.#contents(id);
+    const body = out.end();
+    if (this.#buffers === undefined) return { body, buffers: [] };
+    const { table, tableBytes, frames } = this.#buffers.finish();
+    out.begin(undefined, tableBytes + body.length);
+    out.value(table);
+    out.value(new Written(body.subarray(1), 0));
+    return { body: out.end(), buffers: frames };
+  }
+
+  /** Starts a slot that is not a plain MessagePack value. Returns `kind`. */
+  #begin(kind: CloneKind, detail?: unknown): CloneKind { // hot: per object
+    this.#out.value(null);
+    this.#out.value(kind);
+    if (detail !== undefined) this.#out.value(detail);
+    return kind;
+  }
+
+  #slot(value: unknown, parent: number, step: Step): void { // hot: per value
+    if (typeof value === "number" || typeof value === "boolean") this.#out.value(value);
+    else if (typeof value === "string") {
+      const same = value.length < LONG_STRING_LENGTH
+        ? undefined
+        : (this.#texts ??= new LongStrings()).note(value);
+      if (same === undefined) this.#text(value);
+      else this.#begin(CloneKind.SameString, same);
+    } else if (value === null) this.#begin(CloneKind.Null);
+    else if (typeof value === "object") this.#object(value, parent, step);
+    else if (value === undefined) this.#begin(CloneKind.Undefined);
+    else if (typeof value === "bigint") this.#begin(CloneKind.BigInt, bigintText(value));
+    else {
+      const name = typeof value === "function" && value.name !== "" ? ` "${value.name}"` : "";
+      throw this.#refused(`a ${typeof value}${name} is not serializable`, parent, step);
+    }
+  }
+
+  /** Writes a slot without replacing a repeated long string by its signature. */
+  #literalSlot(value: unknown, parent: number, step: Step): void {
+    if (typeof value === "string") this.#text(value);
+    else this.#slot(value, parent, step);
+  }
+
+  #text(text: string): void {
+    if (text.isWellFormed()) this.#out.value(text);
+    else this.#begin(CloneKind.Utf16, utf16(text));
+  }
+
+  #object(object: object, parent: number, step: Step): void { // hot: per object
+    const known = this.#ids.get(object);
+    if (known !== undefined) {
+      this.#begin(CloneKind.SameObject, known);
+      return;
+    }
+    const id = this.#objects.length;
+    this.#ids.set(object, id);
+    this.#objects.push(object);
+    this.#parents.push(parent);
+    this.#steps.push(step);
+    this.#layouts.push(this.#newObject(object, id));
+  }
+
+  /** Validates an object, and writes the slot that creates it. */
+  #newObject(object: object, id: number): CloneKind | ArrayParts { // hot: per object
+    const prototype = Object.getPrototypeOf(object) as object | null;
+    if (Array.isArray(object)) {
+      if (!Array.isArray(prototype)) throw this.#classLost(object, id);
+      return this.#newArray(object);
+    }
+    if (prototype === Date.prototype && isBareDate(object)) return this.#newBuiltin(object, "Date", id);
+    if (isPlainPrototype(prototype)) {
+      this.#checkSymbols(object, id);
+      return this.#begin(prototype === null ? CloneKind.Bare : CloneKind.Object);
+    }
+    if (ArrayBuffer.isView(object)) return this.#newView(object, id);
+    const address = this.#addressOf?.(object);
+    if (address !== undefined) return this.#newActor(address);
+    const tag = tagOf(object);
+    if (tag === "Error") return this.#newError(object as Error, id);
+    if (!isPlainPrototype(Object.getPrototypeOf(prototype))) throw this.#classLost(object, id);
+    const kind = this.#newBuiltin(object, tag, id);
+    if (tag !== "ArrayBuffer") this.#checkSymbols(object, id); // Node puts symbols on its Buffers' memory
+    // a boxed string's first keys are its indexes
+    const characters = tag === "String" ? String(object).length : 0;
+    const name = Object.keys(object)[characters];
+    if (name !== undefined) throw this.#refused(withoutProperties(tag), id, name);
+    return kind;
+  }
+
+  #newArray(array: readonly unknown[]): CloneKind | ArrayParts {
+    const { length } = array;
+    if (isBareArray(array)) { // fast path: listing the keys of a long array is slow
+      if (isNumberList(array)) return this.#begin(CloneKind.Numbers, array);
+      if (!hasHole(array)) { // a hole could hide a property
+        this.#begin(CloneKind.Array, length);
+        return { length, hasHoles: false, names: NO_NAMES };
+      }
+    }
+    const keys = Object.keys(array);
+    let indices = 0;
+    while (indices < keys.length && isIndex(keys[indices] as string)) indices++;
+    if (length - indices > Math.max(HOLES_MAX, indices)) {
+      this.#begin(CloneKind.Sparse, length);
+      return { length: 0, hasHoles: false, names: keys };
+    }
+    this.#begin(CloneKind.Array, length);
+    return { length, hasHoles: indices < length, names: keys.slice(indices) };
+  }
+
+  /** Writes the slot of an instance of a builtin class. Its own properties are not written. */
+  #newBuiltin(object: object, tag: string, id: number): CloneKind {
+    switch (tag) {
+      case "Date":
+        return this.#begin(CloneKind.Date, Number((object as Date).getTime()));
+      case "Map":
+        return this.#begin(CloneKind.Map);
+      case "Set":
+        return this.#begin(CloneKind.Set);
+      case "RegExp":
+        return this.#newRegExp(object as RegExp, id);
+      case "ArrayBuffer":
+        return this.#newBuffer(object as ArrayBuffer, id);
+      case "Boolean":
+      case "Number":
+      case "String":
+      case "BigInt": {
+        const primitive: unknown = object.valueOf();
+        if (typeof primitive === "object") throw this.#classLost(object, id);
+        this.#begin(CloneKind.Boxed);
+        this.#literalSlot(primitive, id, undefined);
+        return CloneKind.Boxed;
+      }
+      default:
+        throw this.#classLost(object, id);
+    }
+  }
+
+  #newRegExp({ source, flags, lastIndex }: RegExp, id: number): CloneKind {
+    if (!Number.isSafeInteger(lastIndex) || lastIndex < 0) {
+      throw this.#refused("it is not a valid index", id, "lastIndex");
+    }
+    this.#begin(CloneKind.RegExp);
+    this.#text(source);
+    this.#out.value(flags);
+    this.#out.value(lastIndex);
+    return CloneKind.RegExp;
+  }
+
+  #newActor({ key, worker }: ActorAddress): CloneKind {
+    this.#begin(CloneKind.Actor);
+    this.#text(key);
+    this.#text(worker);
+    return CloneKind.Actor;
+  }
+
+  #newError(error: Error, id: number): CloneKind {
+    this.#begin(CloneKind.Error);
+    this.#text(String(error.name));
+    this.#literalSlot(familyOf(error), id, undefined);
+    return CloneKind.Error;
+  }
+
+  #newBuffer(buffer: ArrayBuffer, id: number): CloneKind {
+    if (buffer.detached) throw this.#refusedAt(TRANSFERRED, id);
+    if (buffer.resizable) {
+      throw this.#refusedAt("it would lose that it can be resized; send a copy, made by slice()", id);
+    }
+    return this.#begin(CloneKind.Buffer, (this.#buffers ??= new CloneBuffers()).addWhole(buffer));
+  }
+
+  #newView(view: ArrayBufferView, id: number): CloneKind {
+    if (!isStoredView(view)) this.#checkView(view, id);
+    const name = nameOn(view);
+    if (name !== undefined) throw this.#refused(withoutProperties(viewName(view)), id, name);
+    const sent = mayBeInPool(view) ? new Uint8Array(view) : view;
+    const { byteOffset, byteLength } = sent;
+    this.#buffers ??= new CloneBuffers();
+    this.#begin(CloneKind.View, isNodeBuffer(view) ? "Buffer" : viewName(view));
+    this.#out.value(this.#buffers.addView(sent.buffer, byteOffset, byteLength));
+    this.#out.value(view instanceof DataView ? byteLength : (view as Uint8Array).length);
+    return CloneKind.View;
+  }
+
+  #contents(id: number): void { // hot: per object
+    const object = this.#objects[id] as object;
+    const kind = this.#layouts[id];
+    if (typeof kind === "object") {
+      this.#elements(object as readonly unknown[], kind, id);
+      this.#properties(object, kind.names, id); // not in `#elements`: V8 would deoptimize after the loop
+    } else if (kind === CloneKind.Object || kind === CloneKind.Bare) this.#fields(object, id);
+    else if (kind === CloneKind.Map) this.#entries(object as ReadonlyMap<unknown, unknown>, id);
+    else if (kind === CloneKind.Set) this.#members(object as ReadonlySet<unknown>, id);
+    else if (kind === CloneKind.Error) this.#errorFields(object as Error, id);
+  }
+
+  #elements(array: readonly unknown[], { length, hasHoles }: ArrayParts, id: number): void {
+    for (let i = 0; i < length; i++) {
+      if (hasHoles && !(i in array)) this.#begin(CloneKind.Nothing);
+      else this.#slot(array[i], id, i);
+    }
+  }
+
+  #fields(object: object, id: number): void { // hot: per object
+    const names = Object.keys(object);
+    const shape = this.#writeShape(names);
+    if (shape === undefined) return this.#properties(object, names, id);
+    shape.recordShape ??= shapeCacheFor(names.length)?.named(names);
+    if (shape.recordShape !== undefined) return this.#fieldsOfShape(object, shape.recordShape, id);
+    for (let i = 0; i < names.length; i++) {
+      const name = names[i] as string;
+      this.#slot((object as Readonly<Record<string, unknown>>)[name], id, name);
+    }
+  }
+
+  #fieldsOfShape(object: object, { names, read }: RecordShape, id: number): void { // hot: per object
+    const values = read(object);
+    for (let i = 0; i < names.length; i++) {
+      if (typeof values[i] === "number") i = this.#out.numbers(values, i);
+      if (i < names.length) this.#slot(values[i], id, names[i]);
+    }
+  }
+
+  /** Writes the number of a known shape, the names of a new one, or nil for none. */
+  #writeShape(names: readonly string[]): Shape | undefined { // hot: per object
+    const similar = this.#shapes.get(names[0]) ?? [];
+    for (const shape of similar) {
+      if (!areSameNames(shape.names, names)) continue;
+      this.#out.value(shape.number);
+      return shape;
+    }
+    const isNew = similar.length < SIMILAR_SHAPES_MAX && this.#shapeCount < SHAPES_MAX && isShape(names);
+    this.#out.value(isNew ? names : null);
+    if (!isNew) return undefined;
+    const shape = { number: this.#shapeCount++, names, recordShape: undefined };
+    this.#shapes.set(names[0], [shape, ...similar]);
+    return shape;
+  }
+
+  #properties(object: object, names: readonly string[], id: number): void {
+    this.#out.value(names.length);
+    for (const name of names) {
+      this.#text(name);
+      this.#slot((object as Readonly<Record<string, unknown>>)[name], id, name);
+    }
+  }
+
+  #entries(map: ReadonlyMap<unknown, unknown>, id: number): void {
+    let step = 0;
+    for (const [key, value] of map) {
+      this.#literalSlot(key, id, step++);
+      this.#slot(value, id, step++);
+    }
+    this.#begin(CloneKind.Nothing);
+  }
+
+  #members(set: ReadonlySet<unknown>, id: number): void {
+    let step = 0;
+    for (const member of set) this.#literalSlot(member, id, step++);
+    this.#begin(CloneKind.Nothing);
+  }
+
+  #errorFields(error: Error, id: number): void {
+    const fields = ERROR_FIELDS.filter((field) => Object.hasOwn(error, field));
+    if (error instanceof DOMException) fields.push("message"); // an inherited getter in `DOMException`
+    const others = Object.keys(error).filter((field) => field !== "name" && !ERROR_FIELDS.includes(field));
+    this.#out.value(fields.length + others.length);
+    for (const name of [...fields, ...others]) {
+      const value: unknown = Reflect.get(error, name);
+      this.#text(name);
+      this.#slot(name === "stack" && typeof value === "string" ? cleaned(value) : value, id, name);
+    }
+  }
+
+  #checkSymbols(object: object, id: number): void {
+    const symbol = Object.getOwnPropertySymbols(object).find((name) => isEnumerable(object, name));
+    if (symbol === undefined) return;
+    throw this.#refused("names that are symbols can't be sent", id, symbol);
+  }
+
+  #classLost(object: object, id: number): SerializationError {
+    if (object instanceof Promise) return this.#refusedAt("a promise has to be awaited first", id);
+    const advice = adviceFor(object);
+    if (advice !== undefined) return this.#refusedAt(advice, id);
+    const name = classNameOf(object);
+    const what = name === "Object"
+      ? "it would lose its prototype"
+      : `an instance of "${name}" would lose its class`;
+    return this.#refusedAt(what + copyAdvice(object), id);
+  }
+
+  #checkView(view: ArrayBufferView, id: number): void {
+    if (tagOf(view.buffer) !== "ArrayBuffer") throw this.#refusedAt("shared memory can't be sent", id);
+    if ((view.buffer as ArrayBuffer).detached) throw this.#refusedAt(TRANSFERRED, id);
+    if (!isBuiltinView(view) && !isNodeBuffer(view)) throw this.#classLost(view, id);
+  }
+
+  #refusedAt(reason: string, id: number): SerializationError {
+    return this.#refused(reason, this.#parents[id] ?? -1, this.#steps[id]);
+  }
+
+  #refused(reason: string, parent: number, step: Step): SerializationError {
+    let path = "";
+    for (let id = parent, next = step; id >= 0; next = this.#steps[id], id = this.#parents[id] ?? -1) {
+      path = stepText(this.#objects[id] as object, next) + path;
+    }
+    path = this.#root + path;
+    return new SerializationError(
+      `Cannot serialize "${shownPath(path)}": ${reason}; send plain data, or what structured clone supports`,
+      path,
+    );
+  }
+}
+
+/** Suggests how to copy a subclass of `Array`, `Map` or `Set`, which libraries such as D3 return. */
+function copyAdvice(object: object): string {
+  const copy = Array.isArray(object)
+    ? "[...x]"
+    : object instanceof Map
+    ? "new Map(x)"
+    : object instanceof Set && "new Set(x)";
+  return copy === false ? "" : ` (${copy} makes a copy without it)`;
+}
+
+function hasHole(array: readonly unknown[]): boolean {
+  if (!array.includes(undefined)) return false;
+  for (let i = 0; i < array.length; i++) if (!(i in array)) return true;
+  return false;
+}
+
+function stepText(parent: object, step: Step): string {
+  if (step === undefined) return "";
+  if (typeof step === "string") return stepTo(step);
+  if (typeof step === "symbol" || Array.isArray(parent)) return `[${String(step)}]`;
+  if (tagOf(parent) === "Set") return `.values[${step}]`;
+  const entry = Math.floor(step / 2);
+  if (step % 2 === 0) return `.keys[${entry}]`;
+  const key = [...(parent as ReadonlyMap<unknown, unknown>).keys()][entry];
+  return typeof key === "string" ? `.get(${JSON.stringify(key)})` : `.values[${entry}]`;
+}
+
+/** Returns the last step of a path: `.name`, `[3]` or `["a name"]`. */
+export function stepTo(key: string): string {
+  if (isIndex(key)) return `[${key}]`;
+  return /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
+}
+
+/** Returns the class of a builtin, also of another realm. `Symbol.toStringTag` of a class can't fake it. */
+function tagOf(object: object): string {
+  const tag = Object.prototype.toString.call(object).slice(8, -1);
+  if (tag === "Map" || tag === "Set" || tag === "ArrayBuffer" || tag === "BigInt") {
+    return object instanceof BUILTIN[tag] || isOfAnotherRealm(object, tag) ? tag : "";
+  }
+  return tag === "Error" || object instanceof Error ? "Error" : tag;
+}
+
+const BUILTIN = { Map, Set, ArrayBuffer, BigInt };
+
+function isOfAnotherRealm(object: object, tag: keyof typeof BUILTIN): boolean {
+  const prototype: unknown = BUILTIN[tag].prototype;
+  try {
+    if (tag === "BigInt") BigInt.prototype.valueOf.call(object);
+    else Reflect.get(prototype as object, tag === "ArrayBuffer" ? "byteLength" : "size", object);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Returns the name of a view's builtin class, such as `Float64Array`. */
+export function viewName(view: ArrayBufferView): string {
+  return view instanceof DataView ? "DataView" : String(Reflect.get(view, Symbol.toStringTag));
+}
+
+/** Whether a view is of a builtin class, not of a subclass. */
+export function isBuiltinView(view: ArrayBufferView): boolean {
+  const above = Object.getPrototypeOf(Object.getPrototypeOf(view)) as object;
+  return isPlainPrototype(view instanceof DataView ? above : Object.getPrototypeOf(above));
+}
+
+/** Whether a view is a Node `Buffer`. */
+function isNodeBuffer(view: ArrayBufferView): boolean {
+  const { Buffer } = globalThis as { readonly Buffer?: { isBuffer(value: unknown): boolean } };
+  return Buffer?.isBuffer(view) === true;
+}
+
+/**
+ * Whether a view may be a slice of the pool that small `Buffer`s share. The surrounding bytes belong to
+ * unrelated code, and the offset varies from run to run.
+ */
+function mayBeInPool(view: ArrayBufferView): view is Uint8Array {
+  if (!isNodeBuffer(view)) return false;
+  const { poolSize } = Reflect.get(globalThis, "Buffer") as { readonly poolSize: number };
+  const { byteLength } = view.buffer; // a pool may have a few extra bytes for alignment
+  return view.byteLength < poolSize / 2 && byteLength >= poolSize && byteLength < 2 * poolSize;
+}
+
+function isEnumerable(object: object, name: PropertyKey): boolean {
+  return Object.prototype.propertyIsEnumerable.call(object, name);
+}
+
+function utf16(text: string): Uint8Array {
+  const bytes = new Uint8Array(2 * text.length);
+  const view = new DataView(bytes.buffer);
+  for (let i = 0; i < text.length; i++) view.setUint16(2 * i, text.charCodeAt(i), true);
+  return bytes;
+}
+
+/** Returns the namespace of an error's class if the platform defines it; see `makeError` in the decoder. */
+function familyOf(error: Error): "DOMException" | "Deno.errors" | undefined {
+  if (error instanceof DOMException) return "DOMException";
+  const { constructor, name } = error;
+  return Object.hasOwn(DENO_ERRORS, name) && DENO_ERRORS[name] === constructor ? "Deno.errors" : undefined;
+}
+
+function withoutProperties(className: string): string {
+  return `${/^[AEIO]/.test(className) ? "an" : "a"} ${className} can't be sent with properties`;
+}

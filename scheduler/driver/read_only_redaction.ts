@@ -1,0 +1,35 @@
+/**
+ * Hides task output and error messages from read-only clients, because both can contain arguments and
+ * results.
+ *
+ * @module
+ */
+
+import type { Comm } from "../../comm/core/comm.ts";
+import type { TaskRecord } from "../../protocol/messages/requests/diagnostics.ts";
+import { includes } from "../../protocol/messages/types/grant.ts";
+import { isOfTasks } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import type { ProgressReport } from "../extensions/diagnostics/progress.ts";
+
+/** Whether the peer is a read-only client: one without `submit` access. */
+export function mayOnlyLook({ tls }: Comm): boolean {
+  const grant = tls?.peer.grant;
+  return grant?.role === "client" && !includes(grant.access, "submit");
+}
+
+/** Returns task stream records, without error messages if the peer is read-only. */
+export function runsFor(comm: Comm, runs: readonly TaskRecord[]): readonly TaskRecord[] {
+  return mayOnlyLook(comm) ? runs.map(({ exception_text: _, ...run }) => run) : runs;
+}
+
+/** Returns a progress report, without its exception if the peer is read-only. */
+export function progressFor(comm: Comm, report: ProgressReport): ProgressReport {
+  return report.status === "error" && mayOnlyLook(comm) ? { ...report, exception: null } : report;
+}
+
+/** Returns the events of one topic, or of all by name. A read-only peer gets none with task output. */
+export function eventsFor(comm: Comm, topic: string | null, events: unknown): unknown {
+  if (!mayOnlyLook(comm)) return events;
+  if (topic !== null) return isOfTasks(topic) ? [] : events;
+  return Object.fromEntries(Object.entries(events as object).filter(([name]) => !isOfTasks(name)));
+}

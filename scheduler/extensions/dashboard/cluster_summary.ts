@@ -1,0 +1,172 @@
+/**
+ * Summarizes the current state of workers and tasks for the dashboard.
+ *
+ * @module
+ */
+
+import { TextMap } from "../../../internal/collections/string_map.ts";
+import type { WaitingFacts } from "../../../protocol/messages/types/cluster_info.ts";
+import type {
+  Present,
+  ShownPrefix,
+  ShownTotals,
+  ShownWorker,
+} from "../../../protocol/messages/types/dashboard_data.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { memoryOf } from "../../state/model/worker_memory.ts";
+import { occupancy } from "../../state/placement/placement.ts";
+import { strandedCount, strandedGroups } from "../../state/model/unrunnable_tasks.ts";
+import { State } from "../../state/model/task_state.ts";
+import type { WorkerState } from "../../state/model/worker_state.ts";
+
+/** Maximum number of workers that are listed. The totals cover all workers. */
+const WORKERS_MAX = 1000;
+/** Maximum number of task prefixes that are listed. */
+const PREFIXES_MAX = 50;
+/** Maximum number of distinct reasons listed for unrunnable tasks; each task can have its own. */
+const REASONS_MAX = 5;
+
+/** Returns the current state of workers and tasks. */
+export function presentOf(m: SchedulerMachine): Present {
+  const prefixes = prefixesOf(m);
+  const workers = Array.from(m.workers.values().take(WORKERS_MAX), (ws) => shown(m, ws));
+  return {
+    clients: m.clients.size,
+    tasks: m.tasks.size,
+    waiting: waitingOf(m),
+    prefixCount: prefixes.length,
+    prefixes: columns(prefixes.slice(0, PREFIXES_MAX), NO_PREFIX),
+    workerCount: m.workers.size,
+    workers: columns(workers, NO_WORKER),
+  };
+}
+
+/** Groups unrunnable graphs and tasks by reason. Less common reasons are merged into a last row. */
+function waitingOf(m: SchedulerMachine): WaitingFacts[] {
+  const found = strandedGroups(m).sort((a, b) => b.graphs - a.graphs || b.tasks - a.tasks).slice(
+    0,
+    REASONS_MAX,
+  );
+  const tasks = found.reduce((rest, { tasks }) => rest - tasks, strandedCount(m));
+  return tasks > 0 ? [...found, { reason: "as above, or for other reasons", tasks, graphs: 0 }] : found;
+}
+
+/** Returns totals over all workers. Called every second, so it allocates no object per worker. */
+export function totalsOf(m: SchedulerMachine): ShownTotals {
+  const memory = memoryOf(m.workers.values());
+  const totals = {
+    workers: m.workers.size,
+    threads: 0,
+    processing: 0,
+    occupancy: 0,
+    results: 0,
+    managed: memory.managed,
+    unmanaged: memory.unmanaged_old,
+    recent: memory.unmanaged_recent,
+    spilled: memory.spilled,
+    limit: 0,
+    cpu: 0,
+    fetched: 0,
+    returned: 0,
+  };
+  for (const ws of m.workers.values()) {
+    totals.threads += ws.nthreads;
+    totals.processing += ws.processing.size;
+    totals.occupancy += occupancy(m, ws);
+    totals.results += ws.hasWhat.size;
+    totals.limit += ws.memoryLimit;
+    totals.cpu += ws.metrics?.cpu ?? 0;
+    totals.fetched += ws.fetchedBytes;
+    totals.returned += ws.returnedTasks;
+  }
+  totals.occupancy = rounded(totals.occupancy);
+  return totals;
+}
+
+const NO_WORKER: ShownWorker = {
+  name: "",
+  address: "",
+  status: "",
+  threads: 0,
+  processing: 0,
+  occupancy: 0,
+  results: 0,
+  managed: 0,
+  unmanaged: 0,
+  recent: 0,
+  spilled: 0,
+  limit: 0,
+  cpu: 0,
+  fetched: 0,
+  returned: 0,
+  silence: 0,
+};
+const NO_PREFIX: ShownPrefix = {
+  name: "",
+  seconds: -1,
+  waiting: 0,
+  queued: 0,
+  processing: 0,
+  memory: 0,
+  released: 0,
+  erred: 0,
+};
+
+function shown(m: SchedulerMachine, ws: WorkerState): ShownWorker {
+  const memory = memoryOf([ws]);
+  return {
+    name: ws.name,
+    address: ws.address,
+    status: ws.status,
+    threads: ws.nthreads,
+    processing: ws.processing.size,
+    occupancy: rounded(occupancy(m, ws)),
+    results: ws.hasWhat.size,
+    managed: memory.managed,
+    unmanaged: memory.unmanaged_old,
+    recent: memory.unmanaged_recent,
+    spilled: memory.spilled,
+    limit: ws.memoryLimit,
+    cpu: ws.metrics?.cpu ?? 0,
+    fetched: ws.fetchedBytes,
+    returned: ws.returnedTasks,
+    silence: rounded(m.now - ws.lastSeen),
+  };
+}
+
+/** Returns task counts by prefix, the largest prefix first. */
+function prefixesOf(m: SchedulerMachine): ShownPrefix[] {
+  const found = new TextMap<string, { -readonly [Name in keyof ShownPrefix]: ShownPrefix[Name] }>();
+  for (const { name, counts, prefix } of m.groups.values()) {
+    const sums = found.get(name) ?? { ...NO_PREFIX, name };
+    const count = (state: State) => counts[state] ?? 0;
+    sums.seconds = Math.max(sums.seconds, rounded(prefix.durationAverage));
+    sums.waiting += count(State.WAITING) + count(State.NO_WORKER);
+    sums.queued += count(State.QUEUED);
+    sums.processing += count(State.PROCESSING);
+    sums.memory += count(State.MEMORY);
+    sums.released += count(State.RELEASED) + count(State.FORGOTTEN);
+    sums.erred += count(State.ERRED);
+    found.set(name, sums);
+  }
+  return [...found.values()].sort((a, b) => size(b) - size(a));
+}
+
+function size({ waiting, queued, processing, memory, released, erred }: ShownPrefix): number {
+  return waiting + queued + processing + memory + released + erred;
+}
+
+function rounded(seconds: number): number {
+  return Math.round(seconds * 1000) / 1000;
+}
+
+/** Turns rows into columns. `like` supplies the column names, even if there are no rows. */
+function columns<Row extends object>(
+  rows: readonly Row[],
+  like: Row,
+): { readonly [Name in keyof Row]: readonly Row[Name][] } {
+  const names = Object.keys(like) as (keyof Row)[];
+  const found = {} as { [Name in keyof Row]: Row[Name][] };
+  for (const name of names) found[name] = rows.map((row) => row[name]);
+  return found;
+}

@@ -1,0 +1,152 @@
+/**
+ * Introspection requests about tasks and workers, and the setters for their restrictions and resources
+ * (`distributed/scheduler.py`, `get_nbytes`, `get_task_status`, `workers_to_close`, `adaptive_target`, …).
+ *
+ * @module
+ */
+
+import { sum } from "../../../internal/sum.ts";
+import { TextSet } from "../../../internal/collections/string_map.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
+import { isNative } from "../../../protocol/messages/types/run_spec.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
+import { similarKeys } from "../../../protocol/messages/types/similar_keys.ts";
+import { Entries } from "../../../protocol/framing/sliced_responses.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { scheduleUnrunnable } from "../../state/handlers/worker_membership.ts";
+import { totalOccupancy, updateOverclaimed } from "../../state/placement/placement.ts";
+import { RequestError } from "../../state/model/extension_requests.ts";
+import { workersToClose } from "../../state/handlers/retire.ts";
+import { State } from "../../state/model/task_state.ts";
+import { explain } from "./explain.ts";
+
+/** Default `target_duration` of `adaptive_target`: seconds within which all work should be done. */
+const TARGET_SECONDS = 5;
+/** Fraction of the cluster's memory above which `adaptive_target` asks for more workers. */
+const MEMORY_SHARE = 0.6;
+
+/**
+ * Yields the size of each result lazily while the reply is encoded, so that a pending request holds no list.
+ */
+function* sizesOfAll(m: SchedulerMachine): Generator<readonly [Key, number], undefined> {
+  for (const [key, ts] of m.tasks) if (ts.nbytes >= 0) yield [key, ts.size];
+}
+
+/** Handles introspection requests. */
+export class Introspection implements Extension {
+  /** Handlers of requests, by operation. */
+  readonly requests: RequestHandlers = {
+    ncores_running: (m, { workers }) => {
+      const running: Record<string, number> = {};
+      for (const ws of workers === null ? m.workers.values() : m.workersByName.among(workers)) {
+        if (ws.pool.running.has(ws)) running[ws.address] = ws.nthreads;
+      }
+      return running;
+    },
+    nbytes: (m, { keys, summary }) => {
+      if (keys === null) {
+        return summary ? Object.fromEntries(m.groups.bytesByName()) : new Entries(sizesOfAll(m));
+      }
+      const sizes: Record<string, number> = Object.create(null);
+      for (const key of keys) {
+        const ts = m.tasks.get(key);
+        if (ts === undefined) throw new RequestError("KeyError", keyText(key));
+        const name = summary ? ts.group.prefix.name : key;
+        sizes[name] = (sizes[name] ?? 0) + ts.size;
+      }
+      return sizes;
+    },
+    get_task_status: (m, { keys }) => {
+      const states: Record<string, string | null> = Object.create(null);
+      for (const key of keys) states[key] = m.tasks.get(key)?.stateName ?? null;
+      return states;
+    },
+    get_story: (m, { keys_or_stimuli: names }) =>
+      m.story.withRecommendations(new TextSet(names)).map(
+        ({ key, start, finish, recommendations, stimulusId, time }) => {
+          return [key, start, finish, recommendations, stimulusId, time];
+        },
+      ),
+    explain: (m, { keys }) => explain(m, keys),
+    similar_keys: (m, { text }) => similarKeys(m.tasks.keys(), text),
+    get_error_cause: (m, { keys }) =>
+      keys.map((key) => m.tasks.get(key)?.failure?.culprit).find(Boolean) ?? null,
+    get_runspec: (m, { key }) => {
+      const spec = m.tasks.get(key)?.runSpec ?? null;
+      if (spec === null) throw new RequestError("KeyError", keyText(key));
+      if (!isNative(spec)) return spec;
+      throw new RequestError("ValueError", `Task ${keyText(key)} is not a Python task`);
+    },
+    check_idle: (m) => m.isIdle ? m.idleSince ?? m.now : null,
+    set_restrictions: (m, { worker: byKey }) => {
+      for (const [key, names] of byKey) {
+        const ts = m.tasks.get(key);
+        if (ts === undefined) throw new RequestError("KeyError", keyText(key));
+        ts.restrictions = names === null || names.length === 0 ? null : names;
+      }
+      return null;
+    },
+    set_resources: (m, { worker, resources }) => {
+      const ws = m.workers.get(worker);
+      if (ws === undefined) throw new RequestError("KeyError", worker);
+      ws.resources = { ...ws.resources, ...resources };
+      ws.pool.lastSuppliers = null;
+      updateOverclaimed(ws);
+      if (ws.pool.running.has(ws)) scheduleUnrunnable(m, ws);
+      return "OK";
+    },
+    workers_to_close: (m, { attribute, memory_ratio: memoryRatio, ...options }) => {
+      const addresses = workersToClose(m, { ...options, memoryRatio });
+      if (attribute !== "name") return addresses;
+      return addresses.map((address) => { // Python's clusters need numeric names as numbers
+        const ws = m.workers.get(address);
+        return ws?.info.isNumbered === true ? Number(ws.name) : ws?.name;
+      });
+    },
+    adaptive_target: (m, { target_duration: seconds }) => wantedWorkers(m, seconds ?? TARGET_SECONDS),
+  };
+}
+
+/** Returns the number of workers with which all work would be done within `seconds`. */
+function wantedWorkers(m: SchedulerMachine, seconds: number): number {
+  const workers = [...m.workers.values()];
+  const threads = sum(workers, ({ nthreads }) => nthreads);
+  const waiting = m.queuedCount;
+  let work = sum(m.pools, (pool) => totalOccupancy(m, pool)) + laterWork(m, seconds);
+  for (const { counts, prefix } of m.groups.values()) {
+    work += ((counts[State.QUEUED] ?? 0) + (counts[State.NO_WORKER] ?? 0)) * prefix.duration;
+  }
+  const tasks = waiting + sum(workers, ({ processing }) => processing.size);
+  const cores = Math.min(Math.ceil(work / seconds), tasks);
+  // Workers whose threads are all held by cancelled tasks do none of the work.
+  const withoutThreads = cores > 0 ? workers.length + cores : 0;
+  const byWork = threads === 0 ? withoutThreads : Math.ceil(cores / threads * workers.length);
+  const limit = sum(workers, ({ memoryLimit }) => memoryLimit);
+  const isFull = limit > 0 && sum(workers, ({ nbytes }) => nbytes) > MEMORY_SHARE * limit;
+  const wanted = Math.max(
+    m.stranded.graphs.size > 0 ? workers.length + 1 : 0, // graphs wait for a Python worker
+    isFull ? 2 * workers.length : 0,
+    // A pending scatter needs a worker. Ask for only one, because read-only clients can also wait for
+    // workers.
+    m.waits.values().some(({ among }) => among === null) ? 1 : 0,
+    workers.length === 0 && waiting > 0 ? Math.max(byWork, 1) : byWork,
+  );
+  // Also keep the workers that can't be closed, such as one that is materializing a graph.
+  return wanted >= workers.length ? wanted : workers.length - workersToClose(m, {}).length;
+}
+
+/**
+ * Returns the seconds of work in tasks that wait for inputs, as far as it could be done within `seconds`.
+ * Dask ignores this work, so its adaptive clusters hardly grow for chains or iterative jobs.
+ */
+function laterWork(m: SchedulerMachine, seconds: number): number {
+  const running = Iterator.from(m.groups.values()).filter(({ prefix }) =>
+    prefix.processing > 0 && prefix.hasLearned
+  );
+  return sum([...Map.groupBy(running, ({ prefix }) => prefix)], ([{ duration, processing }, groups]) => {
+    const waiting = sum(groups, ({ counts }) => counts[State.WAITING] ?? 0);
+    // Assume no more parallelism for a prefix than it has now: it may be a serial step.
+    return Math.min(waiting * duration, processing * seconds);
+  });
+}

@@ -1,0 +1,68 @@
+/**
+ * Fails tasks that no worker can run, after the time in the setting `no-workers-timeout`
+ * (`distributed/scheduler.py`, `_check_no_workers`).
+ *
+ * @module
+ */
+
+import type { Key } from "../../../protocol/messages/types/fields.ts";
+import { NoWorkerError } from "../../state/model/errors.ts";
+import { EVENT_KEYS_MAX, type Extension } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { strandedTasks } from "../../state/model/unrunnable_tasks.ts";
+import { State, type TaskState } from "../../state/model/task_state.ts";
+import { transition } from "../../state/transitions/transitions.ts";
+import { poolOf } from "../../state/model/task_traits.ts";
+
+/** Number of checks per timeout period. */
+const CHECKS_PER_TIMEOUT = 10;
+
+/** Fails tasks that are ready, and that no worker could take for too long. */
+export class NoWorkers implements Extension {
+  readonly #timeout: number;
+  /** When each task was first found to be unrunnable. */
+  #since = new Map<TaskState, number>();
+  /** Time of the next check, in seconds since the epoch. */
+  deadline: number;
+
+  /** @param timeout Seconds that a task may wait; `Infinity` for no limit. */
+  constructor(timeout: number) {
+    this.#timeout = timeout;
+    this.deadline = timeout === Infinity ? Infinity : 0;
+  }
+
+  /** Fails the unrunnable tasks whose timeout has passed. */
+  tick(m: SchedulerMachine): void {
+    this.deadline = m.now + Math.max(this.#timeout / CHECKS_PER_TIMEOUT, 0.01);
+    const since = new Map<TaskState, number>();
+    const failed: Key[] = [];
+    for (const ts of [...strandedTasks(m)]) {
+      const begin = this.#since.get(ts) ?? m.now;
+      if (m.now < begin + this.#timeout) since.set(ts, begin);
+      else {
+        failed.push(ts.key);
+        fail(m, ts, this.#timeout);
+      }
+    }
+    if (failed.length > 0) {
+      const keys = failed.slice(0, EVENT_KEYS_MAX);
+      m.extensions.logEvent(m, ["scheduler"], { action: "no-workers-timeout-exceeded", keys });
+    }
+    this.#since = since;
+  }
+
+  /** Shifts stored times after the wall clock jumped back by `seconds` (forward, if negative). */
+  setBack(seconds: number): void {
+    this.deadline -= seconds;
+    for (const [ts, begin] of this.#since) this.#since.set(ts, begin - seconds);
+  }
+}
+
+function fail(m: SchedulerMachine, ts: TaskState, timeout: number): void {
+  const exception = m.encodeError(
+    new NoWorkerError(ts.key, timeout, ts.restrictions, ts.resources, poolOf(ts).runtime),
+  );
+  transition(m, ts, State.RELEASED);
+  ts.failure = { culprit: ts.key, exception, traceback: null };
+  m.recommendations.add(ts, State.ERRED); // overrides the recommendation to wait again
+}

@@ -1,0 +1,47 @@
+/**
+ * Spreads a large broadcast scatter as a tree, in which Python workers fetch the values from each other.
+ *
+ * @module
+ */
+
+import { Fifo } from "../../internal/collections/fifo.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import { COPIES_SENT } from "../../comm/rpc/scatter_to_workers.ts";
+
+/** A worker that holds the values; null for the scheduler. */
+export type Source = Address | null;
+
+/**
+ * The pool of senders for one broadcast. Each worker that has the values sends to one other at a time, and
+ * the scheduler to a few. So the copies spread as a tree, in which fast workers do more.
+ */
+export class ScatterSources {
+  readonly #free: Source[] = new Array(COPIES_SENT).fill(null);
+  readonly #waiting = new Fifo<(source: Source) => void>();
+  #hasFailed = false;
+
+  /** Calls `give` when a source is free. `give` resolves to whether `worker` has stored the values. */
+  async inTurn(worker: Address, give: (source: Source) => Promise<boolean>): Promise<boolean> {
+    const free = this.#hasFailed ? null : this.#free.pop();
+    const source = free !== undefined ? free : await new Promise<Source>((go) => this.#waiting.push(go));
+    try {
+      const isTaken = await give(source);
+      if (isTaken) this.#offer(worker);
+      return isTaken;
+    } finally {
+      this.#offer(source);
+    }
+  }
+
+  /** Makes the scheduler send all remaining copies, because each failed fetch may cost a dial timeout. */
+  giveUp(): void {
+    this.#hasFailed = true;
+    while (this.#waiting.size > 0) this.#offer(null);
+  }
+
+  #offer(source: Source): void {
+    const next = this.#waiting.shift();
+    if (next === undefined) this.#free.push(source);
+    else next(source);
+  }
+}

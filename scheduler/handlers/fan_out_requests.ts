@@ -1,0 +1,121 @@
+/**
+ * Fan-out requests: client requests that the scheduler answers by querying workers or their nannies.
+ *
+ * @module
+ */
+
+import { recentLines } from "../../runtime/config/logging.ts";
+import { ownVersions } from "../../internal/versions.ts";
+import type { Address, Key } from "../../protocol/messages/types/fields.ts";
+import type { ByWorker, ERRANDS } from "../../protocol/messages/requests/fan_out.ts";
+import type { Named } from "../../protocol/messages/types/operation_table.ts";
+import type { Handlers } from "../../comm/rpc/handlers.ts";
+import { Broadcast, type BroadcastHost } from "../driver/broadcast.ts";
+import { writeDump } from "./cluster_dump.ts";
+import { Measurements } from "./worker_profiling.ts";
+import { runtimeOfPeer } from "../python/peer_adapter.ts";
+import { ShippedPlugins } from "../streams/client_plugins.ts";
+import { type RestartHost, restartWorkers } from "./restart.ts";
+
+/** What fan-out requests need from the scheduler. */
+export interface FanOutHost extends BroadcastHost, RestartHost {
+  /** Returns the scheduler's whole state, without the fields named in `exclude`. */
+  describe(exclude: readonly string[], signal: AbortSignal): Promise<unknown>;
+}
+
+/** Serves fan-out requests. */
+export class FanOutRequests {
+  /** Sends requests to workers. */
+  readonly broadcast: Broadcast;
+  /** Plugins of workers and nannies. */
+  readonly plugins: ShippedPlugins;
+  /** Handlers of requests, by operation. */
+  readonly handlers: Handlers<Named<typeof ERRANDS>>;
+  readonly #host: FanOutHost;
+  readonly #measurements: Measurements;
+
+  constructor(host: FanOutHost) {
+    this.#host = host;
+    const broadcast = this.broadcast = new Broadcast(host);
+    this.plugins = new ShippedPlugins(broadcast);
+    const measurements = this.#measurements = new Measurements({ ...host, broadcast });
+    this.handlers = {
+      broadcast: ({ msg, workers, hosts, nanny, on_error: onError }, comm, signal) => {
+        const recipients = broadcast.recipients(msg.op, workers, hosts, nanny, runtimeOfPeer(comm));
+        return broadcast.askAll(msg, recipients, onError, signal);
+      },
+      proxy: async ({ msg, worker }, _comm, signal) => {
+        const answers = await broadcast.askAll(
+          msg,
+          broadcast.recipients(msg.op, [worker], null, false),
+          "raise",
+          signal,
+        );
+        return answers[worker];
+      },
+      versions: ({ packages }, comm, signal) =>
+        runtimeOfPeer(comm) === "deno" ? ownVersions() : this.#versions(packages, signal),
+      worker_logs: ({ n, workers, nanny }, _comm, signal) => this.#logs(n, workers, nanny, signal),
+      logs: ({ n }) => recentLines("distributed.scheduler", n),
+      get_logs: ({ n }) => recentLines("distributed.scheduler", n),
+      get_cluster_state: ({ exclude }, _comm, signal) => this.#dump(exclude, signal),
+      dump_cluster_state_to_url: async ({ url, exclude, format }, _comm, signal) => {
+        await writeDump(url, format, () => this.#dump(exclude, signal));
+        return null;
+      },
+      restart_workers: (request, _comm, signal) => restartWorkers(request, signal, host),
+      ...measurements.handlers,
+      ...this.plugins.handlers,
+    };
+  }
+
+  /** Returns the call stacks of running tasks, by worker and key. With null keys, those of all tasks. */
+  callStacks(keys: readonly Key[] | null, signal: AbortSignal): Promise<ByWorker> {
+    return this.#measurements.callStack(keys, signal);
+  }
+
+  /** Returns the latest lines of a worker's log. */
+  async workerLog(worker: Address, signal: AbortSignal): Promise<unknown> {
+    return (await this.#logs(null, [worker], false, signal))[worker];
+  }
+
+  #logs(
+    n: number | null,
+    workers: readonly string[] | null,
+    isOfNanny: boolean,
+    signal: AbortSignal,
+  ): Promise<ByWorker> {
+    const recipients = this.broadcast.recipients("get_logs", workers, null, isOfNanny);
+    return this.broadcast.askAll({ op: "get_logs", n }, recipients, "raise", signal);
+  }
+
+  /**
+   * Returns the package versions that the scheduler reports to Python clients. They are those of a Python
+   * worker, because a worker does the work that depends on Python packages in Dask's scheduler.
+   *
+   * @param packages Packages to report in addition to the default ones.
+   */
+  async #versions(packages: readonly string[], signal: AbortSignal): Promise<unknown> {
+    const [known] = this.#host.state.versionsOf("python");
+    const first = this.broadcast.python(false).slice(0, 1);
+    const replies = packages.length === 0
+      ? {}
+      : await this.broadcast.askAll({ op: "versions", packages }, first, "ignore", signal);
+    return Object.values(replies)[0] ?? known ?? { host: {}, packages: {} };
+  }
+
+  /** Returns the state of the scheduler and its workers, for debugging. */
+  async #dump(exclude: readonly string[], signal: AbortSignal): Promise<unknown> {
+    const all = this.broadcast.python(false); // Deno workers lack these operations
+    const [workers, versions] = await Promise.all([
+      this.broadcast.askAll({ op: "dump_state", exclude }, all, "return", signal),
+      this.broadcast.askAll({ op: "versions" }, all, "ignore", signal),
+    ]);
+    const scheduler = await this.#host.describe(exclude, signal);
+    return {
+      scheduler,
+      workers,
+      versions: { scheduler: await this.#versions([], signal), workers: versions },
+    };
+  }
+}

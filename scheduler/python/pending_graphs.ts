@@ -1,0 +1,60 @@
+/**
+ * Tracks the graphs of Python clients that are still being materialized. A small graph can be ready before an
+ * earlier large one, but may depend on one of its Futures that another client passed on.
+ *
+ * @module
+ */
+
+import { TextMap, TextSet } from "../../internal/collections/string_map.ts";
+import type { ClientId, Key } from "../../protocol/messages/types/fields.ts";
+import type { PickledGraph, PythonGraph } from "../../protocol/messages/types/python_graph.ts";
+
+interface PendingGraph {
+  readonly client: ClientId;
+  /** Arrival number. Graphs wait only for earlier graphs, so they can't deadlock. */
+  readonly number: number;
+  readonly end: PromiseWithResolvers<void>;
+}
+
+/** The graphs that have arrived, but were neither delivered to the state machine nor dropped. */
+export class PendingGraphs {
+  readonly #graphs = new Map<PickledGraph, PendingGraph>();
+  /** For each output key, the first pending graph that has it. */
+  readonly #byKey = new TextMap<Key, PendingGraph>();
+  #count = 0;
+
+  /** Adds a graph that has arrived. */
+  add(client: ClientId, graph: PickledGraph): void {
+    const pending = { client, number: this.#count++, end: Promise.withResolvers<void>() };
+    this.#graphs.set(graph, pending);
+    for (const key of graph.keys) if (!this.#byKey.has(key)) this.#byKey.set(key, pending);
+  }
+
+  /** Removes a graph that was delivered or dropped. Idempotent. */
+  delete(graph: PickledGraph): void {
+    const pending = this.#graphs.get(graph);
+    if (pending === undefined) return;
+    this.#graphs.delete(graph);
+    for (const key of graph.keys) if (this.#byKey.get(key) === pending) this.#byKey.delete(key);
+    pending.end.resolve();
+  }
+
+  /**
+   * Returns a promise for each earlier pending graph of another client that defines a key which `made` needs
+   * but does not define.
+   */
+  neededBy(graph: PickledGraph, made: PythonGraph): Promise<void>[] {
+    const own = this.#graphs.get(graph);
+    if (own === undefined || this.#graphs.size === 1) return [];
+    const needed = new Set<PendingGraph>();
+    let defined: TextSet<Key> | undefined;
+    const check = (key: Key) => {
+      const other = this.#byKey.get(key);
+      if (other === undefined || other.client === own.client || other.number > own.number) return;
+      if (!(defined ??= new TextSet(made.rows.map(({ key }) => key))).has(key)) needed.add(other);
+    };
+    made.keys.forEach(check);
+    for (const { dependencies } of made.rows) dependencies.forEach(check);
+    return Array.from(needed, ({ end }) => end.promise);
+  }
+}

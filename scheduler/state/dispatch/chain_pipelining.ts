@@ -1,0 +1,122 @@
+/**
+ * Pipelines chains of tasks. A task whose only missing input is being computed on a worker is sent ahead to
+ * that worker, and so is the next task of the chain. The worker then runs one after the other without a round
+ * trip to the scheduler.
+ *
+ * Such a task, called a follower, stays in the state `waiting`. It is taken back if its predecessor fails,
+ * moves or is cancelled, or if another of its inputs is lost. Dask sends a task only when all its inputs are
+ * ready.
+ *
+ * @module
+ */
+
+import { assert } from "../../../internal/assert.ts";
+import type { SchedulerMachine } from "../model/machine.ts";
+import { addToProcessing } from "./worker_accounting.ts";
+import { sendTask } from "./task_messages.ts";
+import { inputBytes, mustNotBeBatched, State, type TaskState, tickOf } from "../model/task_state.ts";
+import type { WorkerState } from "../model/worker_state.ts";
+import { isUnconstrained } from "../model/task_traits.ts";
+
+/** Maximum bytes that a follower may have to fetch. With more, it may run better where those inputs are. */
+const FETCH_BYTES_MAX = 64 * 1024;
+/** Maximum number of inputs of a follower, because they are scanned at each step of the chain. */
+const INPUTS_MAX = 8;
+/** Tasks shorter than `SHORT_SECONDS` are sent `SHORT_FACTOR` times as far ahead, to cover a round trip. */
+const SHORT_SECONDS = 0.001;
+const SHORT_FACTOR = 4;
+
+/** Records a newly placed task whose only dependent may be sent ahead. */
+export function notePlaced(m: SchedulerMachine, ts: TaskState): void { // hot: per task
+  if (m.followersMax > 0 && ts.dependents.size === 1 && ts.pool?.runtime !== "python") m.placed.push(ts);
+}
+
+/** Sends the followers of the newly placed tasks. Called after all transitions have run. */
+export function sendFollowers(m: SchedulerMachine): void {
+  const { placed } = m;
+  m.placed = [];
+  for (const ts of placed) if (ts.processingOn !== null) sendChain(m, ts, ts.processingOn);
+}
+
+/** Sends the chain after `ts` to its worker, unless tasks of at least the same priority are waiting there. */
+function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
+  const { busy, nthreads, urgencyCounts } = ws;
+  if (busy > nthreads && urgencyCounts.countUpTo(ts.urgency, nthreads + 1) > nthreads) return;
+  if (!m.reach.isFullyConnected(m.now)) return;
+  if (ts.suspicious > 0) return; // if the worker dies again, it must be clear which task caused it
+  let last = ts;
+  for (let i = 0; i < SHORT_FACTOR * m.followersMax; i++) {
+    const next = last.dependents.size === 1 ? last.dependents.list[0] : undefined;
+    if (next === undefined || (i >= m.followersMax && next.group.prefix.duration >= SHORT_SECONDS)) return;
+    if (next.sentAheadTo === null) {
+      if ((busy > nthreads && next.urgency !== ts.urgency) || !mayFollow(m, next, ws)) return;
+      next.sentAheadTo = ws;
+      m.followerCount++;
+      if (next.dependencies.size > 1) ws.fetchingFollowers.add(next);
+      sendTask(m, next, ws);
+    }
+    last = next;
+  }
+}
+
+/** Whether a task may be sent ahead to the worker that is computing its only missing input. */
+function mayFollow(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
+  if (ts.state !== State.WAITING || ts.waitingOn.size !== 1) return false;
+  if (ts.pool !== ws.pool || mustNotBeBatched(ts)) return false;
+  if (!isUnconstrained(ts) || m.pauses.has(ts)) return false;
+  return ts.dependencies.size === 1 || hasLittleToFetch(ts, ws);
+}
+
+/** Whether a worker holds the finished inputs of a task, or can fetch them cheaply. */
+function hasLittleToFetch(ts: TaskState, ws: WorkerState): boolean {
+  if (ts.dependencies.size > INPUTS_MAX || ts.unreachableHolders !== null) return false;
+  let nbytes = 0;
+  for (const dts of ts.dependencies.list) if (dts.whoHas.size > 0 && !dts.whoHas.has(ws)) nbytes += dts.size;
+  return nbytes <= FETCH_BYTES_MAX;
+}
+
+/**
+ * Moves a follower whose input is now ready to the state `processing`. Returns false if the task is not a
+ * follower or had to be taken back, so that it must be placed normally.
+ */
+export function promoteFollower(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
+  const ws = ts.sentAheadTo;
+  if (ws === null) return false;
+  const isTooLarge = ws.memoryLimit > 0 && inputBytes(ts) > ws.memoryLimit;
+  if (isTooLarge || !ws.pool.running.has(ws)) {
+    takeBack(m, ts);
+    return false;
+  }
+  removeFollower(m, ts, ws);
+  ts.readyAt = tickOf(m.now);
+  ts.setState(State.PROCESSING);
+  addToProcessing(m, ts, ws);
+  notePlaced(m, ts);
+  return true;
+}
+
+function removeFollower(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per task
+  ts.sentAheadTo = null;
+  m.followerCount--;
+  if (ws.fetchingFollowers.size > 0) ws.fetchingFollowers.delete(ts);
+}
+
+/** Takes back a task that was sent ahead, and the rest of its chain. */
+export function takeBack(m: SchedulerMachine, ts: TaskState): void {
+  const ws = ts.sentAheadTo;
+  if (ws === null) return;
+  assert(ts.state === State.WAITING, "A task that was sent ahead is not in the state `waiting`");
+  takeBackFollowers(m, ts); // later tasks first, so that none sees its input disappear
+  removeFollower(m, ts, ws);
+  if (!ws.hasLeft) m.outbox.freeKey(ws, ts.key, m.stimulusId);
+}
+
+/** Takes back the followers of a task whose result is lost, or will not be computed on the planned worker. */
+export function takeBackFollowers(m: SchedulerMachine, ts: TaskState): void {
+  if (m.followerCount === 0) return;
+  for (const next of ts.dependents.list) takeBack(m, next);
+  assert(
+    ts.dependents.list.every((next) => next.sentAheadTo === null),
+    "A task that was taken back is still marked as sent ahead",
+  );
+}

@@ -1,0 +1,155 @@
+/**
+ * Inlines small results into the message of a task that has many inputs. Locating, fetching, tracking and
+ * freeing a result costs a worker more than running a short task.
+ *
+ * The scheduler does not count as a holder. `smallResult` is set only while workers hold the result, and must
+ * be cleared whenever their value may change.
+ *
+ * @module
+ */
+
+import { assert } from "../../../internal/assert.ts";
+import { TextSet } from "../../../internal/collections/string_map.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
+import { isNative, type NativeSpec, type Reference } from "../../../protocol/messages/types/run_spec.ts";
+import {
+  frameOfText,
+  type FrameText,
+  frameText,
+  listOfFrames,
+} from "../../../protocol/framing/frame_strings.ts";
+import type { SchedulerMachine } from "../model/machine.ts";
+import { addReplica } from "./worker_accounting.ts";
+import type { TaskState } from "../model/task_state.ts";
+import type { WorkerState } from "../model/worker_state.ts";
+
+/** Maximum bytes of a result that the scheduler keeps: less than the task's own record takes. */
+const RESULT_BYTES_MAX = 256;
+/** Maximum bytes inlined into one task, because they are concatenated in one blocking step. */
+const INLINED_BYTES_MAX = 16 * 2 ** 20;
+
+/** Keeps a result that arrived inside `task-finished`, if it is a single small value. */
+// hot: per task
+export function noteSmallResult(m: SchedulerMachine, ts: TaskState, frame: Uint8Array | undefined): void {
+  assert(ts.smallResult === null, "A task still has the small result of an earlier run");
+  if (frame === undefined || frame.length > RESULT_BYTES_MAX || m.manyInputs === Infinity) return;
+  ts.smallResult = frameText(frame) ?? null;
+}
+
+/** Whether a task's small inputs are inlined into its message. Never true for Python tasks. */
+export function canInlineInputs(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
+  return ts.dependencies.size >= m.manyInputs && ts.mayInline && ts.group.function !== null;
+}
+
+/** Whether the result could be inlined into a task that is waiting for it. */
+export function mayBeInlined(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
+  for (const dts of ts.waiters.list) if (canInlineInputs(m, dts)) return true;
+  return false;
+}
+
+/** A task with some of its inputs inlined. */
+export interface TaskWithInlinedInputs {
+  /** The run spec, including the inlined inputs. */
+  readonly spec: NativeSpec;
+  /** The other inputs, which its worker has or fetches. */
+  readonly others: readonly TaskState[];
+}
+
+/** Inlines the small inputs of a task into its run spec. Returns undefined if none is inlined. */
+// hot: per task
+export function inlineInputs(m: SchedulerMachine, ts: TaskState): TaskWithInlinedInputs | undefined {
+  if (!canInlineInputs(m, ts) || ts.processingOn === null) return undefined;
+  const { runSpec, dependencies: { list: inputs } } = ts;
+  assert(runSpec !== null && isNative(runSpec), "A task with a function has no native run spec");
+  // Don't inline a result that is passed twice: it must arrive as one object, not as two copies.
+  const repeated = repeatedKeys(ts);
+  const frames: FrameText[] = [];
+  const places = new PathRuns();
+  const [references, others]: [Reference[], TaskState[]] = [[], []];
+  let [next, nbytes] = [0, 0];
+  for (const reference of ts.references) { // hot: per input
+    const input = inputs[next]?.key === reference[0] ? inputs[next++] : undefined;
+    const frame = input?.smallResult ?? null;
+    if (frame !== null && nbytes < INLINED_BYTES_MAX && !repeated.has(reference[0])) {
+      frames.push(frame);
+      nbytes += frame.length;
+      places.add(reference);
+    } else {
+      references.push(reference);
+      if (input !== undefined) others.push(input);
+    }
+  }
+  if (frames.length === 0) return undefined;
+  const carried = [listOfFrames(frames), places.list] as const;
+  return { spec: [runSpec[0], runSpec[1], references, carried], others: others.concat(inputs.slice(next)) };
+}
+
+/**
+ * Returns the keys that a task references out of dependency order. Dependencies are nearly always in the
+ * order of their first references, so these are the keys that are referenced more than once.
+ */
+function repeatedKeys({ references, dependencies: { list } }: TaskState): ReadonlySet<Key> {
+  const repeated = new TextSet<Key>();
+  let next = 0;
+  for (const { 0: key } of references) { // hot: per input
+    if (list[next]?.key === key) next++;
+    else repeated.add(key);
+  }
+  return repeated;
+}
+
+/** Run-length encodes argument paths: adjacent array elements, as in a list of Futures, become one entry. */
+class PathRuns {
+  readonly list: [count: number, ...path: (string | number)[]][] = [];
+
+  add(reference: Reference): void { // hot: per input
+    const last = this.list[this.list.length - 1];
+    if (last !== undefined && follows(reference, last, last[0])) last[0]++;
+    else {
+      const [, ...path] = reference;
+      this.list.push([1, ...path]);
+    }
+  }
+}
+
+/** Whether `place` is `distance` elements after `other` in the same array. Paths start at index 1. */
+function follows(place: readonly unknown[], other: readonly unknown[], distance: number): boolean {
+  const end = place.length - 1;
+  if (other.length !== place.length) return false;
+  for (let i = 1; i < end; i++) if (place[i] !== other[i]) return false;
+  const index = other[end];
+  return typeof index === "number" && place[end] === index + distance;
+}
+
+/**
+ * Rescues small results whose last holder is leaving: each is sent to the worker of a task into which it was
+ * inlined. Such a task already has all its inputs, and would otherwise be restarted.
+ */
+export function handOverInlined(m: SchedulerMachine, lastCopies: readonly TaskState[]): void {
+  const stimulus_id = `keep-results-${m.transitionCounter}`;
+  const byWorker = new Map<WorkerState, [Key, Uint8Array][]>();
+  for (const ts of lastCopies) {
+    if (ts.smallResult === null || ts.isActor) continue;
+    const ws = ts.waiters.list.find((dts) => dts.processingOn?.hasLeft === false && canInlineInputs(m, dts))
+      ?.processingOn;
+    if (ws === undefined || ws === null) continue;
+    addReplica(m, ts, ws);
+    ws.handedOver.set(ts.key, stimulus_id);
+    const results = byWorker.get(ws) ?? [];
+    byWorker.set(ws, results);
+    results.push([ts.key, frameOfText(ts.smallResult)]);
+  }
+  for (const [ws, results] of byWorker) {
+    m.outbox.sendToWorker(ws, { op: "keep-results", results, stimulus_id });
+  }
+}
+
+/**
+ * Whether a worker's report of having or lacking a result is stale, because it predates the worker's receipt
+ * of that result from {@linkcode handOverInlined}.
+ */
+export function isBeforeHandOver(ws: WorkerState, key: Key, stimulusId: string): boolean { // hot: per input
+  const awaited = ws.handedOver.get(key);
+  if (awaited === stimulusId) ws.handedOver.delete(key);
+  return awaited !== undefined && awaited !== stimulusId;
+}

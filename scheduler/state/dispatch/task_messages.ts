@@ -1,0 +1,174 @@
+/**
+ * Builds the messages about a task: `compute-task` for workers, and status reports for clients.
+ *
+ * @module
+ */
+
+import { type Address, EMPTY, type Key } from "../../../protocol/messages/types/fields.ts";
+import type {
+  Blame,
+  ClientReport,
+  KeyInMemory,
+} from "../../../protocol/messages/streams/scheduler_to_client.ts";
+import type { ComputeTask, Input } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
+import { assert, assertTask } from "../../../internal/assert.ts";
+import { Random, seedOf } from "../../../internal/random.ts";
+import { inlineInputs, mayBeInlined } from "./inlined_inputs.ts";
+import type { ClientState } from "../model/client_state.ts";
+import type { SchedulerMachine } from "../model/machine.ts";
+import { spanOfTask } from "../model/spans.ts";
+import type { TaskFailure } from "../model/task_details.ts";
+import { State, type TaskState } from "../model/task_state.ts";
+import type { WorkerState } from "../model/worker_state.ts";
+
+const NO_INPUTS: readonly Input[] = [];
+
+/** Maximum number of holders listed for an input that the worker already has, in case it has just lost it. */
+const SPARE_HOLDERS = 8;
+
+/** Tells a worker to run a task. If the function is new to it, the body is sent first (`_task_to_msg`). */
+export function sendTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
+  const { runSpec } = ts;
+  assertTask(runSpec !== null, ts, "is scattered data, and cannot run");
+  const isFollower = ts.processingOn === null; // sent ahead: it stays `waiting` until its input is ready
+  assert(
+    isFollower ? ts.sentAheadTo === ws : ts.processingOn === ws,
+    "A task is being sent to a worker that it is not assigned to",
+  );
+  assert(m.runId >= ts.runId, "A task's run id is above the latest run id");
+  m.extensions.taskPlaced(m, ts, ws);
+  ts.runId = ++m.runId;
+  const inlined = inlineInputs(m, ts);
+  const needed = inlined?.others ?? ts.dependencies.list;
+  const command: ComputeTask = {
+    op: "compute-task",
+    key: ts.key,
+    run_id: ts.runId,
+    priority: ts.priority,
+    stimulus_id: m.stimulusId,
+    who_has: EMPTY,
+    nbytes: EMPTY,
+    run_spec: inlined?.spec ?? runSpec,
+    resource_restrictions: ts.resources,
+    actor: ts.isActor,
+    annotations: ts.annotations,
+    span_id: spanOfTask(m, ts)?.id ?? null,
+    inputs: needed.length === 0 ? NO_INPUTS : inputsFor(m, ts, needed, ws),
+    inline_result: ts.whoWants.size > 0 || mayBeInlined(m, ts),
+  };
+  if (ws.pool.runtime === "python") m.outbox.sendToWorker(ws, forPython(command, m.now));
+  else m.outbox.sendToWorker(ws, ts.failures > 0 ? { ...command, attempt: ts.failures + 1 } : command);
+}
+
+// hot: per task
+function inputsFor(
+  m: SchedulerMachine,
+  ts: TaskState,
+  needed: readonly TaskState[],
+  ws: WorkerState,
+): Input[] {
+  const isFullyConnected = m.reach.isFullyConnected(m.now);
+  return needed.map((dts) => {
+    if (dts.whoHas.size > SPARE_HOLDERS && dts.whoHas.has(ws)) {
+      return [dts.key, dts.nbytes, spare(m, dts, ws)];
+    }
+    if (dts.whoHas.size > 0) {
+      return [dts.key, dts.nbytes, isFullyConnected ? holders(dts) : m.reach.holders(ws, dts)];
+    }
+    assert(ts.processingOn === null, "An assigned task has an input that is not in memory");
+    return [dts.key, dts.nbytes, ws.addresses]; // the input is being computed on this worker
+  });
+}
+
+/** Returns a few holders that `ws` can reach. Listing all would make each message grow with the cluster. */
+function spare(m: SchedulerMachine, { whoHas }: TaskState, ws: WorkerState): Address[] { // hot: per task
+  const addresses: Address[] = [];
+  for (const holder of whoHas) {
+    if (m.reach.failure(ws, holder) === undefined) addresses.push(holder.address);
+    if (addresses.length === SPARE_HOLDERS) break;
+  }
+  return addresses;
+}
+
+/** Returns the message with only Dask's fields, because an unknown field crashes a Python worker. */
+function forPython({ inputs = NO_INPUTS, inline_result: _, ...task }: ComputeTask, now: number): ComputeTask {
+  // Without a prototype, because a key can have any name.
+  const whoHas: Record<string, readonly Address[]> = Object.create(null);
+  const sizes: Record<string, number> = Object.create(null);
+  for (const [key, nbytes, holders] of inputs) {
+    whoHas[key] = holders;
+    sizes[key] = nbytes;
+  }
+  // Python workers expect a stimulus id of this form.
+  return { ...task, stimulus_id: `compute-task-${now}`, who_has: whoHas, nbytes: sizes };
+}
+
+/** Returns the addresses of the workers that hold the result. */
+export function holders(ts: TaskState): readonly Address[] { // hot: per task
+  if (ts.whoHas.size === 1) { for (const ws of ts.whoHas.list) return ws.addresses; }
+  const addresses: Address[] = [];
+  for (const ws of ts.whoHas.list) addresses.push(ws.address);
+  return addresses;
+}
+
+/** Sends a report to all clients that want the task. */
+export function reportToWanters(m: SchedulerMachine, ts: TaskState, report: ClientReport): void {
+  for (const cs of ts.whoWants.list) m.outbox.sendToClient(cs, report);
+}
+
+/** Returns the `key-in-memory` report for a task, with the result if it is given, or else with its size. */
+export function inMemoryReport(ts: TaskState, result?: Uint8Array): KeyInMemory { // hot: per task
+  const workers = holders(ts);
+  assert(workers.length > 0, "A result reported as in memory has no holder");
+  return result === undefined
+    ? { op: "key-in-memory", key: ts.key, type: ts.type, workers, nbytes: ts.size }
+    : { op: "key-in-memory", key: ts.key, type: ts.type, workers, result };
+}
+
+/** Returns the report that a task failed (`task-erred`). */
+export function erredReport(ts: TaskState): ClientReport {
+  assertTask(ts.failure !== null, ts, "is erred, but has no recorded failure");
+  const { exception, traceback, worker = null, attempt = 1 } = ts.failure;
+  const blame: Blame = { path: pathFromCulprit(ts, ts.failure), worker, attempt };
+  return { op: "task-erred", key: ts.key, exception, traceback, blame };
+}
+
+/** Maximum number of keys in an error's dependency path. The middle of a longer path is left out. */
+const PATH_MAX = 10;
+
+/** Returns the keys from the task that raised an error to `ts`, which needs it. */
+function pathFromCulprit(ts: TaskState, failure: TaskFailure): readonly Key[] {
+  const path = [ts.key];
+  for (let at: TaskState | undefined = ts; at !== undefined && at.key !== failure.culprit;) {
+    if (path.length === PATH_MAX) return [failure.culprit, ...path.toReversed()];
+    at = failedDependency(at, failure);
+    if (at !== undefined) path.push(at.key);
+  }
+  return path.reverse();
+}
+
+function failedDependency(ts: TaskState, failure: TaskFailure): TaskState | undefined {
+  for (const dts of ts.dependencies) if (dts.failure === failure) return dts;
+  return undefined;
+}
+
+/** Reports a task's result or error to a client, if it has one (`report_on_key`). */
+export function reportTask(m: SchedulerMachine, ts: TaskState, cs: ClientState): void {
+  if (ts.state === State.MEMORY) {
+    const report = inMemoryReport(ts);
+    const hasChoice = ts.whoHas.size > 1 && !ts.isActor; // an actor lives on its first holder
+    m.outbox.sendToClient(cs, hasChoice ? { ...report, workers: holdersFor(ts, cs) } : report);
+  } else if (ts.state === State.ERRED) {
+    m.outbox.sendToClient(cs, erredReport(ts));
+  }
+}
+
+/**
+ * Returns the holders, starting with one chosen per client, so that clients don't all fetch from the same
+ * worker. It has the same runtime as the first holder, because a replica in the other runtime is converted.
+ */
+function holdersFor(ts: TaskState, cs: ClientState): Address[] {
+  const { list } = ts.whoHas;
+  const chosen = new Random(seedOf(cs.id)).pick(list.filter(({ pool }) => pool === list[0]?.pool));
+  return [chosen, ...list.filter((ws) => ws !== chosen)].map(({ address }) => address);
+}

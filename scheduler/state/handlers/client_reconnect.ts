@@ -1,0 +1,107 @@
+/**
+ * Handles clients whose connection broke. The keys that such a client wants are kept for a grace period. A
+ * client that reconnects proves its identity, and is sent the status of each of these keys.
+ *
+ * @module
+ */
+
+import { assert } from "../../../internal/assert.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { StillWanted } from "../../../protocol/messages/streams/scheduler_to_client.ts";
+import type { ClientState } from "../model/client_state.ts";
+import { releaseKeys, removeClient } from "./client_stimuli.ts";
+import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
+import type { ClientAway, ResumeClient } from "../model/stimulus.ts";
+import { State, type TaskState } from "../model/task_state.ts";
+
+/** Maximum number of keys that are released in one step, or listed in one message. */
+const KEYS_PER_BATCH = 1000;
+
+const NONE: readonly never[] = [];
+
+/** Handles a broken client connection. A client that has no session to resume is removed. */
+export function clientAway(m: SchedulerMachine, { client }: ClientAway): Afterwards {
+  const cs = m.clients.get(client);
+  if (cs === undefined) return;
+  if (cs.session === null || cs.session.seconds <= 0) return removeClient(m, client);
+  assert(cs.awayUntil === null, "A client that is already disconnected disconnected again");
+  cs.awaySince = m.now;
+  cs.awayUntil = m.now + cs.session.seconds;
+  m.emit({ event: "client-away", client, seconds: cs.session.seconds });
+  // Limit disconnected clients per host, so that a host can't retain more state by breaking connections than
+  // by keeping them open.
+  const ofHost = m.away.add(cs, cs.session.host);
+  if (ofHost.size > m.awayPerHost) m.away.giveUp(ofHost.values().next().value as ClientState, m.now);
+}
+
+/**
+ * Resumes the session of a client that reconnects, possibly before its old connection was seen to break. The
+ * refusal is the same for every cause, so that an unauthenticated peer learns nothing from it.
+ */
+export function resumeClient(m: SchedulerMachine, stimulus: ResumeClient): void {
+  const { ask, client, proof, owner, mayOnlyLook = false } = stimulus;
+  const cs = m.clients.get(client);
+  const session = cs?.session ?? null;
+  // Refuse a client that was demoted to read-only meanwhile: it would still receive results and errors.
+  const isDemoted = mayOnlyLook && cs?.mayOnlyLook === false;
+  if (cs === undefined || session?.proof !== proof || session.owner !== owner || isDemoted) {
+    const refusal = `Cannot resume the session of client "${client}": it is unknown, or has expired`;
+    return m.answer(ask, { op: "resume-client", heard: 0, refusal });
+  }
+  assert(
+    m.away.has(cs) === (cs.awayUntil !== null),
+    "A reconnecting client's `awayUntil` disagrees with the set of disconnected clients",
+  );
+  m.away.delete(cs);
+  cs.awayUntil = null;
+  cs.lastSeen = m.now;
+  cs.returns++;
+  cs.mayOnlyLook = mayOnlyLook;
+  // Later messages on the old connection were lost, and the client sends them again.
+  cs.lastHandled = cs.lastAcknowledged = cs.lastComplete;
+  m.answer(ask, { op: "resume-client", heard: cs.lastComplete });
+  m.emit({ event: "client-back", client });
+  sendWantedKeys(m, cs);
+}
+
+/** Sends a client all keys that it wants, by status, because reports on the old connection may be lost. */
+function sendWantedKeys(m: SchedulerMachine, cs: ClientState): void {
+  assert(cs.awayUntil === null, "Cannot resynchronize a disconnected client");
+  const byStatus = Map.groupBy(cs.wantsWhat, statusOf);
+  for (const [status, tasks] of byStatus) {
+    for (let i = 0; i < tasks.length; i += KEYS_PER_BATCH) {
+      const keys = tasks.slice(i, i + KEYS_PER_BATCH).map(({ key }) => key);
+      m.outbox.sendToClient(cs, { op: "still-wanted", status, keys });
+    }
+  }
+  m.outbox.sendToClient(cs, { op: "resumed" });
+}
+
+function statusOf({ state }: TaskState): StillWanted["status"] {
+  if (state === State.MEMORY) return "finished";
+  return state === State.ERRED ? "error" : "pending";
+}
+
+/** Returns the disconnected clients whose grace period has expired. */
+export function expiredClients(m: SchedulerMachine, now: number): readonly ClientState[] { // hot: per batch
+  return now < m.away.deadline ? NONE : m.away.due(now);
+}
+
+/**
+ * Releases one batch of the keys of a client whose grace period has expired, and removes the client with the
+ * last batch. Its deadline stays in the past until then, so other stimuli are handled between batches.
+ */
+export function expireClient(m: SchedulerMachine, cs: ClientState, now: number): Afterwards {
+  assert(cs.awayUntil !== null, "The grace period of a connected client expired");
+  // It shared its name with an internal holder client, which was removed with an earlier expired client.
+  if (cs.hasLeft) return;
+  m.begin(`client-gone-${now}`, now);
+  m.away.giveUp(cs, now);
+  cs.session = null; // too late to reconnect
+  const keys: Key[] = [];
+  for (const { key } of cs.wantsWhat) {
+    if (keys.length === KEYS_PER_BATCH) return releaseKeys(m, cs, keys);
+    keys.push(key);
+  }
+  return removeClient(m, cs.id);
+}

@@ -1,0 +1,154 @@
+/**
+ * Warns a client that the function, arguments or options that it submitted are ignored, because the key
+ * already exists with different ones. A client itself checks the tasks for which it holds Futures
+ * (`client/submit/resubmit_warning.ts`); only the scheduler knows the rest. Dask does not warn about options.
+ *
+ * @module
+ */
+
+import type {
+  GraphAnnotations,
+  UpdateGraph,
+} from "../../../protocol/messages/streams/client_to_scheduler.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
+import type { ClientState } from "../model/client_state.ts";
+import type { SchedulerMachine } from "../model/machine.ts";
+import { State, type TaskState } from "../model/task_state.ts";
+
+/**
+ * Maximum number of functions per client that get a warning, counted separately for definitions and options.
+ */
+const WARNINGS_MAX = 100;
+
+const REDEFINED =
+  "already exists with a different function or arguments, which stay in effect while that task is " +
+  "needed: use another key";
+
+type Workers = readonly string[] | null | undefined;
+type Resources = Readonly<Record<string, number>> | null | undefined;
+
+/** Warns of keys that exist with a different function or arguments, once per client and function. */
+export function warnOfRedefinition(
+  m: SchedulerMachine,
+  cs: ClientState,
+  { groups }: UpdateGraph,
+  known: readonly TaskState[],
+): void {
+  if (known.length === 0) return;
+  for (const { function: hash, tasks } of groups) {
+    for (const row of tasks) {
+      const [key] = row;
+      const ts = m.tasks.get(key);
+      if (ts === undefined || ts.isDefinedAs(hash, row)) continue;
+      if (cs.warnedOfDefinition.size === WARNINGS_MAX) return;
+      if (cs.warnedOfDefinition.has(hash)) break;
+      cs.warnedOfDefinition.add(hash);
+      m.emit({ event: "task-redefined", client: cs.id, key });
+      if (!cs.wantsWhat.has(ts)) warn(m, cs, key, REDEFINED); // otherwise the client warns by itself
+      return;
+    }
+  }
+}
+
+/** Warns if existing tasks differ from the options that a graph asks for, once per client and function. */
+export function warnOfIgnoredOptions(
+  m: SchedulerMachine,
+  cs: ClientState,
+  { groups, annotations, variants }: UpdateGraph,
+  known: readonly TaskState[],
+): void {
+  if (variants === undefined) return compareOptions(m, cs, annotations, known);
+  const asked = new Map<Key, GraphAnnotations | undefined>();
+  for (const { variant, tasks } of groups) {
+    if (variant === undefined) continue;
+    for (const [key] of tasks) asked.set(key, variants[variant]);
+  }
+  for (const [options, tasks] of Map.groupBy(known, ({ key }) => asked.get(key) ?? annotations)) {
+    compareOptions(m, cs, options, tasks);
+  }
+}
+
+function compareOptions(
+  m: SchedulerMachine,
+  cs: ClientState,
+  asked: GraphAnnotations,
+  known: readonly TaskState[],
+): void {
+  const place = new RequestedConstraints(asked);
+  for (const ts of known) { // hot: per task that is submitted again
+    if (cs.warnedOfOptions.size === WARNINGS_MAX) return;
+    if (cs.wantsWhat.has(ts) || cs.warnedOfOptions.has(ts.group.function)) continue;
+    const text = ignoredOptionWarning(ts, asked, place);
+    if (text === undefined) continue;
+    cs.warnedOfOptions.add(ts.group.function);
+    warn(m, cs, ts.key, text);
+  }
+}
+
+function warn(m: SchedulerMachine, cs: ClientState, key: Key, text: string): void {
+  m.outbox.sendToClient(cs, { op: "event", topic: "warn", event: [m.now, `Task "${keyText(key)}" ${text}`] });
+}
+
+function ignoredOptionWarning(
+  ts: TaskState,
+  asked: GraphAnnotations,
+  place: RequestedConstraints,
+): string | undefined {
+  const { retries = 0, permissions } = asked;
+  if (
+    permissions !== undefined && JSON.stringify(permissions) !== JSON.stringify(ts.annotations["permissions"])
+  ) {
+    return "already exists with different permissions, which stay in effect while that task is needed, " +
+      "also for the calls of an actor: use another key";
+  }
+  const hasOtherRetries = retries > 0 && retries !== ts.annotations["retries"] && ts.state !== State.MEMORY;
+  if (hasOtherRetries && ts.state === State.ERRED) {
+    return "has already failed, and a new retries option does not rerun it: call retry(), or use " +
+      "client.with({ pure: false }) for a task of its own";
+  }
+  const fits = place.fits(ts);
+  if (fits && !hasOtherRetries) return undefined;
+  return `already exists with different ${fits ? "retries" : "workers or resources"}, which stay in effect ` +
+    "while that task is needed: use another key, or client.with({ pure: false }), for a task of its own";
+}
+
+/** The workers and resources that a graph asks for. */
+class RequestedConstraints {
+  readonly #asked: GraphAnnotations;
+  readonly #workers: string;
+  readonly #resources: string;
+  /** Cached canonical strings of tasks' worker lists and resources, which can be long and are shared. */
+  readonly #strings = new Map<Workers | Resources, string>();
+
+  constructor(asked: GraphAnnotations) {
+    this.#asked = asked;
+    this.#workers = canonicalString(asked.workers);
+    this.#resources = canonicalString(asked.resources);
+  }
+
+  /** Whether a task has the requested constraints, or has finished and none were requested. */
+  fits({ state, restrictions, looseRestrictions, resources }: TaskState): boolean {
+    const { workers, allow_other_workers: isLoose = false } = this.#asked;
+    if (this.#workers === "" && this.#resources === "" && state === State.MEMORY) return true;
+    if ((restrictions?.length ?? 0) !== (workers?.length ?? 0)) return false;
+    if (
+      restrictions !== null && (looseRestrictions !== isLoose || this.#text(restrictions) !== this.#workers)
+    ) {
+      return false;
+    }
+    return (resources === null ? "" : this.#text(resources)) === this.#resources;
+  }
+
+  #text(value: Workers | Resources): string {
+    let text = this.#strings.get(value);
+    if (text === undefined) this.#strings.set(value, text = canonicalString(value));
+    return text;
+  }
+}
+
+/** Returns a canonical string that does not depend on the order of items; empty for no constraint. */
+function canonicalString(value: Workers | Resources): string {
+  const items: unknown[] = Array.isArray(value) ? value : Object.entries(value ?? {});
+  return items.map((item) => JSON.stringify(item)).sort().join();
+}

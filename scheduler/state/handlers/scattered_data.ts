@@ -1,0 +1,154 @@
+/**
+ * Handles scattered values: data that clients stored on workers (`distributed/scheduler.py`, `update_data`).
+ * They are tasks in memory without a function. When the last replica is lost, the value and all tasks that
+ * depend on it are forgotten.
+ *
+ * @module
+ */
+
+import { assert } from "../../../internal/assert.ts";
+import type { UpdateData } from "../../../protocol/messages/types/update_data.ts";
+import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
+import type { ClientState } from "../model/client_state.ts";
+import { wantTask } from "./graph.ts";
+import { isDrained } from "./drained_workers.ts";
+import type { SchedulerMachine } from "../model/machine.ts";
+import {
+  addReplica,
+  dropReplicas,
+  forgetOldOrders,
+  freeValue,
+  isFreeing,
+  isToFetch,
+  mayHaveFreed,
+  willFree,
+} from "../dispatch/worker_accounting.ts";
+import { inMemoryReport, reportTask, reportToWanters } from "../dispatch/task_messages.ts";
+import type { UnwantedData } from "../model/stimulus.ts";
+import { NO_DETAILS } from "../model/task_details.ts";
+import { State, type TaskState } from "../model/task_state.ts";
+import type { WorkerState } from "../model/worker_state.ts";
+
+/** Maximum number of free orders tracked per worker. Beyond it, `check-data` leaves stray values in place. */
+const FREEING_MAX = 100_000;
+
+/** Registers scattered values as wanted by the client. A value that no worker holds is cancelled. */
+export function updateData(
+  m: SchedulerMachine,
+  cs: ClientState,
+  { who_has, nbytes, frees = {} }: UpdateData,
+): void {
+  for (const name in who_has) {
+    const key = name as Key;
+    const workers = holdersOf(m, key, who_has[key] ?? [], frees);
+    const ts = m.tasks.get(key) ?? (workers.length > 0 ? newData(m, key) : undefined);
+    if (ts === undefined) {
+      m.outbox.cancelKey(
+        cs,
+        key,
+        "lost: the workers that were given this value have left, or were about to free it",
+      );
+      continue;
+    }
+    wantTask(cs, ts);
+    if (ts.state === State.MEMORY) keepValue(m, ts, workers, nbytes[key] ?? -1);
+    else rejectValue(m, ts, workers);
+    if (ts.state === State.RELEASED) m.recommendations.add(ts, State.WAITING);
+    if (workers.length > 0 && ts.state === State.MEMORY) {
+      reportToWanters(m, ts, inMemoryReport(ts));
+    } else {
+      reportTask(m, ts, cs);
+    }
+  }
+}
+
+/** Handles values that workers received for a scatter that failed or was abandoned. No client is notified. */
+export function dropData(m: SchedulerMachine, { who_has, nbytes, frees = {} }: UnwantedData): void {
+  for (const name in who_has) {
+    const key = name as Key;
+    const workers = holdersOf(m, key, who_has[key] ?? [], frees);
+    if (workers.length === 0) continue;
+    const known = m.tasks.get(key);
+    const ts = known ?? newData(m, key);
+    if (ts.state === State.MEMORY) keepValue(m, ts, workers, nbytes[key] ?? -1);
+    else rejectValue(m, ts, workers);
+    if (known === undefined) m.recommendations.add(ts, State.FORGOTTEN);
+  }
+}
+
+/**
+ * Tells a worker to free those of its scattered values that no client has registered. If a client registers
+ * such a value later, it is refused and scatters the value again.
+ */
+export function checkData(m: SchedulerMachine, ws: WorkerState, keys: readonly Key[]): void {
+  forgetOldOrders(m, ws);
+  for (const key of keys) {
+    if (ws.freeing.size >= FREEING_MAX) return;
+    if (isStray(m, ws, key)) freeValue(m, key, ws, true);
+  }
+}
+
+/** Whether a worker has no reason to hold a value, and has no pending order to free it. */
+function isStray(m: SchedulerMachine, ws: WorkerState, key: Key): boolean {
+  const ts = m.tasks.get(key);
+  if (ts !== undefined && (!ts.isData || ts.whoHas.has(ws) || isToFetch(m, ts, ws))) return false;
+  return !isFreeing(m, ws, key);
+}
+
+/**
+ * Returns the workers that will keep a newly scattered value. If there is none, the client scatters it again.
+ *
+ * Dask's workers don't report how many free orders they had processed when the value arrived. If such a
+ * worker has an unconfirmed order to free the key, the value counts as freed; otherwise tasks could wait for
+ * it forever.
+ */
+function holdersOf(
+  m: SchedulerMachine,
+  key: Key,
+  addresses: readonly Address[],
+  frees: Readonly<Record<Address, number>>,
+): WorkerState[] {
+  const found: WorkerState[] = [];
+  for (const address of addresses) {
+    const ws = m.workers.get(address);
+    if (ws === undefined) continue;
+    const orders = frees[address];
+    if (orders === undefined ? isFreeing(m, ws, key) : willFree(ws, key, orders)) continue;
+    if (!isDrained(m, ws) && (orders === undefined || !mayHaveFreed(ws, orders))) found.push(ws);
+    else if (isStray(m, ws, key)) freeValue(m, key, ws); // the worker may still have the value
+  }
+  return found;
+}
+
+/** Creates the task record of a scattered value, without holders. */
+function newData(m: SchedulerMachine, key: Key): TaskState {
+  const ts = m.addTask(key, null, m.groups.ofName(key), [0, m.generation, 0], NO_DETAILS);
+  assert(ts.pool === null, "A scattered value must not have a worker pool");
+  ts.setState(State.MEMORY);
+  if (m.validate) m.touched.add(ts);
+  return ts;
+}
+
+function keepValue(
+  m: SchedulerMachine,
+  ts: TaskState,
+  workers: readonly WorkerState[],
+  nbytes: number,
+): void {
+  if (nbytes >= 0) ts.setNbytes(nbytes);
+  ts.smallResult = null; // the new value may differ from the cached one
+  for (const ws of workers) addReplica(m, ts, ws);
+  m.hasReplicaNews = true;
+  assert(ts.whoHas.size > 0, "A registered scattered value has no holder");
+}
+
+/**
+ * Drops a scattered value whose key belongs to an unfinished task with a function. Dask would take the value
+ * as the task's result.
+ */
+function rejectValue(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[]): void {
+  assert(ts.whoHas.size === 0, "An unfinished task has a holder");
+  for (const ws of workers) {
+    if (ts.processingOn !== ws) dropReplicas(m, ws, [ts.key]);
+  }
+}

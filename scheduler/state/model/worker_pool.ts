@@ -1,0 +1,112 @@
+/**
+ * Workers of one runtime, and the tasks that wait for them.
+ *
+ * @module
+ */
+
+import { assert } from "../../../internal/assert.ts";
+import type { Key } from "../../../protocol/messages/types/fields.ts";
+import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
+import { TaskQueue } from "./task_queue.ts";
+import type { TaskState } from "./task_state.ts";
+import { WorkerSet } from "./worker_set.ts";
+import type { WorkerState } from "./worker_state.ts";
+import { Workload } from "./load/workload.ts";
+
+/**
+ * The workers of one runtime. A task is placed within its pool, and workers are compared within their pool.
+ */
+export class Pool {
+  /** Runtime of the workers. */
+  readonly runtime: Runtime;
+  /** Registered workers, sorted by address. */
+  workers: readonly WorkerState[] = [];
+  /** Workers that take tasks. */
+  readonly running: WorkerSet = new WorkerSet(this, 1);
+  /** Running workers with too little work. */
+  readonly idle: WorkerSet = new WorkerSet(this, 2);
+  /** Running workers that take another root-ish task (Dask's `idle_task_count`). */
+  readonly notFull: WorkerSet = new WorkerSet(this, 4);
+  /** Running workers with more than their share of work. */
+  readonly saturated: WorkerSet = new WorkerSet(this, 8);
+  /** Workers with more tasks than threads. */
+  readonly crowded: WorkerSet = new WorkerSet(this, 16);
+  /** Workers whose tasks need more of a resource than the worker has. */
+  readonly overclaimed: WorkerSet = new WorkerSet(this, 32);
+  /**
+   * Workers where a task may be waiting behind a running task of lower priority. Pruned by stealing scans.
+   */
+  readonly overtaken: WorkerSet = new WorkerSet(this, 64);
+  /**
+   * Workers that owe the queue a slot, once per missed turn; cleared after each fill. See `queue_starvation.ts`.
+   */
+  readonly owingTurns: WorkerState[] = [];
+  /** Ready tasks for which all workers are full. */
+  readonly queued: TaskQueue = new TaskQueue();
+  /** Ready tasks that no worker may run. */
+  readonly unrunnable: Set<TaskState> = new Set();
+  /** Number of tasks that workers are processing, by prefix, without long-running tasks. */
+  readonly prefixCounts: Workload = new Workload();
+  /**
+   * Largest `urgency` (lowest user priority) among the processing tasks. May be stale: that task may have
+   * ended.
+   */
+  leastUrgent = -Infinity;
+  /**
+   * Cache of the running workers that have the resources last asked for. Set it to null whenever a worker
+   * joins, leaves, or changes its status or resources.
+   */
+  lastSuppliers:
+    | { readonly needed: Readonly<Record<string, number>>; readonly workers: ReadonlySet<WorkerState> }
+    | null = null;
+  /** Number of threads of the workers. */
+  nthreads = 0;
+  /** Bytes that the workers must fetch. */
+  networkBytes = 0;
+  /** Number of assignments of tasks to workers so far. */
+  placements = 0;
+  /** Number of placements that joined a sibling batch, and so don't advance the round robin. */
+  joined = 0;
+  /** The worker that reported the last result, unless a task was placed or has failed since. */
+  warm: WorkerState | null = null;
+  /** Key of the result that `warm` reported. */
+  warmKey = "" as Key;
+
+  constructor(runtime: Runtime) {
+    this.runtime = runtime;
+  }
+
+  /** Adds a registered worker. */
+  add(ws: WorkerState): void {
+    assert(ws.pool === this, () => `Worker ${ws.address} belongs to another pool`);
+    assert(ws.nthreads > 0, () => `Worker ${ws.address} joins without threads`);
+    this.nthreads += ws.nthreads;
+    this.lastSuppliers = null;
+    this.workers = [...this.workers, ws].sort(byAddress);
+  }
+
+  /** Changes the number of threads of a worker. */
+  setThreads(ws: WorkerState, nthreads: number): void {
+    assert(!ws.hasLeft, "Cannot change the thread count of a removed worker");
+    assert(nthreads >= 0, () => `Worker ${ws.address} has a negative thread count`);
+    this.nthreads += nthreads - ws.nthreads;
+    assert(this.nthreads >= nthreads, "A pool has fewer threads than one of its workers");
+    ws.nthreads = nthreads;
+  }
+
+  /** Removes a worker, which gets no more tasks. */
+  remove(ws: WorkerState): void {
+    assert(!this.running.has(ws), () => `Worker ${ws.address} leaves its pool while in the running set`);
+    this.nthreads -= ws.nthreads;
+    this.lastSuppliers = null;
+    this.overtaken.delete(ws);
+    if (this.warm === ws) this.warm = null;
+    this.workers = this.workers.filter((other) => other !== ws);
+    assert(this.running.size <= this.workers.length, "A pool has more running workers than workers");
+    assert(this.workers.length > 0 || this.nthreads === 0, "A pool without workers has threads");
+  }
+}
+
+function byAddress(left: WorkerState, right: WorkerState): number {
+  return left.address < right.address ? -1 : 1;
+}

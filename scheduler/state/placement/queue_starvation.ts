@@ -1,0 +1,44 @@
+/**
+ * Prevents starvation of queued tasks: lets one go to a worker that other clients' tasks keep full.
+ *
+ * Tasks that are not root-ish are all sent to workers immediately. Those workers have no room until nearly
+ * all of them are done, so queued tasks would not get their fair share (`turns.ts`).
+ *
+ * @module
+ */
+
+import type { Pool } from "../model/worker_pool.ts";
+import { runsBefore, type TaskState } from "../model/task_state.ts";
+import type { WorkerState } from "../model/worker_state.ts";
+
+/** Maximum number of a worker's most recent tasks, or of a task's dependents, that are examined. */
+const EXAMINED_MAX = 256;
+
+/**
+ * Called when a task ends. If its worker is still full, and another client's queued task should have run
+ * first, records that the worker owes the queue a slot.
+ */
+export function noteMissedTurn(ts: TaskState, ws: WorkerState): void { // hot: per task
+  const { notFull, queued, owingTurns } = ws.pool;
+  const first = notFull.has(ws) ? undefined : queued.peek();
+  if (first !== undefined && first.submitter !== ts.submitter && runsBefore(first, ts)) owingTurns.push(ws);
+}
+
+/** Removes and returns a worker that owes the queue a slot and may get `ts`; null if there is none. */
+export function takeOwedTurn(ts: TaskState, { owingTurns, running }: Pool): WorkerState | null {
+  if (ts.suspicious > 0) return null; // if it crashes a full worker, all tasks there become suspects
+  for (let ws = owingTurns.pop(); ws !== undefined; ws = owingTurns.pop()) {
+    if (running.has(ws) && hasRoomFor(ts, ws)) return ws;
+  }
+  return null;
+}
+
+/**
+ * Whether a worker has room for `ts`. Only tasks of the clients that submitted `ts` or its dependents count
+ * as load, because they may free such results.
+ */
+function hasRoomFor(ts: TaskState, { processing, longRunning, nthreads }: WorkerState): boolean {
+  const clients = new Set([ts, ...ts.dependents.list.slice(-EXAMINED_MAX)].map(({ submitter }) => submitter));
+  const fills = (other: TaskState) => clients.has(other.submitter) && !longRunning.has(other);
+  return processing.latest(EXAMINED_MAX).filter(fills).length < nthreads;
+}

@@ -1,0 +1,76 @@
+/**
+ * Batches short tasks of one function onto the same worker.
+ *
+ * A batch to a worker and its reply cost the scheduler as much as several tasks do. If tasks were distributed
+ * one by one among many workers, each task would need its own batch.
+ *
+ * @module
+ */
+
+import type { SchedulerMachine } from "../model/machine.ts";
+import type { Pool } from "../model/worker_pool.ts";
+import { mustNotBeBatched, State, type TaskState } from "../model/task_state.ts";
+import type { WorkerState } from "../model/worker_state.ts";
+
+/** Seconds that the scheduler spends on one batch to a worker and on its reply. */
+const BATCH_SECONDS = 100e-6;
+/** Seconds of overhead per task on a worker. */
+const HANDLING_SECONDS = 20e-6;
+/** Minimum number of workers that share the tasks, if there are enough workers and tasks. */
+const WORKERS_MIN = 20;
+
+/** Returns the worker whose open batch of siblings has room for `ts`; null if there is none. */
+export function joinSiblings(m: SchedulerMachine, ts: TaskState): WorkerState | null { // hot: per task
+  const { group } = ts;
+  const ws = group.lastWorker;
+  if (ws === null || group.lastWorkerTasksLeft <= 0 || m.workerSaturation === Infinity) return null;
+  if (ws.outbox.length === 0) return null; // the batch was already sent
+  if (!ws.pool.notFull.has(ws) || mustNotBeBatched(ts)) return null;
+  group.lastWorkerTasksLeft--;
+  ws.pool.joined++;
+  return ws;
+}
+
+/** Starts a batch on the worker that was chosen for `ts`: records how many siblings may join it there. */
+export function leadSiblings(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
+  if (!mayGoTogether(m, ws.pool)) return;
+  const left = Math.floor(bestBatchSize(m, ts, ws)) - 1;
+  ts.group.lastWorker = left > 0 ? ws : null;
+  ts.group.lastWorkerTasksLeft = Math.max(left, 0);
+}
+
+/** Whether related tasks may be batched onto one worker of this pool, although others have less work. */
+export function mayGoTogether(m: SchedulerMachine, { runtime }: Pool): boolean { // hot: per task
+  // Tasks can take longer than their siblings did, and only work stealing would then move them to idle
+  // workers.
+  if (m.stealingInterval === Infinity || m.workerSaturation === Infinity) return false;
+  if (runtime === "python") return false; // a Python task's name predicts its duration less well
+  return m.workerQueueTime > 0;
+}
+
+/**
+ * Returns the best batch size. With n tasks in batches of r, the scheduler takes n / r × `BATCH_SECONDS`, and
+ * the last worker takes r task durations after that. The result minimizes the sum, but is capped so that at
+ * least `WORKERS_MIN` workers get tasks.
+ */
+function bestBatchSize(m: SchedulerMachine, ts: TaskState, { pool }: WorkerState): number {
+  const { group } = ts;
+  const { counts, prefix: { durationAverage, runs } } = group;
+  const { mean } = runs; // the running average soon forgets that some tasks of a function are long
+  if (durationAverage < 0 || Number.isNaN(mean) || mustNotBeBatched(ts)) return 1;
+  const seconds = Math.max(durationAverage, mean) + HANDLING_SECONDS + dependentSeconds(ts);
+  const begun = (counts[State.QUEUED] ?? 0) + (counts[State.PROCESSING] ?? 0);
+  const tasks = Math.min(begun + m.recommendations.depth + 1, group.taskCount);
+  const share = tasks / Math.min(pool.running.size, WORKERS_MIN);
+  return Math.min(Math.sqrt(tasks * BATCH_SECONDS / seconds), share);
+}
+
+/** Returns a task's share of the duration of its dependents, which will run where its result is. */
+function dependentSeconds({ dependents }: TaskState): number {
+  let seconds = 0;
+  for (const { dependencies, group } of dependents.list) {
+    if (dependencies.size === 1) return Infinity; // a chain of any length may follow
+    seconds += group.prefix.duration / dependencies.size;
+  }
+  return seconds;
+}

@@ -1,0 +1,190 @@
+/**
+ * Transitions towards a result: placing a task, and registering its result.
+ *
+ * @module
+ */
+
+import type { TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
+import { assert, assertTask } from "../../../internal/assert.ts";
+import { noteSmallResult } from "../dispatch/inlined_inputs.ts";
+import { spanOfTask } from "../model/spans.ts";
+import { InputsTooLarge } from "../model/errors.ts";
+import type { SchedulerMachine } from "../model/machine.ts";
+import { computeAgain, findDetour } from "../placement/rerouting.ts";
+import { notePlaced, promoteFollower } from "../dispatch/chain_pipelining.ts";
+import { noteMissedTurn } from "../placement/queue_starvation.ts";
+import { noteOvertaking, overtakes, spreadUrgent } from "../placement/urgent_tasks.ts";
+import { decideWorker, decideWorkerNonRootish, decideWorkerRootish } from "../placement/placement.ts";
+import { addReplica, addToProcessing, exitProcessing } from "../dispatch/worker_accounting.ts";
+import { inMemoryReport, reportToWanters, sendTask } from "../dispatch/task_messages.ts";
+import { noteFreedThread, spread } from "../placement/spreading.ts";
+import {
+  inputBytes,
+  runsBefore,
+  secondsBetween,
+  State,
+  type TaskState,
+  tickOf,
+} from "../model/task_state.ts";
+import { noteWarm } from "../placement/warm_worker.ts";
+import type { WorkerState } from "../model/worker_state.ts";
+import { isRootish, poolOf } from "../model/task_traits.ts";
+
+/** Sends a ready task to a worker, or recommends the state in which it waits for one. */
+export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
+  if (m.pauses.size > 0 && m.pauses.has(ts)) return;
+  if (promoteFollower(m, ts)) return;
+  ts.readyAt = tickOf(m.now);
+  if (takesDetour(m, ts)) return;
+  if (isRootish(ts)) {
+    const first = poolOf(ts).queued.peek(); // a worker may have room that was not offered to the queue yet
+    const ws = first !== undefined && runsBefore(first, ts) ? null : decideWorkerRootish(m, ts);
+    if (ws !== null) place(m, ts, ws);
+    else m.recommendations.add(ts, m.workerSaturation === Infinity ? State.NO_WORKER : State.QUEUED);
+  } else {
+    const ws = decideWorkerNonRootish(m, ts);
+    if (ws === null) return m.recommendations.add(ts, State.NO_WORKER);
+    if (overtakes(ts, ws)) return place(m, ts, spreadUrgent(m, ts, ws));
+    if (!m.postponed.isEmpty && m.postponed.offer(ts, ws)) return; // siblings of a postponed task wait, too
+    const to = spread(m, ts, ws);
+    if (to === ws || !m.postponed.offer(ts, ws)) place(m, ts, to);
+  }
+}
+
+/** Queues a ready task until a worker has room. */
+export function waitingQueued(m: SchedulerMachine, ts: TaskState): void {
+  assert(ts.restrictions === null, "A task with worker restrictions is being queued");
+  assert(ts.waitingOn.size === 0, "A task is queued before its inputs are ready");
+  ts.setState(State.QUEUED);
+  const { queued, workers } = poolOf(ts);
+  queued.push(ts);
+  if (workers.length === 0) m.stranded.hasChanged = true;
+}
+
+/** Sets a ready task aside until a worker joins that may run it. */
+export function waitingNoWorker(m: SchedulerMachine, ts: TaskState): void {
+  assert(ts.waitingOn.size === 0, "A task is marked as `no-worker` before its inputs are ready");
+  ts.setState(State.NO_WORKER);
+  m.stranded.hasChanged = true;
+  poolOf(ts).unrunnable.add(ts);
+}
+
+/** Sends a queued task if a worker has room. */
+export function queuedProcessing(m: SchedulerMachine, ts: TaskState): void {
+  if (takesDetour(m, ts)) return;
+  const ws = decideWorkerRootish(m, ts);
+  if (ws === null) return;
+  assert(poolOf(ts).queued.remove(ts), "A queued task is not in the queue");
+  place(m, ts, ws);
+}
+
+/** Sends a task if a worker may run it now. */
+export function noWorkerProcessing(m: SchedulerMachine, ts: TaskState): void {
+  if (takesDetour(m, ts)) return;
+  const ws = decideWorkerNonRootish(m, ts);
+  if (ws === null) return;
+  assert(poolOf(ts).unrunnable.delete(ts), "A `no-worker` task is not in the unrunnable set");
+  place(m, ts, ws);
+}
+
+/**
+ * Reroutes a task if some worker can't fetch its inputs. Returns whether normal placement must be skipped.
+ */
+function takesDetour(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
+  if (m.reach.isFullyConnected(m.now) && ts.unreachableHolders === null) return false;
+  if (ts.waitingOn.size > 0) return true; // an input is being recomputed for another task
+  const detour = findDetour(m, ts);
+  if (detour === null) return false;
+  if ("again" in detour) {
+    for (const input of detour.again) computeAgain(m, input);
+    return true;
+  }
+  const ws = "workers" in detour ? decideWorker(m, ts, detour.workers) : detour.worker;
+  assertTask(ws !== null, ts, "was rerouted, but no worker was chosen");
+  if (ts.state === State.QUEUED) assert(poolOf(ts).queued.remove(ts), "A queued task is not in the queue");
+  else if (ts.state === State.NO_WORKER) {
+    assert(poolOf(ts).unrunnable.delete(ts), "A `no-worker` task is not in the unrunnable set");
+  }
+  if ("error" in detour) refuse(m, ts, ws, detour.error);
+  else place(m, ts, ws);
+  return true;
+}
+
+/** Fails a task instead of sending it to a worker. */
+function refuse(m: SchedulerMachine, ts: TaskState, ws: WorkerState, error: Error): void {
+  assert(ts.failure === null, "A refused task already has a failure");
+  ts.setState(State.PROCESSING);
+  addToProcessing(m, ts, ws);
+  ts.failure = { culprit: ts.key, exception: m.encodeError(error), traceback: null };
+  m.recommendations.add(ts, State.ERRED);
+}
+
+/** Assigns a task to a worker, and sends it. */
+export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
+  assert(ws.pool.running.has(ws), "A task is placed on a worker that is not running");
+  assert(ts.waitingOn.size === 0, "A task is placed before its inputs are ready");
+  ws.pool.placements++;
+  ws.pool.warm = null;
+  if (ws.memoryLimit > 0) {
+    const nbytes = inputBytes(ts);
+    if (nbytes > ws.memoryLimit) {
+      return refuse(m, ts, ws, new InputsTooLarge(ts.key, nbytes, ws.address, ws.memoryLimit));
+    }
+  }
+  ts.setState(State.PROCESSING);
+  noteOvertaking(m, ts, ws);
+  addToProcessing(m, ts, ws);
+  sendTask(m, ts, ws);
+  notePlaced(m, ts);
+}
+
+/** Registers the result of a task (`_transition_processing_memory`, `_add_to_memory`). */
+export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: TaskFinished | null): void {
+  const ws = ts.processingOn;
+  assertTask(ws !== null, ts, "finished, but is not assigned to a worker");
+  assertTask(finished !== null, ts, "finished without a `task-finished` message");
+  assertTask(ts.runId === finished.run_id, ts, "gets the result of another run");
+  const { prefix } = ts.group;
+  for (const { action, start, stop } of finished.startstops) {
+    if (action !== "compute") continue;
+    prefix.addDuration(stop - start);
+    prefix.runs.add(stop - start);
+    // Subtracts durations, never timestamps from two different clocks.
+    prefix.waits.add(secondsBetween(ts.readyAt, tickOf(m.now)) - (stop - start));
+  }
+  spanOfTask(m, ts)?.addResult(finished);
+  ws.progressAt = m.now;
+  noteWarm(ws, ts);
+  m.turns.ended(ts);
+  ts.setNbytes(Math.max(finished.nbytes, 0));
+  exitProcessing(m, ts);
+  noteFreedThread(m, ws);
+  noteMissedTurn(ts, ws);
+  assert(ts.waitingOn.size === 0, "A task finished before its inputs were ready");
+  assert(ts.whoHas.size === 0, "A task that just finished already has holders");
+  addReplica(m, ts, ws);
+  noteSmallResult(m, ts, finished.result);
+  recommendDependents(m, ts);
+  for (const dts of ts.dependencies.list) {
+    dts.removeWaiter(ts);
+    if (!dts.needed) m.recommendations.add(dts, State.RELEASED);
+  }
+  ts.type = m.typeOf(finished.typename, finished.type);
+  ts.setState(State.MEMORY);
+  assert(ts.needed, "A finished task is needed by no client or dependent");
+  if (ts.whoWants.size > 0) reportToWanters(m, ts, inMemoryReport(ts, finished.result));
+}
+
+/** Recommends the dependents that are ready now. */
+function recommendDependents(m: SchedulerMachine, ts: TaskState): void {
+  let ready: TaskState | null = null;
+  let several: TaskState[] | null = null;
+  for (const dts of ts.dependents.list) {
+    if (!dts.removeWaitingOn(ts) || dts.waitingOn.size > 0) continue;
+    assert(dts.state === State.WAITING, "A task that waited for an input is not in the state `waiting`");
+    if (ready === null) ready = dts;
+    else (several ??= [ready]).push(dts);
+  }
+  if (several !== null) m.recommendAll(several, State.PROCESSING);
+  else if (ready !== null) m.recommendations.add(ready, State.PROCESSING);
+}

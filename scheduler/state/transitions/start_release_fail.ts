@@ -1,0 +1,253 @@
+/**
+ * Transitions that start a task, release it, fail it, or forget it.
+ *
+ * @module
+ */
+
+import { assert, assertTask } from "../../../internal/assert.ts";
+import { ActorLost } from "../model/errors.ts";
+import { takeBack, takeBackFollowers } from "../dispatch/chain_pipelining.ts";
+import { reasonOfLoss } from "../model/lost_values.ts";
+import type { SchedulerMachine } from "../model/machine.ts";
+import { NONE } from "../../../internal/collections/member_sets.ts";
+import { exitProcessing, freeReplicas, needLess } from "../dispatch/worker_accounting.ts";
+import { erredReport, reportToWanters } from "../dispatch/task_messages.ts";
+import type { TaskFailure } from "../model/task_details.ts";
+import { State, type TaskState } from "../model/task_state.ts";
+import { poolOf } from "../model/task_traits.ts";
+
+/** Moves a released task to `waiting`, and starts its released dependencies. */
+export function releasedWaiting(m: SchedulerMachine, ts: TaskState): void {
+  if (ts.isData || ts.hasLostDependencies || hasErredDependency(ts)) {
+    m.recommendations.add(ts, ts.isData || ts.hasLostDependencies ? State.FORGOTTEN : State.ERRED);
+    return;
+  }
+  assert(ts.waitingOn.size === 0, "A released task is still waiting for inputs");
+  assert(ts.whoHas.size === 0, "A released task still has holders");
+  ts.setState(State.WAITING);
+  let released: TaskState[] | null = null;
+  for (const dts of ts.dependencies.list) {
+    if (dts.whoHas.size === 0) ts.addWaitingOn(dts);
+    // A released dependency gets its waiters when it becomes waiting itself.
+    if (dts.state !== State.RELEASED) dts.addWaiter(ts);
+    else if (released === null) released = [dts];
+    else released.push(dts);
+  }
+  // Start them in priority order. Dask's order is arbitrary, so the inputs needed last can run first.
+  if (released !== null) m.recommendAll(released, State.WAITING);
+  for (const dts of ts.dependents.list) {
+    if (dts.state === State.WAITING) ts.addWaiter(dts);
+  }
+  if (!ts.needed && !isAboutToBeNeeded(ts)) {
+    m.recommendations.add(ts, ts.dependents.size > 0 ? State.RELEASED : State.FORGOTTEN);
+  } else if (ts.waitingOn.size === 0) m.recommendations.add(ts, State.PROCESSING);
+}
+
+/**
+ * Whether a dependent will need the result. After a retry dependents run again, too. If none does, this task
+ * need not run; Dask runs it anyway.
+ */
+function isAboutToBeNeeded(ts: TaskState): boolean {
+  for (const dts of ts.dependents) if (dts.recommended === State.WAITING) return true;
+  return false;
+}
+
+/** Stops waiting for dependencies. */
+export function waitingReleased(m: SchedulerMachine, ts: TaskState): void {
+  takeBack(m, ts);
+  dropDependencies(m, ts);
+  ts.waitingOn = NONE;
+  ts.setState(State.RELEASED);
+  if (ts.hasLostDependencies) m.recommendations.add(ts, State.FORGOTTEN);
+  else if (ts.needed && !hasErredDependency(ts)) m.recommendations.add(ts, State.WAITING);
+  else ts.clearWaiters();
+}
+
+/** Takes a ready task out of the queue, or out of the tasks that no worker may run. */
+export function unplacedReleased(m: SchedulerMachine, ts: TaskState): void {
+  const pool = poolOf(ts);
+  const isThere = ts.state === State.QUEUED ? pool.queued.remove(ts) : pool.unrunnable.delete(ts);
+  assert(isThere, "A released task was in neither the queue nor the unrunnable set");
+  released(m, ts);
+}
+
+/** Takes a task away from its worker. */
+export function processingReleased(m: SchedulerMachine, ts: TaskState): void {
+  assert(ts.whoHas.size === 0, "A processing task already has holders");
+  takeBackFollowers(m, ts);
+  const ws = exitProcessing(m, ts);
+  if (ws !== null) m.outbox.freeKey(ws, ts.key, m.stimulusId);
+  released(m, ts);
+}
+
+/** Releases a ready or processing task, and restarts it if it is still needed (`_propagate_released`). */
+function released(m: SchedulerMachine, ts: TaskState): void {
+  assert(ts.processingOn === null, "A task is released while a worker has it");
+  ts.setState(State.RELEASED);
+  if (ts.hasLostDependencies) {
+    m.recommendations.add(ts, State.FORGOTTEN);
+  } else if (ts.needed) {
+    m.recommendations.add(ts, State.WAITING);
+    return;
+  }
+  for (const dts of ts.dependencies.list) {
+    dts.removeWaiter(ts);
+    if (!dts.needed) m.recommendations.add(dts, State.RELEASED);
+  }
+  ts.clearWaiters();
+}
+
+/**
+ * Removes the task from the waiters of its dependencies. A dependency that no other task needs is released.
+ */
+function dropDependencies(m: SchedulerMachine, ts: TaskState): void {
+  for (const dts of ts.dependencies.list) {
+    if (dts.removeWaiter(ts) && !dts.needed) m.recommendations.add(dts, State.RELEASED);
+  }
+}
+
+/** Frees a result, or handles the loss of its last replica. */
+export function memoryReleased(m: SchedulerMachine, ts: TaskState): void {
+  if (ts.waiters.size > 0) takeBackFollowers(m, ts);
+  freeReplicas(m, ts);
+  ts.setState(State.RELEASED);
+  if (ts.isActor && ts.needed) {
+    ts.failure = { culprit: ts.key, exception: m.encodeError(new ActorLost(ts.key)), traceback: null };
+    return releasedErred(m, ts);
+  }
+  const isData = ts.isData; // scattered values can't be recomputed
+  if (!isData) reportToWanters(m, ts, { op: "lost-data", key: ts.key });
+  if (isData || ts.hasLostDependencies) m.recommendations.add(ts, State.FORGOTTEN);
+  // Dask does nothing if a dependency failed meanwhile, so clients that want the task would wait for ever.
+  else if (ts.needed) m.recommendations.add(ts, State.WAITING);
+  for (const dts of ts.waiters.list) {
+    if (dts.state === State.NO_WORKER || dts.state === State.PROCESSING || dts.state === State.QUEUED) {
+      m.recommendations.add(dts, State.WAITING);
+    } else if (dts.state === State.WAITING) {
+      dts.addWaitingOn(ts);
+    }
+  }
+}
+
+function hasErredDependency(ts: TaskState): boolean {
+  for (const dts of ts.dependencies.list) {
+    if (dts.state === State.ERRED) return true;
+  }
+  return false;
+}
+
+/**
+ * Fails a task because a dependency failed. Dask records the culprit together with the recommendation, and
+ * the record goes stale if the recommendation is replaced. So here the culprit is looked up.
+ */
+export function releasedErred(m: SchedulerMachine, ts: TaskState): void {
+  ts.failure ??= failureOfDependency(ts);
+  assertTask(ts.failure !== null, ts, "is failing, but has no recorded failure");
+  assert(ts.whoHas.size === 0, "A failing task has holders");
+  ts.setState(State.ERRED);
+  m.failures.add(ts);
+  for (const dts of ts.dependents.list) {
+    if (dts.whoHas.size === 0) m.recommendations.add(dts, State.ERRED);
+  }
+  for (const dts of ts.dependencies.list) {
+    dts.removeWaiter(ts);
+    const isOut = dts.state === State.RELEASED || dts.state === State.ERRED;
+    if (!isOut && !dts.needed && !isAboutToBeNeeded(dts)) m.recommendations.add(dts, State.RELEASED);
+  }
+  if (ts.whoWants.size > 0) reportToWanters(m, ts, erredReport(ts));
+}
+
+function failureOfDependency(ts: TaskState): TaskFailure | null {
+  for (const dts of ts.dependencies.list) {
+    if (dts.state === State.ERRED) return dts.failure;
+  }
+  return null;
+}
+
+/**
+ * Fails a task that was sent to a worker. Either its error is already set, or a dependency was lost and then
+ * failed.
+ */
+export function processingErred(m: SchedulerMachine, ts: TaskState): void {
+  takeBackFollowers(m, ts);
+  const ws = exitProcessing(m, ts);
+  if (ws !== null && ts.failure === null) m.outbox.freeKey(ws, ts.key, m.stimulusId);
+  ts.failure ??= failureOfDependency(ts);
+  assertTask(ts.failure !== null, ts, "is failing, but has no recorded failure");
+  assert(ts.whoHas.size === 0, "A task that failed on its worker has holders");
+  ts.setState(State.ERRED);
+  m.failures.add(ts);
+  m.turns.ended(ts);
+  for (const dts of ts.waiters.list) m.recommendations.add(dts, State.ERRED);
+  for (const dts of ts.dependencies.list) {
+    dts.removeWaiter(ts);
+    if (!dts.needed && dts.state !== State.ERRED) m.recommendations.add(dts, State.RELEASED);
+  }
+  ts.clearWaiters();
+  if (ts.whoWants.size > 0) reportToWanters(m, ts, erredReport(ts));
+}
+
+/** Releases a failed task, so that it can run again. Tasks that failed because of it follow. */
+export function erredReleased(m: SchedulerMachine, ts: TaskState): void {
+  assert(ts.failure !== null, "An erred task has no recorded failure");
+  assert(ts.whoHas.size === 0, "An erred task has holders");
+  ts.failure = null;
+  for (const dts of ts.dependents.list) {
+    if (dts.state === State.ERRED) m.recommendations.add(dts, State.WAITING);
+  }
+  for (const address of ts.erredOn ?? []) {
+    const ws = m.workers.get(address);
+    if (ws !== undefined) m.outbox.freeKey(ws, ts.key, m.stimulusId);
+  }
+  ts.erredOn = null;
+  reportToWanters(m, ts, { op: "task-retried", key: ts.key });
+  ts.setState(State.RELEASED);
+}
+
+/** Forgets a task, the dependents that lose an input, and the dependencies that are no longer needed. */
+export function forget(m: SchedulerMachine, ts: TaskState): void {
+  assertTask(
+    ts.isData || ts.hasLostDependencies || (!ts.needed && ts.dependents.size === 0),
+    ts,
+    "is being forgotten, but is still needed",
+  );
+  assert(ts.processingOn === null, "A task is forgotten while a worker has it");
+  assert(ts.heapIndex === -1, "A task is forgotten while it is in a queue");
+  ts.setState(State.FORGOTTEN);
+  const lost = ts.lost ?? { key: ts.key, worker: null };
+  for (const dts of ts.dependents.list) {
+    dts.lost ??= lost;
+    if (dts.processingOn !== null) needLess(ts, dts.processingOn);
+    dts.removeDependency(ts);
+    dts.removeWaitingOn(ts);
+    if (dts.state !== State.MEMORY && dts.state !== State.ERRED) m.recommendations.add(dts, State.FORGOTTEN);
+  }
+  ts.dependents = NONE;
+  ts.clearWaiters();
+  for (const dts of ts.dependencies.list) {
+    dts.removeDependent(ts);
+    dts.removeWaiter(ts);
+    if (dts.dependents.size === 0 && dts.whoWants.size === 0) m.recommendations.add(dts, State.FORGOTTEN);
+  }
+  ts.dependencies = NONE;
+  ts.waitingOn = NONE;
+  freeReplicas(m, ts);
+  removeTask(m, ts);
+}
+
+/** Removes a task (`_remove_key`), and tells the clients that still want it. */
+function removeTask(m: SchedulerMachine, ts: TaskState): void {
+  assert(ts.state === State.FORGOTTEN, "Cannot remove a task that is not in the state `forgotten`");
+  if (ts.lost?.key === ts.key) m.lostValues.add(ts.lost);
+  for (const cs of ts.whoWants.list) {
+    assert(cs.wantsWhat.delete(ts), "A task lists a client in `whoWants` that does not want it");
+    m.outbox.cancelKey(cs, ts.key, reasonOfLoss(ts));
+  }
+  ts.clearWanters();
+  assertTask(m.tasks.delete(ts.key), ts, "is forgotten twice");
+  if (m.pauses.size > 0) m.pauses.remove(ts);
+  const { group } = ts;
+  if (group.taskCount > 0) return;
+  m.groups.drop(group);
+  m.extensions.groupEnded(m, group);
+}

@@ -1,0 +1,111 @@
+/**
+ * The final checks of a peer that passed the TLS policy: the encoding of its certificates, their path to our
+ * CA, revocation, and authorization.
+ *
+ * When dialling, Deno's verification is not enough: if Deno cannot parse a certificate, it skips the proof of
+ * key possession and only compares names. This module therefore requires certificates that Deno can parse,
+ * and repeats the path validation of RFC 5280.
+ *
+ * @module
+ */
+
+import type { TlsInfo } from "../peer.ts";
+import { grantText } from "../../protocol/messages/types/grant.ts";
+import type { TlsContext } from "./context.ts";
+import { diagnose } from "../x509/diagnosis.ts";
+import type { Purpose } from "../x509/path_validation.ts";
+import { peerChain, type ShownCertificates, withDoubt } from "../x509/peer_chain.ts";
+import { derFault } from "../x509/strict_der.ts";
+import { policyRefusal, type TlsPeer } from "../tls_errors.ts";
+import { isReadable } from "../x509/webpki.ts";
+import { type Certificate, certificateName, isSame } from "../x509/certificate.ts";
+
+/** A peer that passed all checks. */
+export interface AdmittedPeer {
+  /** Details of the TLS session, including the peer's rights. */
+  readonly tls: TlsInfo;
+  /** The peer's certificate, followed by the intermediates that it sent. */
+  readonly chain: readonly Certificate[];
+}
+
+/**
+ * Checks a peer's certificates, and returns its rights.
+ *
+ * @param expect The role that a dialled peer must have.
+ * @throws {TlsRefusedError} If the peer is refused; the refusal is always final.
+ */
+export function admit(
+  tls: TlsInfo,
+  shown: ShownCertificates,
+  context: TlsContext,
+  peer: TlsPeer,
+  expect: "scheduler" | "worker" | undefined,
+): AdmittedPeer {
+  const chain = readChain(shown, peer);
+  const { cas } = context.trust;
+  checkEncoding(chain, context, peer);
+  const now = new Date();
+  const purpose: Purpose = peer.way === "dial" ? "server" : "client";
+  const verdict = context.trust.admit(chain, { now, purpose });
+  if ("kind" in verdict) {
+    const why = verdict.kind === "handshake" ? diagnose(chain, cas, now, purpose) : undefined;
+    throw policyRefusal(peer, why === undefined ? verdict.reason : `its ${withDoubt(why, shown)}`, {
+      kind: verdict.kind,
+    });
+  }
+  const { grant } = verdict;
+  if (grant === undefined) return { tls, chain };
+  const fits = expect === undefined ? grant.role !== "client" : grant.role === expect;
+  if (peer.way === "dial" && !fits) {
+    throw policyRefusal(
+      peer,
+      `by "authorization" its certificate "${tls.peer.name}" is ${grantText(grant)}, and ` +
+        (expect === undefined ? "clients are not dialled" : `a ${expect} was expected`),
+      { kind: "unauthorized" },
+    );
+  }
+  return { tls: { ...tls, peer: { ...tls.peer, grant } }, chain };
+}
+
+/**
+ * Describes the first certificate of a peer that is not strict DER; undefined if there is none.
+ *
+ * @param cas The trusted certificates, which are not checked.
+ */
+export function encodingFault(
+  chain: readonly Certificate[],
+  cas: readonly Certificate[],
+): string | undefined {
+  for (const one of chain) {
+    // Deno peers also send their trusted CAs. Skip ours, so that a v1 root is not a reason to refuse.
+    if (cas.some((ca) => isSame(ca, one))) continue;
+    if (one.version !== 3) continue; // path validation gives a clearer error
+    const fault = derFault(one.raw);
+    if (fault === undefined) continue;
+    return `"${certificateName(one)}", a certificate that it sent, is not valid DER: ${fault}. ` +
+      "Deno's TLS might skip the proof of its key; have its CA issue a new one";
+  }
+  return undefined;
+}
+
+function checkEncoding(chain: readonly Certificate[], context: TlsContext, peer: TlsPeer): void {
+  const fault = encodingFault(chain, context.trust.cas);
+  if (fault !== undefined) throw policyRefusal(peer, fault);
+  const [leaf] = chain;
+  if (leaf === undefined || isReadable(leaf, context.certificate)) return;
+  throw policyRefusal(
+    peer,
+    `its certificate "${
+      certificateName(leaf)
+    }" can't be read by Deno's TLS, which would then skip the proof of its key`,
+  );
+}
+
+function readChain(shown: ShownCertificates, peer: TlsPeer): Certificate[] {
+  try {
+    return peerChain(shown);
+  } catch (cause) {
+    const why = cause instanceof SyntaxError ? `: ${cause.message}` : "";
+    throw policyRefusal(peer, `a certificate of its chain can't be read${why}`, { cause });
+  }
+}

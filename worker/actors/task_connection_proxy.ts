@@ -1,0 +1,142 @@
+/**
+ * Proxies connections for tasks that use a client: the worker dials with its own credentials, and relays
+ * bytes between the socket and the task's thread or process.
+ *
+ * @module
+ */
+
+import { addressHostPort, formatHostPort } from "../../comm/core/address.ts";
+import { dialBytes } from "../../comm/core/dial.ts";
+import { probePort } from "../../comm/core/tcp_probe.ts";
+import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import { messageOf } from "../../internal/errors.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import { excessOf, type Permissions } from "../../protocol/messages/types/permissions.ts";
+import type { ByteStream } from "../../comm/transport/byte_stream.ts";
+import { freePiece, type LinkMessage, type LinkServer, Receipts } from "../executor/connection_proxy.ts";
+import { LinkRelay } from "./connection_relay.ts";
+
+/** Connect timeout, in milliseconds. */
+const DIAL_MS = 10_000;
+const NOWHERE = { hostname: "", port: 0 };
+
+/** A connection proxied for a task. */
+interface ProxiedConnection {
+  readonly closed: AbortController;
+  stream?: ByteStream;
+  /** Resolved when the connection is established. */
+  readonly dialled: PromiseWithResolvers<void>;
+  readonly relay: LinkRelay;
+  /** Counts the bytes that the task sends, to decide when to acknowledge them. */
+  readonly receipts: Receipts;
+}
+
+/** Proxies the connections of the tasks in one thread or process. */
+export class TaskLinkServer implements LinkServer {
+  readonly #links: () => Promise<LinkOptions>;
+  readonly #answer: (message: LinkMessage) => void;
+  readonly #permissions: Permissions;
+  readonly #connections = new Map<number, ProxiedConnection>();
+
+  /**
+   * @param links Returns the options to dial with; not called until a task opens a connection.
+   * @param answer Sends a message to the thread or process.
+   * @param permissions The tasks' permissions. Default: whatever the worker may reach.
+   */
+  constructor(
+    links: () => Promise<LinkOptions>,
+    answer: (message: LinkMessage) => void,
+    permissions: Permissions = { net: true },
+  ) {
+    this.#links = links;
+    this.#answer = answer;
+    this.#permissions = permissions;
+  }
+
+  /** See {@linkcode LinkServer.handle}. */
+  handle(message: LinkMessage): void {
+    const { id } = message;
+    if (message.kind === "open") {
+      const before = this.#connections.get(id); // a task can forge an `open` with an ID in use
+      if (before !== undefined) this.#end(id, before, false);
+      const connection: ProxiedConnection = {
+        closed: new AbortController(),
+        dialled: Promise.withResolvers(),
+        relay: new LinkRelay((bytes) => this.#answer({ kind: "bytes", id, bytes })),
+        receipts: new Receipts(),
+      };
+      this.#connections.set(id, connection);
+      void this.#open(message, connection);
+      return;
+    }
+    const connection = this.#connections.get(id);
+    if (connection === undefined) return; // already closed
+    if (message.kind === "bytes") void this.#write(id, connection, message.bytes);
+    else if (message.kind === "taken") connection.relay.onTaken();
+    else if (message.kind === "end") this.#end(id, connection, message.error === null);
+  }
+
+  /** See {@linkcode LinkServer.close}. */
+  close(): void {
+    for (const [id, connection] of this.#connections) this.#end(id, connection, false);
+  }
+
+  async #open(message: Extract<LinkMessage, { kind: "open" }>, connection: ProxiedConnection): Promise<void> {
+    const { id, address, expect } = message;
+    try {
+      checkNet(address, this.#permissions);
+      const signal = AbortSignal.any([connection.closed.signal, AbortSignal.timeout(DIAL_MS)]);
+      if (expect === "machine") {
+        // Probe with plain TCP: a busy peer would not answer a TLS handshake, and an idle one would mistake
+        // our disconnect for a rejection.
+        await probePort(address as Address, signal, (await this.#links()).route);
+        return this.#answer({ kind: "opened", id, local: NOWHERE, remote: NOWHERE });
+      }
+      const stream = connection.stream = await dialBytes(address, { ...await this.#links(), expect }, signal);
+      if (connection.closed.signal.aborted) return stream.abort();
+      connection.dialled.resolve();
+      this.#answer({ kind: "opened", id, local: stream.localAddr, remote: stream.remoteAddr });
+      await connection.relay.run(stream);
+      this.#answer({ kind: "end", id, error: null });
+    } catch (error) {
+      connection.stream?.abort();
+      if (this.#connections.get(id) !== connection) return;
+      this.#connections.delete(id);
+      this.#answer({ kind: "end", id, error: messageOf(error) });
+    }
+  }
+
+  async #write(id: number, connection: ProxiedConnection, bytes: ArrayBuffer): Promise<void> {
+    const getsReceipt = connection.receipts.count(bytes.byteLength);
+    try {
+      // Await only if necessary, because the task may close the connection in this same event-loop turn.
+      if (connection.stream === undefined) await connection.dialled.promise;
+      await connection.stream?.write([new Uint8Array(bytes)]);
+      freePiece(bytes);
+      if (getsReceipt) this.#answer({ kind: "taken", id });
+    } catch {
+      // The read loop in `#open` reports the error.
+    }
+  }
+
+  #end(id: number, connection: ProxiedConnection, isOrderly: boolean): void {
+    this.#connections.delete(id);
+    connection.closed.abort();
+    connection.relay.stop();
+    if (isOrderly) connection.stream?.close().catch(() => {}); // the task no longer listens for errors
+    else connection.stream?.abort();
+  }
+}
+
+/**
+ * Throws if tasks lack net permission for `address`, so that the worker's proxy cannot bypass their sandbox.
+ */
+export function checkNet(address: string, permissions: Permissions): void {
+  if (permissions.net === true) return;
+  const { host, port } = addressHostPort(address);
+  const place = formatHostPort(host === "" ? "127.0.0.1" : host, port);
+  if (excessOf({ net: [place] }, permissions) === undefined) return;
+  throw new Error(
+    `Requires net access to "${place}", which the tasks of this worker lack (--task-permissions)`,
+  );
+}

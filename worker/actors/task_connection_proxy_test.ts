@@ -1,0 +1,225 @@
+import { assertEquals, assertRejects } from "@std/assert";
+import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import { linkOptions } from "../../comm/core/load_options.ts";
+import { Config } from "../../runtime/config/config.ts";
+import { SecurityError } from "../../security/material/errors.ts";
+import { HangingFile } from "../../tests/support/hanging_file.ts";
+import { tlsSides } from "../../tests/support/links.ts";
+import { TestCa } from "../../tests/support/pki/pki.ts";
+import { RuledPki } from "../../tests/support/pki/rules.ts";
+import type { LinkMessage } from "../executor/connection_proxy.ts";
+import { TaskLinks } from "../executor/guest/proxied_connections.ts";
+import { loadConfig } from "../../runtime/config/load.ts";
+import { type Permissions, permissionsFrom } from "../../protocol/messages/types/permissions.ts";
+import { ClientLinks } from "./task_credentials.ts";
+import { TaskLinkServer } from "./task_connection_proxy.ts";
+
+/** A task's side and the worker's side of the proxy, joined by an asynchronous, ordered channel. */
+function joined(
+  permissions?: Permissions,
+  options: LinkOptions = {},
+): { readonly links: TaskLinks; readonly server: TaskLinkServer } {
+  const soon = (take: (message: LinkMessage) => void) => (message: LinkMessage) => {
+    const moved = structuredClone(message, { transfer: message.kind === "bytes" ? [message.bytes] : [] });
+    queueMicrotask(() => take(moved));
+  };
+  const server = new TaskLinkServer(
+    () => Promise.resolve(options),
+    soon((message) => links.handle(message)),
+    permissions,
+  );
+  const links = new TaskLinks(soon((message) => server.handle(message)));
+  return { links, server };
+}
+
+/** Listens, and serves one connection. */
+function listen(serve: (conn: Deno.Conn) => Promise<void>): AsyncDisposable & { readonly address: string } {
+  const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const served = listener.accept().then(async (conn) => {
+    await serve(conn);
+    conn.close();
+  });
+  const dispose = async () => {
+    await served;
+    listener.close();
+  };
+  return { address: `tcp://127.0.0.1:${listener.addr.port}`, [Symbol.asyncDispose]: dispose };
+}
+
+Deno.test("TaskLinks carries bytes both ways in order, and sees the peer close", async () => {
+  await using echo = listen(async (conn) => {
+    const buffer = new Uint8Array(65_536);
+    for (let left = 3_000_000; left > 0;) {
+      const count = await conn.read(buffer) ?? 0;
+      left -= count;
+      for (let at = 0; at < count;) at += await conn.write(buffer.subarray(at, count));
+    }
+  });
+  const { links } = joined();
+  const link = await links.open(echo.address, "worker");
+  const sent = Uint8Array.from({ length: 1_000_000 }, (_, i) => i % 251);
+  const written = Promise.all([
+    link.write([sent]),
+    link.write([sent.subarray(0, 7), sent.subarray(7)]),
+    link.write([sent]),
+  ]);
+  let sum = 0;
+  let count = 0;
+  for (let chunk = await link.read(); chunk !== null; chunk = await link.read()) {
+    for (const byte of chunk) if (byte === (count++ % 1_000_000) % 251) sum++;
+  }
+  await written;
+  assertEquals([count, sum, link.sentBytes], [3_000_000, 3_000_000, 3_000_000]);
+  await link.close();
+});
+
+/** Waits for the end of a connection. */
+async function untilGone(conn: Deno.Conn): Promise<void> {
+  while (await conn.read(new Uint8Array(8)).catch(() => null) !== null);
+}
+
+/** A task's connection, for which the test plays the worker. */
+async function played() {
+  const posted: LinkMessage["kind"][] = [];
+  const links = new TaskLinks(({ kind }) => posted.push(kind));
+  const opening = links.open("tcp://peer:1", "worker");
+  const place = { hostname: "peer", port: 1 };
+  links.handle({ kind: "opened", id: 1, local: place, remote: place });
+  return { links, posted, link: await opening };
+}
+
+Deno.test("TaskLinks batches acknowledgements of small chunks, and reads all data before an error", async () => {
+  const { links, posted, link } = await played();
+  for (let i = 0; i < 16; i++) links.handle({ kind: "bytes", id: 1, bytes: Uint8Array.of(i).buffer });
+  links.handle({ kind: "end", id: 1, error: "reset" });
+  for (let i = 0; i < 16; i++) assertEquals(await link.read(), Uint8Array.of(i));
+  await assertRejects(() => link.read(), Error, "reset");
+  assertEquals(posted, ["open", "taken"]);
+});
+
+Deno.test("TaskLinks waits for an acknowledgement after many chunks or many bytes", async () => {
+  for (const [bytes, ahead] of [[1, 15], [20_000, 1]] as const) {
+    const { links, link } = await played();
+    const writes = Array.from({ length: ahead + 1 }, () => link.write([new Uint8Array(bytes)]));
+    links.handle({ kind: "end", id: 1, error: "reset" });
+    assertEquals((await Promise.allSettled(writes)).findIndex(({ status }) => status === "rejected"), ahead);
+  }
+});
+
+Deno.test("TaskLinkServer sends bytes that arrive in the same event-loop turn as the close", async () => {
+  const got = new Uint8Array(1);
+  {
+    await using peer = listen(async (conn) => void await conn.read(got));
+    const { links, server } = joined();
+    await links.open(peer.address, "worker");
+    server.handle({ kind: "bytes", id: 1, bytes: Uint8Array.of(7).buffer });
+    server.handle({ kind: "end", id: 1, error: null });
+  }
+  assertEquals(got, Uint8Array.of(7));
+});
+
+Deno.test("TaskLinks reports why a connection failed", async () => {
+  const { links } = joined();
+  await assertRejects(() => links.open("tls://127.0.0.1:1", "scheduler"), Error, "TLS needs certificates");
+  await assertRejects(() => links.open("inproc://127.0.0.1/1/2", "scheduler"), Error, "use tls://");
+});
+
+Deno.test("TaskLinks probes a host without TLS, which would look like a rejected handshake", async () => {
+  const { links } = joined(undefined, (await tlsSides()).client);
+  let heard: number | null | undefined;
+  {
+    await using peer = listen(async (conn) => void (heard = await conn.read(new Uint8Array(1))));
+    (await links.open(peer.address.replace("tcp:", "tls:"), "machine")).abort();
+  }
+  assertEquals(heard, null);
+});
+
+Deno.test("A task's connections close on request, and with its thread", async () => {
+  const { links, server } = joined();
+  await using first = listen(untilGone);
+  const link = await links.open(first.address, "scheduler");
+  const reading = assertRejects(() => link.read(), Error, "closed locally");
+  link.abort();
+  await reading;
+  await assertRejects(() => link.write([new Uint8Array(1)]), Error, "closed locally");
+  await using second = listen(untilGone);
+  await links.open(second.address, "scheduler");
+  server.close(); // the test hangs unless the peers see the close
+});
+
+Deno.test("A task's connections are limited by its net permission", async () => {
+  using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const place = `127.0.0.1:${listener.addr.port}`;
+  for (const permissions of ["none", "read,run", "net=example.com", `net=${place}0`]) {
+    const { links } = joined(permissionsFrom(permissions));
+    const refused = () => links.open(`tcp://${place}`, "worker");
+    await assertRejects(refused, Error, `Requires net access to "${place}"`, permissions);
+  }
+  const { links } = joined(permissionsFrom(`net=${place}`));
+  (await links.open(`tcp://${place}`, "worker")).abort();
+});
+
+Deno.test("Connections that a task opens twice under one ID are all closed", async () => {
+  const answers: LinkMessage[] = [];
+  const server = new TaskLinkServer(() => Promise.resolve({}), (message) => void answers.push(message));
+  await using first = listen(untilGone);
+  await using second = listen(untilGone);
+  for (const { address } of [first, second]) {
+    server.handle({ kind: "open", id: 1, address, expect: "worker" });
+    const count = answers.length;
+    while (answers.length === count) await new Promise((resolve) => setTimeout(resolve, 1));
+  }
+  server.close(); // the test hangs unless the peers see the close
+});
+
+Deno.test("ClientLinks presents the latest client certificate, and never one with the worker role", async () => {
+  const pki = await RuledPki.make();
+  const config = new Config();
+  const { tlsClientCert: _, tlsClientKey: __, ...own } = await pki.security("workers");
+  const ownLinks = await linkOptions(own, "worker", config);
+  await using without = new ClientLinks(own, config, ownLinks);
+  await assertRejects(() => without.options(), SecurityError, "is a worker");
+  const record = async (name: string) => {
+    const { cert, key } = await pki.pair("users", name);
+    return { ...own, tlsClientCert: cert, tlsClientKey: key };
+  };
+  await using links = new ClientLinks(await record("ann"), config, ownLinks);
+  const shown = async () => (await links.options()).context?.certificate.subject.at(-1)?.[1];
+  assertEquals(await shown(), "ann");
+  await links.reload(await record("bob"));
+  assertEquals(await shown(), "bob");
+});
+
+Deno.test("ClientLinks takes a certificate that was added to a file of the worker's configuration", async () => {
+  const pki = await RuledPki.make();
+  const file = await Deno.makeTempFile({ suffix: ".json" });
+  await using _file = { [Symbol.asyncDispose]: () => Deno.remove(file) };
+  await Deno.writeTextFile(file, "{}");
+  const config = loadConfig({ path: file, env: {} });
+  const { tlsClientCert: _, tlsClientKey: __, ...own } = await pki.security("workers");
+  const ownLinks = await linkOptions(own, "worker", config);
+  await using links = new ClientLinks(own, config, ownLinks);
+  await assertRejects(() => links.options(), SecurityError, "is a worker");
+  const { cert, key } = await pki.pair("users");
+  await Deno.writeTextFile(
+    file,
+    JSON.stringify({ distributed: { comm: { tls: { client: { cert, key } } } } }),
+  );
+  await ownLinks.context?.reload(); // as the worker does when it sees the change
+  assertEquals((await links.options()).context?.role, "client");
+});
+
+Deno.test({
+  name: "ClientLinks closes although the first read of its certificate hangs",
+  ignore: Deno.build.os === "windows",
+}, async () => {
+  const ca = await TestCa.make();
+  const { cert, key } = await ca.issue("one");
+  await using file = new HangingFile(cert + key);
+  const own = { tlsCaFile: ca.pem, tlsWorkerCert: cert + key };
+  const config = new Config();
+  const ownLinks = await linkOptions(own, "worker", config);
+  const links = new ClientLinks({ ...own, tlsClientCert: file.path }, config, ownLinks);
+  // No timer that watches the file may be left.
+  await file.hang(() => links.options(), () => links[Symbol.asyncDispose]());
+});

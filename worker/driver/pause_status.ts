@@ -1,0 +1,41 @@
+/**
+ * Tracks whether a worker is running or paused. Both the scheduler and low memory can pause it.
+ *
+ * @module
+ */
+
+import type { WorkerStatus } from "../../protocol/messages/types/fields.ts";
+
+/**
+ * A worker's status: the one that the scheduler requested, except that low memory pauses a running worker.
+ */
+export class Status {
+  readonly #onChange: (status: WorkerStatus) => void;
+  /** The status that the scheduler requested. */
+  #requested: WorkerStatus = "running";
+  #isLowMemory = false;
+
+  /** Calls `onChange` with each new status. */
+  constructor(onChange: (status: WorkerStatus) => void) {
+    this.#onChange = onChange;
+  }
+
+  /** The reason why the worker is paused; undefined if it is running. */
+  get pause(): string | undefined {
+    if (this.#requested !== "running") return "paused by the scheduler";
+    return this.#isLowMemory ? "paused, because memory is scarce" : undefined;
+  }
+
+  /** Applies the scheduler's request, and always reports the resulting status. */
+  setRequested(status: WorkerStatus): void {
+    this.#requested = status;
+    this.#onChange(status === "running" && this.#isLowMemory ? "paused" : status);
+  }
+
+  /** Sets whether memory is low. This changes the status only if the scheduler requested `running`. */
+  setLowMemory(isLowMemory: boolean): void {
+    if (isLowMemory === this.#isLowMemory) return;
+    this.#isLowMemory = isLowMemory;
+    if (this.#requested === "running") this.#onChange(isLowMemory ? "paused" : "running");
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * Pins the inputs of tasks in memory. Inputs are taken from the store when a task is sent to the executor,
+ * and released when the task finishes.
+ *
+ * @module
+ */
+
+import { assert } from "../../internal/assert.ts";
+import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
+import { KeyTable } from "../../internal/collections/key_table.ts";
+import { TextMap } from "../../internal/collections/string_map.ts";
+import type { Key } from "../../protocol/messages/types/fields.ts";
+import type { Held, Store } from "../memory/store.ts";
+import type { Execute } from "../state/instruction.ts";
+
+/** Inputs of one task. */
+export type Values = Held["values"];
+
+const NONE: Values = [];
+
+/** Holds the inputs of the tasks that are in the executor, or that are waiting for a disk read. */
+export class TaskInputs {
+  readonly #store: Store;
+  readonly #scope: AsyncTaskGroup;
+  readonly #held = new KeyTable<Key, Held>();
+  /** Tasks whose inputs are being read from disk. */
+  readonly #awaited = new TextMap<Key, Execute>();
+
+  /** Takes inputs from `store`. Disk reads run in `scope`, which receives their errors. */
+  constructor(store: Store, scope: AsyncTaskGroup) {
+    this.#store = store;
+    this.#scope = scope;
+  }
+
+  /**
+   * Returns the inputs of a task if they are all in memory. Otherwise returns undefined, reads them from
+   * disk, and calls `onRead` with them, or with undefined if one was lost. `onRead` is not called if the task
+   * is withdrawn first.
+   */
+  take(execute: Execute, onRead: (values: Values | undefined) => void): Values | undefined { // hot: per task
+    if (execute.dependencies.length === 0) return NONE;
+    const taken = this.#store.take(execute.dependencies);
+    if (!(taken instanceof Promise)) return this.#hold(execute, taken);
+    this.#awaited.set(execute.key, execute);
+    this.#scope.add(() => this.#await(execute, taken, onRead));
+    return undefined;
+  }
+
+  async #await(
+    execute: Execute,
+    taken: Promise<Held>,
+    onRead: (values: Values | undefined) => void,
+  ): Promise<void> {
+    const held = await taken;
+    if (this.#awaited.get(execute.key) !== execute) return this.#releaseUnused(held);
+    this.#awaited.delete(execute.key);
+    if (held.values.length === execute.dependencies.length) return onRead(this.#hold(execute, held));
+    this.#releaseUnused(held);
+    onRead(undefined);
+  }
+
+  /** Releases inputs that were never passed to a task. */
+  #releaseUnused(held: Held): void {
+    for (const [, value] of held.values) this.#store.recycler?.noteDone(value);
+    held[Symbol.dispose]();
+  }
+
+  #hold({ key, dependencies }: Execute, held: Held): Values {
+    assert(!this.#held.has(key), () => `Task "${key}" holds its inputs twice`);
+    assert(held.values.length === dependencies.length, () => {
+      const missing = dependencies.filter((name) => !held.values.some(([found]) => found === name));
+      return `Task "${key}" needs "${missing.join(`", "`)}", which is not here`;
+    });
+    this.#held.set(key, held);
+    return held.values;
+  }
+
+  /** Stops waiting for a task's inputs. Returns its `execute` instruction if it was waiting. */
+  withdraw(key: Key): Execute | undefined {
+    const execute = this.#awaited.get(key);
+    this.#awaited.delete(key);
+    return execute;
+  }
+
+  /** Releases the inputs of a finished task. */
+  release(key: Key): void { // hot: per task
+    const held = this.#held.get(key);
+    if (held === undefined) return;
+    this.#held.delete(key);
+    held[Symbol.dispose]();
+  }
+
+  /** Stops all waits and releases all inputs. */
+  clear(): void {
+    this.#awaited.clear();
+    for (const key of [...this.#held.keys()]) this.release(key);
+  }
+}

@@ -1,0 +1,316 @@
+/**
+ * The format of the task and outcome batches that the main thread exchanges with an executor thread.
+ *
+ * Deno's `node:worker_threads` scans every message for ports, including typed arrays element by element (70
+ * ms for 1 MB), and clones small objects slowly. So a batch consists of one JSON string, one transferred
+ * `ArrayBuffer` with all small frames (the arena), and one shared buffer per large frame. Once the arena of a
+ * task batch reaches 4 MiB, medium frames get their own buffers too.
+ *
+ * @module
+ */
+
+import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { CarriedInputs } from "../../../protocol/messages/types/run_spec.ts";
+import { fillsBuffer } from "../../../internal/v8/buffer_sizes.ts";
+import { sharedCopy } from "../../../internal/v8/shared_memory.ts";
+import { copiedPayload, kindOf, PayloadKind, payloadOfKind } from "../../../protocol/values/payload_kinds.ts";
+import { Serialized, type SerializedHeader } from "../../../protocol/msgpack/serialized.ts";
+
+/** Minimum bytes of a frame that always gets its own buffer. */
+const LARGE_FRAME_BYTES = 64 * 1024;
+const ARENA_BYTES_START = 64 * 1024;
+/** Above this size in bytes, an arena takes no more medium frames, and is not reused for the next batch. */
+const ARENA_BYTES_KEPT = 4 * 2 ** 20;
+/** Minimum bytes of a frame that can get its own buffer when the arena is full. */
+const MEDIUM_FRAME_BYTES = 4096;
+
+/** Minimum bytes of an input whose decoded value may be cached. Caching smaller ones saves little. */
+export const REUSED_BYTES_MIN = 4096;
+
+/** Header index of plain data. A negative index is `-1 - kind`, and the batch has no header for it. */
+export const PLAIN: number = -1 - PayloadKind.plain;
+/** Header index of a single-frame value of the `javascript` serializer family. */
+export const JAVASCRIPT: number = -1 - PayloadKind.javascript;
+
+/**
+ * Two numbers per frame: its location (an offset in the arena, or `-1 - i` for buffer `i`) and its length in
+ * bytes.
+ */
+type Places = number[];
+
+/** A packed payload: the index of its header, the number of tasks that use it, and its frame locations. */
+export type PackedValue = [header: number, uses: number, ...places: Places];
+
+/** Optional fields of a packed task. */
+export interface PackedExtras {
+  /** Number of this run; default: 1. */
+  readonly attempt?: number;
+  /** Time-out in milliseconds; default: no limit. */
+  readonly timeout?: number;
+  /** Whether the task must run alone, because it is suspected of crashing a thread. */
+  readonly alone?: true;
+  /** W3C trace context of the parent span; default: none. */
+  readonly traceparent?: string;
+  /** Key of the preceding task in a series; default: none. */
+  readonly after?: Key;
+  /**
+   * Locations of recycled buffers that the result may be copied to. Absent if the worker recycles none for
+   * this task.
+   */
+  readonly spares?: readonly number[];
+  /** Inputs inlined in the task: the frame that lists their values, and their paths in the arguments. */
+  readonly carried?: readonly [place: number, length: number, places: CarriedInputs[1]];
+}
+
+/**
+ * Where an input goes: its index in the task's dependencies (or its key, if it is missing), then its path in
+ * the arguments.
+ */
+export type PackedReference = readonly [dependency: number | Key, ...path: readonly (string | number)[]];
+
+/**
+ * A packed task. `place` and `length` locate the frame of its arguments; if `length` is -1, `place` is an
+ * index into the batch's `values`. `dependencies` are indices into `values` too.
+ */
+export type PackedTask = [
+  slot: number,
+  key: Key,
+  functionIndex: number,
+  place: number,
+  length: number,
+  references: readonly PackedReference[],
+  dependencies: readonly number[],
+  extras?: PackedExtras,
+];
+
+/**
+ * A sparse array, indexed like a batch's `values`; JSON turns its holes into null. An object with numeric
+ * keys would make `JSON.stringify` four times slower. Read it with `at`: an out-of-bounds index would be
+ * looked up in prototypes, which tasks can change.
+ */
+export type ByValueIndex<T> = Pick<readonly (T | null)[], "at">;
+
+/** The JSON of a batch of tasks. */
+export interface PackedTasks {
+  /** Functions by index. */
+  readonly functions: readonly FunctionHash[];
+  /** Payloads by index. */
+  readonly values: readonly PackedValue[];
+  /** Tasks, in order. */
+  readonly tasks: readonly PackedTask[];
+  /** Ids of large payloads that several tasks use, by value index. An id is stable across batches. */
+  readonly reused: ByValueIndex<number>;
+  /** Function bodies that the thread lacks, as flat triples of function index, location and length. */
+  readonly bodies: readonly number[];
+  /** Functions to forget before running this batch. If one is needed later, its body is sent again. */
+  readonly forgotten: readonly FunctionHash[];
+}
+
+/** Kinds of {@linkcode PackedOutcome}s. */
+export const OutcomeKind = {
+  /** The task returned. */
+  success: 1,
+  /** The task failed. */
+  failure: 0,
+  /** The task was withdrawn before it started. Its slot is now free. */
+  skipped: 2,
+  /** The task threw `Reschedule`. */
+  rescheduled: 3,
+  /** The task did not start, because its series had ended. */
+  declined: 4,
+  /**
+   * Like `success`, for a task that was offered spare buffers: its inputs' and result's memory can be
+   * recycled.
+   */
+  selfContained: 5,
+} as const;
+
+/**
+ * A packed outcome. Times are in microseconds: `start` and `stop` count from the thread's time origin, and
+ * the other three are parts of that interval. `name` is the result's type name or the exception text.
+ * `detail` is the traceback, or empty.
+ */
+export type PackedOutcome = [
+  slot: number,
+  kind: number,
+  start: number,
+  stop: number,
+  name: string,
+  detail: string,
+  deserialize: number,
+  waited: number,
+  serialize: number,
+  header: number,
+  ...places: Places,
+];
+
+/**
+ * The binary part of a batch. Between threads, each large frame has its own buffer, which is shared memory if
+ * other threads read it too.
+ */
+export interface PackedBytes<Large = ArrayBufferLike> {
+  /** Frames without a buffer of their own. */
+  readonly arena: ArrayBuffer;
+  /** Large frames, and medium ones that found the arena full. */
+  readonly buffers: readonly Large[];
+  /** Headers of the payloads that match no predefined kind (`protocol/values/payload_kinds.ts`). */
+  readonly headers: readonly SerializedHeader[];
+}
+
+/** Whether a buffer is shared memory. Other threads may read it, so it must not be modified. */
+export function isShared(buffer: ArrayBufferLike): buffer is SharedArrayBuffer {
+  return buffer instanceof SharedArrayBuffer;
+}
+
+/**
+ * Returns a shared buffer that starts with a large frame: the frame's own if possible, else a copy. A
+ * recycled buffer may have bytes of an earlier result after the frame.
+ */
+export function shared(frame: Uint8Array): SharedArrayBuffer {
+  return isShared(frame.buffer) && fillsBuffer(frame) ? frame.buffer : sharedCopy(frame).buffer;
+}
+
+/**
+ * Returns a transferable buffer for a large frame that the caller owns. Copies if the frame is only part of
+ * its buffer.
+ */
+export function movable(frame: Uint8Array): ArrayBufferLike {
+  return frame.buffer.byteLength === frame.byteLength ? frame.buffer : frame.slice().buffer;
+}
+
+/** Collects the frames of a batch. One instance is reused for consecutive batches. */
+export class Packer<Large = ArrayBuffer> {
+  readonly #large: (frame: Uint8Array) => Large;
+  readonly #medium: ((frame: Uint8Array) => Large) | undefined;
+  #arena = new Uint8Array(ARENA_BYTES_START);
+  #used = 0;
+  #buffers: Large[] = [];
+  #headers: SerializedHeader[] = [];
+
+  /**
+   * @param large Converts a large frame for sending: {@linkcode shared}, or the identity.
+   * @param medium Converts a medium frame once the arena is full. Without it the arena keeps growing, and its
+   * contents are in memory three times.
+   */
+  constructor(large: (frame: Uint8Array) => Large, medium?: (frame: Uint8Array) => Large) {
+    this.#large = large;
+    this.#medium = medium;
+  }
+
+  /** Whether any frame of the current batch has its own buffer. */
+  get hasLarge(): boolean {
+    return this.#buffers.length > 0;
+  }
+
+  /** Adds a frame, and returns its location. */
+  frame(frame: Uint8Array): number { // hot: per task
+    const size = frame.byteLength;
+    if (size >= LARGE_FRAME_BYTES) return -this.#buffers.push(this.#large(frame));
+    const place = this.#used;
+    if (place + size > ARENA_BYTES_KEPT && size >= MEDIUM_FRAME_BYTES && this.#medium !== undefined) {
+      return -this.#buffers.push(this.#medium(frame));
+    }
+    if (place + size > this.#arena.byteLength) this.#grow(place + size);
+    this.#arena.set(frame, place);
+    this.#used = place + size;
+    return place;
+  }
+
+  /** Adds the frames of a payload, appends their locations to `row`, and returns the index of the header. */
+  payload(payload: Serialized, row: (number | string)[]): number { // hot: per task
+    const { frames, header } = payload;
+    for (let i = 0; i < frames.length; i++) {
+      const frame = frames[i] as Uint8Array;
+      row.push(this.frame(frame), frame.byteLength);
+    }
+    const kind = kindOf(payload);
+    return kind === undefined ? this.#headers.push(header) - 1 : -1 - kind;
+  }
+
+  /**
+   * Returns the binary part of the batch, to be sent with {@linkcode transferList}, and starts a new batch.
+   */
+  take(): PackedBytes<Large> {
+    const bytes = {
+      arena: this.#arena.slice(0, this.#used).buffer,
+      buffers: this.#buffers,
+      headers: this.#headers,
+    };
+    if (this.#arena.byteLength > ARENA_BYTES_KEPT) this.#arena = new Uint8Array(ARENA_BYTES_START);
+    this.#used = 0;
+    if (this.#buffers.length > 0) this.#buffers = [];
+    if (this.#headers.length > 0) this.#headers = [];
+    return bytes;
+  }
+
+  #grow(size: number): void {
+    const arena = new Uint8Array(Math.max(size, this.#arena.byteLength * 2));
+    arena.set(this.#arena.subarray(0, this.#used));
+    this.#arena = arena;
+  }
+}
+
+/** Returns the transfer list for a batch: all of its buffers that are not shared memory. */
+export function transferList(bytes: PackedBytes): ArrayBuffer[] {
+  if (bytes.buffers.length === 0) return [bytes.arena]; // hot: per batch
+  return [bytes.arena, ...bytes.buffers.filter((buffer): buffer is ArrayBuffer => !isShared(buffer))];
+}
+
+/** Which frames are copied when a payload is unpacked. */
+export const Copied = {
+  /** Only small frames, so that they don't keep the whole arena alive. */
+  small: 0,
+  /** Small frames and those in shared memory, so that the value can be modified. */
+  shared: 1,
+  /** All frames, because another task gets the same payload. */
+  all: 2,
+} as const;
+
+/** Returns a view of a frame, in the arena or in its own buffer, without copying. */
+export function frameView(bytes: PackedBytes, place: number, length: number): Uint8Array {
+  return place >= 0
+    ? new Uint8Array(bytes.arena, place, length)
+    : new Uint8Array(bufferAt(bytes, place), 0, length);
+}
+
+/** Returns the buffers of a payload's frames that are outside the arena. */
+export function largeFramesOf(bytes: PackedBytes, row: PackedValue): ArrayBufferLike[] {
+  const buffers: ArrayBufferLike[] = [];
+  for (let i = 2; i < row.length; i += 2) {
+    const place = row[i] as number;
+    if (place < 0) buffers.push(bufferAt(bytes, place));
+  }
+  return buffers;
+}
+
+/** Returns the buffer of a frame that is outside the arena. */
+export function bufferAt(bytes: PackedBytes, place: number): ArrayBufferLike {
+  const buffer = bytes.buffers[-place - 1];
+  if (buffer === undefined) throw new RangeError(`A batch has no buffer ${-place - 1}`);
+  return buffer;
+}
+
+/** Unpacks a payload whose frame locations start at `row[first]`. For `copied`, see {@linkcode Copied}. */
+export function unpackPayload(
+  bytes: PackedBytes,
+  header: number,
+  row: readonly (number | string)[],
+  first: number,
+  copied: typeof Copied[keyof typeof Copied],
+): Serialized { // hot: per task
+  if (header < 0 && (row[first] as number) >= 0) {
+    return copiedPayload(-1 - header, frameView(bytes, row[first] as number, row[first + 1] as number));
+  }
+  const frames: Uint8Array[] = [];
+  for (let i = first; i < row.length; i += 2) {
+    const place = row[i] as number;
+    const view = frameView(bytes, place, row[i + 1] as number);
+    const isCopied = place >= 0 || copied === Copied.all ||
+      (copied === Copied.shared && isShared(view.buffer));
+    frames.push(isCopied ? view.slice() : view);
+  }
+  if (header < 0 && frames[0] !== undefined) return payloadOfKind(-1 - header, frames[0]);
+  const found = bytes.headers[header];
+  if (found === undefined) throw new RangeError(`A batch has no header ${header}`);
+  return new Serialized(found, frames);
+}

@@ -1,0 +1,214 @@
+/**
+ * The executor's side of the batch codec: packs tasks for a thread or process, and unpacks their outcomes.
+ *
+ * @module
+ */
+
+import { TextMap } from "../../../internal/collections/string_map.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
+import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
+import type { ExecutionOutcome, ExecutionRequest } from "../executor.ts";
+import type { RunTasks } from "./messages.ts";
+import {
+  Copied,
+  OutcomeKind,
+  type PackedBytes,
+  type PackedExtras,
+  type PackedOutcome,
+  type PackedReference,
+  type PackedTask,
+  type PackedTasks,
+  type PackedValue,
+  Packer,
+  REUSED_BYTES_MIN,
+  unpackPayload,
+} from "./batch_format.ts";
+
+const NONE: readonly never[] = [];
+
+/** Values below 64 bytes are packed once per task, which is faster than deduplicating them. */
+const TINY_BYTES = 64;
+
+/** A request that has been assigned a slot. */
+export interface SlottedRequest {
+  /** The request as the worker submitted it. */
+  readonly request: ExecutionRequest;
+  /** Body of the task's function; empty if the executor has none. */
+  readonly body: Uint8Array;
+  /** Index in the shared `Slots`, which also identifies the task in its outcome. */
+  readonly slot: number;
+  /** Whether the task must run alone, because it is suspected of a crash. */
+  readonly isAlone?: boolean;
+  /**
+   * Number of threads that may start, or may have started, the task. Only the first gets the spare buffers.
+   */
+  readonly sendCount?: number;
+}
+
+/** Packs tasks for one thread or process, and remembers which functions it has. */
+export class TaskPacker<Large> {
+  readonly #known = new Set<FunctionHash>();
+  #forgotten: FunctionHash[] = [];
+  readonly #packer: Packer<Large>;
+  /** An id for each large payload that was packed, by which the receiver caches decoded inputs. */
+  readonly #numbers = new WeakMap<Serialized, number>();
+  #lastNumber = 0;
+
+  /** `large` and `medium` convert frames of those sizes for sending; see {@linkcode Packer}. */
+  constructor(large: (frame: Uint8Array) => Large, medium?: (frame: Uint8Array) => Large) {
+    this.#packer = new Packer(large, medium);
+  }
+
+  /** Forgets functions; they are sent again if a task needs them. The next batch notifies the receiver. */
+  forget(hashes: readonly FunctionHash[]): void {
+    for (const hash of hashes) if (this.#known.delete(hash)) this.#forgotten.push(hash);
+  }
+
+  /** Whether the receiver has yet to be notified of forgotten functions. */
+  get hasForgotten(): boolean {
+    return this.#forgotten.length > 0;
+  }
+
+  /** Packs tasks, which run in this order. */
+  pack(entries: readonly SlottedRequest[]): RunTasks<Large> {
+    const packer = this.#packer;
+    const functions: FunctionHash[] = [];
+    const bodies: number[] = [];
+    const values: PackedValue[] = [];
+    const valueIndex = new Map<Serialized, number>();
+    const tasks: PackedTask[] = [];
+    const reused: number[] = [];
+    const pack = (payload: Serialized): number => {
+      const isTiny = payload.nbytes < TINY_BYTES;
+      let index = isTiny ? undefined : valueIndex.get(payload);
+      if (index === undefined) {
+        const value: PackedValue = [0, 0];
+        value[0] = packer.payload(payload, value);
+        index = values.push(value) - 1;
+        if (!isTiny) valueIndex.set(payload, index);
+      }
+      (values[index] as PackedValue)[1]++;
+      if (payload.nbytes >= REUSED_BYTES_MIN) {
+        const number = this.#numbers.get(payload);
+        if (number === undefined) this.#numbers.set(payload, ++this.#lastNumber);
+        else reused[index] = number;
+      }
+      return index;
+    };
+    for (let i = 0; i < entries.length; i++) { // hot: per task
+      const { request, slot, body, isAlone = false, sendCount } = entries[i] as SlottedRequest;
+      const { functionHash, args } = request;
+      let fn = functions.lastIndexOf(functionHash);
+      if (fn < 0) {
+        fn = functions.push(functionHash) - 1;
+        if (body.byteLength > 0 && !this.#known.has(functionHash)) {
+          this.#known.add(functionHash);
+          bodies.push(fn, packer.frame(body), body.byteLength);
+        }
+      }
+      const isFrame = args instanceof Uint8Array;
+      const task: PackedTask = [
+        slot,
+        request.key,
+        fn,
+        isFrame ? packer.frame(args) : pack(args),
+        isFrame ? args.byteLength : -1,
+        request.references.length === 0 ? NONE : packReferences(request),
+        request.dependencies.length === 0 ? NONE : request.dependencies.map((input) => pack(input[1])),
+      ];
+      const { attempt = 1, timeout = Infinity, traceparent, carried, after } = request;
+      // An earlier run may still write to the spare buffers, or may have retained an input.
+      const spares = sendCount === 1 ? request.spares : undefined;
+      if (
+        attempt > 1 || timeout < Infinity || isAlone || traceparent !== undefined || carried !== undefined ||
+        after !== undefined || spares !== undefined
+      ) {
+        task.push(extrasOf(request, isAlone, spares, packer));
+      }
+      tasks.push(task);
+    }
+    const forgotten = this.#forgotten;
+    if (forgotten.length > 0) this.#forgotten = [];
+    const batch: PackedTasks = { functions, values, tasks, reused, bodies, forgotten };
+    return { op: "run", text: JSON.stringify(batch), bytes: packer.take() };
+  }
+}
+
+function extrasOf<Large>(
+  { attempt = 1, timeout = Infinity, traceparent, carried, after }: ExecutionRequest,
+  isAlone: boolean,
+  spares: ExecutionRequest["spares"],
+  packer: Packer<Large>,
+): PackedExtras {
+  return {
+    ...attempt > 1 && { attempt },
+    ...timeout < Infinity && { timeout },
+    ...isAlone && { alone: true },
+    ...traceparent !== undefined && { traceparent },
+    ...after !== undefined && { after },
+    ...spares !== undefined && { spares: spares.map((spare) => packer.frame(spare)) },
+    ...carried !== undefined && { carried: [packer.frame(carried[0]), carried[0].byteLength, carried[1]] },
+  };
+}
+
+/** Replaces the key in each reference by its index in `dependencies`. Keys are slow to encode and look up. */
+function packReferences({ references, dependencies }: ExecutionRequest): PackedReference[] { // hot: per task
+  let positions: Map<Key, number> | undefined;
+  return references.map((reference, i) => {
+    const key = reference[0];
+    const packed: (string | number)[] = reference.slice();
+    // both lists usually have the same order
+    if (i < dependencies.length && dependencies[i]?.[0] === key) packed[0] = i;
+    else {
+      positions ??= new TextMap(dependencies.map(([name], position) => [name, position]));
+      packed[0] = positions.get(key) ?? key;
+    }
+    return packed as unknown as PackedReference;
+  });
+}
+
+/**
+ * Unpacks the outcome of a request. `timeOrigin` (ms since the epoch) and the number `thread` belong to the
+ * thread or process that ran it.
+ */
+export function unpackOutcome(
+  { key, runId }: ExecutionRequest,
+  row: PackedOutcome,
+  bytes: PackedBytes,
+  timeOrigin: number,
+  thread: number,
+): ExecutionOutcome { // hot: per task
+  if (row[1] === OutcomeKind.rescheduled) return { kind: "rescheduled", key, runId };
+  if (row[1] === OutcomeKind.declined) return { kind: "withdrawn", key, runId };
+  const payload = unpackPayload(bytes, row[9], row, 10, Copied.small);
+  const start = (timeOrigin + row[2] / 1000) / 1000;
+  const stop = (timeOrigin + row[3] / 1000) / 1000;
+  const isSelfContained = row[1] === OutcomeKind.selfContained;
+  if (row[1] === OutcomeKind.success || isSelfContained) {
+    return {
+      kind: "success",
+      key,
+      runId,
+      result: payload,
+      isSelfContained,
+      typename: row[4],
+      start,
+      stop,
+      deserialize: row[6] / 1e6,
+      waited: row[7] / 1e6,
+      serialize: row[8] / 1e6,
+      thread,
+    };
+  }
+  return {
+    kind: "failure",
+    key,
+    runId,
+    error: payload,
+    exceptionText: row[4],
+    tracebackText: row[5],
+    start,
+    stop,
+    thread,
+  };
+}

@@ -1,0 +1,100 @@
+/**
+ * The protocol by which a worker proxies connections for clients in its task threads and processes. The
+ * worker dials and forwards the bytes, so tasks need none of its TLS keys.
+ *
+ * @module
+ */
+
+import type { SocketAddress } from "../../internal/node_conn.ts";
+import type { ExpectedPeer } from "../../internal/task_services.ts";
+import type { Permissions } from "../../protocol/messages/types/permissions.ts";
+
+/** A message about one proxied connection, in either direction. */
+export type LinkMessage =
+  | {
+    /** Task → worker: open a connection. */
+    readonly kind: "open";
+    /** Id of the connection, chosen by the sender. */
+    readonly id: number;
+    /** Address to dial. */
+    readonly address: string;
+    /** The role that the peer must have. */
+    readonly expect: ExpectedPeer;
+  }
+  | {
+    /** Worker → task: the connection is open. */
+    readonly kind: "opened";
+    /** Id of the connection. */
+    readonly id: number;
+    /** Local address of the worker's socket. */
+    readonly local: SocketAddress;
+    /** Address of the peer. */
+    readonly remote: SocketAddress;
+  }
+  | {
+    /** A chunk of data to or from the peer. */
+    readonly kind: "bytes";
+    /** Id of the connection. */
+    readonly id: number;
+    /** The chunk. Its buffer may be transferred. */
+    readonly bytes: ArrayBuffer;
+  }
+  | {
+    /** Acknowledges data, for back-pressure. {@linkcode Receipts} decides which chunks are acknowledged. */
+    readonly kind: "taken";
+    /** Id of the connection. */
+    readonly id: number;
+  }
+  | {
+    /** The connection has closed, or must be closed. */
+    readonly kind: "end";
+    /** Id of the connection. */
+    readonly id: number;
+    /** The error message if the connection failed; null for a graceful close. */
+    readonly error: string | null;
+  };
+
+/** The worker's side of the proxied connections of one thread or process. */
+export interface LinkServer {
+  /** Handles a message from the thread or process. */
+  handle(message: LinkMessage): void;
+  /** Closes all connections, because the thread or process has exited. */
+  close(): void;
+}
+
+/**
+ * Creates the worker's side of the proxy. `answer` sends messages back to the tasks. `permissions` are the
+ * tasks'; default: the worker's.
+ */
+export type ServeLinks = (answer: (message: LinkMessage) => void, permissions?: Permissions) => LinkServer;
+
+/** The error with which an executor that has no proxy refuses to open a connection. */
+export const NO_LINKS = "only tasks can open connections through the worker";
+
+/**
+ * Frees a large chunk at once. Left as garbage, the chunks of large values would trigger full collections.
+ */
+export function freePiece(bytes: ArrayBuffer): void {
+  if (bytes.byteLength >= 16 * 1024) bytes.transfer(0);
+}
+
+/** An acknowledgement is due after 32 KiB or 16 chunks, whichever comes first. */
+const RECEIPT_BYTES = 32 * 1024;
+const RECEIPT_PIECES = 16;
+
+/**
+ * Decides which chunks in one direction are acknowledged with `taken`, for which the sender waits. Both sides
+ * count in the same way. Acknowledging every small chunk would double its cost.
+ */
+export class Receipts {
+  #bytes = 0;
+  #pieces = 0;
+
+  /** Counts the next chunk. Returns whether it must be acknowledged. */
+  count(bytes: number): boolean {
+    this.#bytes += bytes;
+    if (++this.#pieces < RECEIPT_PIECES && this.#bytes < RECEIPT_BYTES) return false;
+    this.#bytes = this.#pieces = 0;
+    return true;
+  }
+}

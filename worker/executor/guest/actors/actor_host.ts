@@ -1,0 +1,114 @@
+/**
+ * Hosts actor objects in the thread that created them, and runs their method calls in order.
+ *
+ * @module
+ */
+
+import { isPromiseLike } from "../../../../internal/async/promise_like.ts";
+import { findPlace } from "../../../../internal/task_services.ts";
+
+type TaskFunction = (...args: unknown[]) => unknown;
+
+/** The state of one actor, from the start of its construction. */
+interface HostedActor {
+  /** The actor object; undefined until it is constructed, and after it is dropped. */
+  object: object | undefined;
+  /** Settles when the latest asynchronous call has finished; undefined if none is in progress. */
+  last: Promise<unknown> | undefined;
+  /** Rejects the call in progress, even if its method never settles. */
+  giveUp: ((reason: unknown) => void) | undefined;
+  /** Resolved when the actor is dropped. */
+  readonly end: PromiseWithResolvers<void>;
+}
+
+/** The actors of one thread, by actor id. */
+export class ActorPlace {
+  readonly #actors = new Map<string, HostedActor>();
+  /** For each task that constructs an actor, a promise that resolves when the actor is dropped. */
+  readonly #ends = new WeakMap<object, Promise<void>>();
+
+  /** Returns a task function that constructs an actor by calling `make`, and stores it under `id`. */
+  makerOf(id: string, make: TaskFunction): TaskFunction {
+    return async (...args) => {
+      const hosted: HostedActor = {
+        object: undefined,
+        last: undefined,
+        giveUp: undefined,
+        end: Promise.withResolvers(),
+      };
+      this.#actors.set(id, hosted);
+      const task = findPlace()?.task();
+      if (task !== undefined) this.#ends.set(task, hosted.end.promise);
+      const made = await make(...args);
+      if ((typeof made !== "object" && typeof made !== "function") || made === null) {
+        throw new TypeError(
+          `An actor must be an object, and its function returned ${made === null ? "null" : typeof made}`,
+        );
+      }
+      hosted.object = made;
+      return null; // the actor object never leaves this thread
+    };
+  }
+
+  /**
+   * Returns a task function that calls a method of an actor once its earlier calls have finished. With a null
+   * method name, that function returns whether the actor exists, which it doesn't in a replacement thread.
+   */
+  callerOf(id: string): TaskFunction {
+    return (name, ...args) => { // hot: per call
+      const hosted = this.#actors.get(id);
+      if (name === null) return hosted?.object !== undefined;
+      if (hosted === undefined) {
+        throw new Error("its thread ended between two calls; the worker's log says why");
+      }
+      const call = () => callMethod(hosted, String(name), args);
+      const value = hosted.last === undefined ? call() : hosted.last.then(call, call);
+      if (!(value instanceof Promise)) return value;
+      const ended = () => void (hosted.last === value && (hosted.last = undefined));
+      value.then(ended, ended);
+      return hosted.last = value;
+    };
+  }
+
+  /** Fails an actor's call in progress, so that its next call can start. Does nothing for an unknown id. */
+  giveUp(id: string, reason: unknown): void {
+    this.#actors.get(id)?.giveUp?.(reason);
+  }
+
+  /** Forgets an actor, so that no more of its calls begin. */
+  drop(id: string): void {
+    const hosted = this.#actors.get(id);
+    if (hosted === undefined) return;
+    this.#actors.delete(id);
+    hosted.object = undefined;
+    hosted.end.resolve();
+  }
+
+  /** Forgets all actors. */
+  dropAll(): void {
+    for (const id of this.#actors.keys()) this.drop(id);
+  }
+
+  /**
+   * Returns a promise that resolves when the actor created by `task` is dropped; undefined if it creates
+   * none.
+   */
+  endOfActorMadeBy(task: object | undefined): Promise<void> | undefined {
+    return task && this.#ends.get(task);
+  }
+}
+
+function callMethod(hosted: HostedActor, name: string, args: readonly unknown[]): unknown { // hot: per call
+  if (hosted.object === undefined) throw new Error("The actor has ended");
+  const method = (hosted.object as Readonly<Record<string, unknown>>)[name];
+  if (typeof method !== "function") throw new TypeError(`The actor has no method "${name}"`);
+  const value: unknown = Reflect.apply(method, hosted.object, args);
+  if (!isPromiseLike(value)) return value;
+  return new Promise((resolve, reject) => {
+    hosted.giveUp = reject;
+    value.then(resolve, reject);
+  }).finally(() => hosted.giveUp = undefined); // otherwise the callback would retain the result
+}
+
+/** The actors of this thread. A thread that hosts actors runs no ordinary tasks. */
+export const THREAD: ActorPlace = new ActorPlace();

@@ -1,0 +1,156 @@
+/**
+ * Runs the steps of a fused task.
+ *
+ * A step gets the previous step's result without a copy, except where user code could observe the difference:
+ *
+ * - A step that is not on the allow-list (`internal/syntax/plain_reads.ts`) may retain its result, as in a
+ *   module's cache. A later such step might modify that result, so it gets a copy.
+ * - A typed array that covers only part of its buffer is copied, because an input from another task always
+ *   covers its whole buffer.
+ *
+ * @module
+ */
+
+import { isPromiseLike } from "../../../../internal/async/promise_like.ts";
+import { decodeSteps, type FusedStep } from "../../../../protocol/messages/types/fused_steps.ts";
+import { isolated } from "../../../../protocol/framing/payload_copies.ts";
+import { SerializationError } from "../../../../protocol/msgpack/serialized.ts";
+import { isStoredView } from "../../../../protocol/values/clone/stored_views.ts";
+import {
+  deserializeArguments,
+  deserializeValue,
+  serializeValue,
+} from "../../../../protocol/values/values.ts";
+import { currentTask } from "../../current_task.ts";
+import { placeAt } from "../../argument_paths.ts";
+import type { Slots } from "../../channel/slots.ts";
+
+/** The function of one or more steps. */
+export interface StepFunction {
+  /** Calls the step's function. */
+  readonly call: (...args: unknown[]) => unknown;
+  /** Whether the function is on the allow-list: it modifies no argument, and retains nothing. */
+  readonly onlyReads: boolean;
+}
+
+/** The parts of a `Job` that the stop check between two steps needs. */
+interface RunningTask {
+  readonly slot: number;
+  readonly isEnded: boolean;
+  stopError(request: number): Error;
+}
+
+/**
+ * Returns a function that throws if the running task must stop. This default is for test clusters; executor
+ * threads replace it.
+ */
+let findStopCheck = (): () => void => {
+  const task = currentTask();
+  return () => task.signal.throwIfAborted();
+};
+
+/**
+ * Makes fused tasks in this thread check the thread's slots for stop requests between steps.
+ *
+ * @param caller Returns the running task.
+ */
+export function hostFusedRuns(slots: Slots, caller: () => RunningTask | undefined): void {
+  findStopCheck = () => {
+    const job = caller() as RunningTask;
+    return () => { // unlike a loop, the next step gets no grace period
+      if (job.isEnded || slots.mustStop(job.slot)) throw job.stopError(slots.stopRequestFor(job.slot));
+    };
+  };
+}
+
+/**
+ * Returns the function of a fused task. `functions` lists each distinct function once, the first step's
+ * first.
+ */
+export function fusedFunction(functions: readonly StepFunction[]): StepFunction["call"] {
+  return (args, steps) => new Run(functions, decodeSteps(steps)).begin(args as unknown[]);
+}
+
+/** One run of a fused chain. It retains only the latest step's result. */
+class Run {
+  readonly #checkStop = findStopCheck();
+  readonly #functions: readonly StepFunction[];
+  readonly #steps: readonly FusedStep[];
+  #next = 0;
+  #result: unknown = undefined;
+  /** Whether a step may still refer to a part of the result. */
+  #mayBeKept = false;
+
+  constructor(functions: readonly StepFunction[], steps: readonly FusedStep[]) {
+    this.#functions = functions;
+    this.#steps = steps;
+  }
+
+  /**
+   * @param args Arguments of the first step. The array is emptied afterwards, as the caller's frame retains
+   * it.
+   */
+  begin(args: unknown[]): unknown {
+    this.#call(this.#functionAt(0), args);
+    args.length = 0;
+    return this.#proceed();
+  }
+
+  /** Returns the result of the last step, or a promise of it. */
+  #proceed(): unknown {
+    while (this.#next < this.#steps.length) { // hot: per step
+      if (isPromiseLike(this.#result)) return this.#proceedLater();
+      this.#checkStop();
+      this.#step(this.#steps[this.#next++] as FusedStep);
+    }
+    return this.#result;
+  }
+
+  /**
+   * Continues after an asynchronous step. Uses two callbacks, as a callback retains its argument until it
+   * returns.
+   */
+  #proceedLater(): Promise<unknown> {
+    const keep = (result: unknown) => void (this.#result = result);
+    return Promise.resolve(this.#result).then(keep).then(() => this.#proceed());
+  }
+
+  #step([index, encoded, places]: FusedStep): void {
+    const fn = this.#functionAt(index);
+    if ((this.#mayBeKept && !fn.onlyReads) || isPartOfBuffer(this.#result)) this.#copyResult();
+    const args = deserializeArguments(encoded);
+    for (const path of places) placeAt(args, path, this.#result);
+    this.#call(fn, args);
+  }
+
+  #call({ call, onlyReads }: StepFunction, args: unknown[]): void {
+    this.#result = call(...args);
+    const isObject = typeof this.#result === "object" && this.#result !== null;
+    this.#mayBeKept = isObject && (this.#mayBeKept || !onlyReads);
+  }
+
+  /** A result that can't be serialized, such as an instance of a class, is passed on as in a local call. */
+  #copyResult(): void {
+    try {
+      this.#result = deserializeValue(isolated(serializeValue(this.#result)));
+      this.#mayBeKept = false;
+    } catch (error) {
+      if (!(error instanceof SerializationError)) throw error;
+    }
+  }
+
+  #functionAt(index: number): StepFunction {
+    const fn = this.#functions[index];
+    if (fn === undefined) throw new RangeError(`Cannot run a fused task: it has no function ${index}`);
+    return fn;
+  }
+}
+
+/**
+ * Whether a typed array is visibly only part of its buffer. For views of stored results only the offset
+ * counts, as steps that get those can't read `buffer`.
+ */
+function isPartOfBuffer(value: unknown): boolean {
+  if (!ArrayBuffer.isView(value)) return false;
+  return value.byteOffset > 0 || (value.byteLength < value.buffer.byteLength && !isStoredView(value));
+}

@@ -1,0 +1,52 @@
+/**
+ * Writes task results into the spare buffers that the worker recycles (`worker/memory/buffer_recycler.ts`).
+ *
+ * @module
+ */
+
+import { bestFit, newSize } from "../../../../internal/v8/buffer_sizes.ts";
+import { noteDropped, RECYCLED_BYTES_MIN, sharedMemory } from "../../../../internal/v8/shared_memory.ts";
+import { Serialized } from "../../../../protocol/msgpack/serialized.ts";
+import { isStoredView } from "../../../../protocol/values/clone/stored_views.ts";
+import type { Job } from "../task/job.ts";
+import { bufferAt, isShared, type PackedBytes } from "../../channel/batch_format.ts";
+
+/**
+ * Returns the spare buffers offered for a task's result; undefined if the worker recycles none for this task.
+ * Each call returns all of them, so only one caller may write to them: `shareString` for a large string, else
+ * `intoSpares`.
+ */
+export function sparesOf({ task, batch }: Job): Uint8Array[] | undefined { // hot: per task
+  const places = task.length > 7 ? task[7]?.spares : undefined;
+  return places === undefined ? undefined : buffersAt(batch.bytes, places);
+}
+
+function buffersAt(bytes: PackedBytes, places: readonly number[]): Uint8Array[] {
+  return places.map((place) => new Uint8Array(bufferAt(bytes, place)));
+}
+
+/**
+ * Returns shared memory for a frame: a fitting spare buffer, which is removed from `spares`, or a new one.
+ */
+export function memoryFor(nbytes: number, spares: Uint8Array[]): Uint8Array {
+  const index = bestFit(spares, nbytes);
+  if (index < 0) noteDropped(nbytes); // a spare buffer was counted on arrival
+  const memory = index < 0 ? sharedMemory(newSize(spares, nbytes)) : spares.splice(index, 1)[0] as Uint8Array;
+  return memory.subarray(0, nbytes);
+}
+
+/**
+ * Copies a result's large frames to shared memory, using the spare buffers that fit. The returned result
+ * aliases no input, so the memory of both can be recycled.
+ */
+export function intoSpares(spares: Uint8Array[], result: Serialized): Serialized {
+  const frames = result.frames.map((frame) => {
+    const isOwn = !isStoredView(frame);
+    if (frame.length < RECYCLED_BYTES_MIN) return isOwn ? frame : frame.slice();
+    if (isOwn && isShared(frame.buffer)) return frame; // a large string, which `shareString` has put there
+    const memory = memoryFor(frame.length, spares);
+    memory.set(frame);
+    return memory;
+  });
+  return new Serialized(result.header, frames);
+}

@@ -1,0 +1,188 @@
+/**
+ * Imports local modules in the version that a client saw. A module keeps its URL, with the version as a query
+ * parameter: so other versions stay apart, and a module that did not change is loaded once.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { messageOf } from "../../../../internal/errors.ts";
+import { importModule } from "../../../../internal/modules/import_module.ts";
+import { fetchModule } from "./fetch_module.ts";
+import { setImportHooks } from "./import_hooks.ts";
+import { findLockedName, lockedName } from "./locked_ranges.ts";
+import { noteResolved } from "./import_errors.ts";
+import { requireByVersion, type VersionedFile } from "./require_versions.ts";
+import { pinnedName } from "./remote_package_pins.ts";
+import { checkImport, noteImport, noteLoad, type WebPins } from "./remote_module_hashes.ts";
+import { isWasmFile, wasmModule } from "./wasm_module.ts";
+
+/** The local modules that a function needs; see `client/functions/module_graph.ts`. */
+export interface ModuleVersions {
+  /** Version and SHA-256 of each file, by URL. The SHA-256 is empty if the client lacks the file. */
+  readonly files: Readonly<Record<string, readonly [version: string, content: string]>>;
+  /** The client's import map. */
+  readonly imports: Readonly<Record<string, string>>;
+  /** Per-file import mappings, by the file's URL. They take precedence over `imports`. */
+  readonly scopes?: Readonly<Record<string, Readonly<Record<string, string>>>>;
+  /** Source of each file, if the client uploaded it. */
+  readonly texts?: Readonly<Record<string, string>>;
+  /** The lock file's entries, which remote modules must match. */
+  readonly web?: WebPins;
+}
+
+interface Known {
+  readonly url: string;
+  readonly content: string;
+  /** The module's source, if any client has uploaded it. */
+  readonly text: string | undefined;
+  readonly versions: ModuleVersions;
+}
+
+/** Modules by versioned URL. */
+const known = new Map<string, Known>();
+/** The unversioned URLs of all modules in `known`. */
+const versionedFiles = new Set<string>();
+let areHooksSet = false;
+const UNPREPARED = /^Loading unprepared module: (\S+), imported from: /;
+
+/**
+ * Registers a function's module versions, and returns the versioned URL of `url`. Importing that URL fails if
+ * the worker's file differs from the client's.
+ */
+export async function versionedUrl(url: string, versions: ModuleVersions): Promise<string> {
+  const versioned = withVersion(url, versions);
+  const met = known.get(versioned);
+  if (met !== undefined && (met.text !== undefined || versions.texts === undefined)) return versioned;
+  setHooks();
+  // Hooks are synchronous and can't fetch packages, so fetch them in advance.
+  for (const target of [versions.imports, ...Object.values(versions.scopes ?? {})].flatMap(Object.values)) {
+    if (target.startsWith("file:")) continue;
+    await fetchModule(await findLockedName(target)).catch((failure) => {
+      if (!/^https?:/.test(target)) throw failure; // a remote module fails later, when it is imported
+    });
+  }
+  for (const [file, [, content]] of Object.entries(versions.files)) {
+    const name = withVersion(file, versions);
+    const text = versions.texts?.[file] ?? known.get(name)?.text; // an earlier submission may still import it
+    known.set(name, { url: file, content, text, versions });
+    versionedFiles.add(file);
+  }
+  return versioned;
+}
+
+/** Throws if an unversioned file was deleted. Deno would otherwise still import its cached source. */
+export function checkPresent(url: string): void {
+  if (url.startsWith("file:") && isGone(new URL(url))) throw new Error(`Module not found "${url}"`);
+}
+
+function isGone(path: string | URL): boolean {
+  try {
+    Deno.statSync(path);
+    return false;
+  } catch (error) {
+    return error instanceof Deno.errors.NotFound; // the import reports other errors
+  }
+}
+
+/**
+ * Returns the root cause of a failed import. If a dependency with a versioned URL fails, Deno says only that
+ * it is "unprepared". Importing that dependency directly gives the real error.
+ */
+export async function importFailure(failure: unknown): Promise<unknown> {
+  const [, url] = UNPREPARED.exec(messageOf(failure)) ?? [];
+  if (url === undefined) return failure;
+  try {
+    await importModule(url);
+    return failure;
+  } catch (reason) {
+    return messageOf(reason) === messageOf(failure) ? failure : await importFailure(reason);
+  }
+}
+
+function withVersion(url: string, { files }: ModuleVersions): string {
+  const version = Object.hasOwn(files, url) ? files[url]?.[0] : undefined;
+  return version === undefined ? url : `${url}${url.includes("?") ? "&" : "?"}version=${version}`;
+}
+
+/** Removes the version parameter from all URLs in a message. */
+export function withoutVersions(text: string): string {
+  return text.replace(/[?&]version=[0-9a-f]{16}\b/g, "");
+}
+
+/** Registers the module hooks, once. They add versions to imports, and track remote modules. */
+export function setHooks(): void {
+  if (areHooksSet) return;
+  areHooksSet = true;
+  requireByVersion((url) => versionedFiles.has(url), requiredFile);
+  setImportHooks({
+    resolve: (name, context, next) => {
+      // In `node_modules`, Deno would drop the version.
+      if (known.get(name)?.text !== undefined) return { url: name, shortCircuit: true };
+      const { parentURL = "" } = context;
+      const parent = known.get(parentURL);
+      if (parent === undefined) {
+        const found = next(pinnedName(parentURL, name), context);
+        noteResolved(name, parentURL, found.url);
+        if (/^https?:/.test(parentURL)) {
+          checkImport(parentURL, found.url);
+          noteImport(parentURL, name, found.url);
+        }
+        return found;
+      }
+      const { versions } = parent;
+      const wanted = mappedName(name, parent);
+      const found = next(lockedName(wanted), context);
+      noteResolved(wanted, parentURL, found.url);
+      const url = withVersion(found.url, versions);
+      checkImport(parentURL, url, versions.web);
+      noteImport(parentURL, wanted, url);
+      return { ...found, url };
+    },
+    load: (url, context, next) => {
+      if (/^https?:/.test(url) && context.importAttributes?.["type"] !== "text") noteLoad(url);
+      const module = known.get(url);
+      if (module?.text !== undefined) {
+        const format = new URL(module.url).pathname.endsWith(".json") ? "json" : "module";
+        return { format, source: module.text, shortCircuit: true };
+      }
+      if (module !== undefined) checkContent(module);
+      return isWasmFile(url)
+        ? { format: "module", source: wasmModule(url), shortCircuit: true }
+        : next(url, context);
+    },
+  });
+}
+
+/** Applies the client's import map to a specifier that a module imports. */
+function mappedName(name: string, { url, versions: { imports, scopes } }: Known): string {
+  return [scopes?.[url] ?? {}, imports].find((table) => Object.hasOwn(table, name))?.[name] ?? name;
+}
+
+function requiredFile(url: string, asker: string): VersionedFile | undefined {
+  const versions = known.get(asker)?.versions;
+  const name = versions === undefined ? url : withVersion(url, versions);
+  const module = known.get(name);
+  return module && { name, check: () => checkContent(module) };
+}
+
+function checkContent({ url, content }: Known): void {
+  if (content === "") {
+    throw new Error(
+      `Module not found "${url}": the client has no such file; restore it or fix the import, and call ` +
+        "remoteModule(…) again",
+    );
+  }
+  if (isGone(new URL(url))) {
+    throw new Error(
+      `Module not found "${url}": this worker has no such file; copy it there, or send it by ` +
+        "remoteModule(url, { upload: true })",
+    );
+  }
+  const bytes = Deno.readFileSync(new URL(url));
+  if (createHash("sha256").update(bytes).digest("hex") === content) return;
+  throw new Error(
+    `"${url}" differs on this worker from the file that the client read. If it changed after remoteModule(…) ` +
+      `was called, call that again; otherwise update this worker's copy`,
+  );
+}

@@ -1,0 +1,223 @@
+/**
+ * Verifies remote modules against the hashes in the client's `deno.lock`. A worker's module cache may hold
+ * older or newer source.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { importModule } from "../../../../internal/modules/import_module.ts";
+import { lockedPackage } from "../../../../internal/modules/package_versions.ts";
+import { isRecord } from "../../../../protocol/messages/types/fields.ts";
+import { fetchModule } from "./fetch_module.ts";
+import { checkPackage, pinPackage } from "./remote_package_pins.ts";
+
+/** The entries of the client's lock file; see `client/functions/http_modules.ts`. */
+export interface WebPins {
+  /** SHA-256 of each module's source, by URL. */
+  readonly remote: Readonly<Record<string, string>>;
+  /** Redirect targets, by URL. */
+  readonly redirects: Readonly<Record<string, string>>;
+  /** Exact versions of packages, by specifier. */
+  readonly specifiers: Readonly<Record<string, unknown>>;
+  /** URLs of the remote modules at which verification starts. */
+  readonly roots: readonly string[];
+}
+
+/** Whether the `web` field of a function body has the shape of {@linkcode WebPins}. */
+export function isWebPins(value: unknown): value is WebPins {
+  return isRecord(value) && isRecord(value["remote"]) && isRecord(value["redirects"]) &&
+    isRecord(value["specifiers"]) && Array.isArray(value["roots"]) &&
+    value["roots"].every((root) => typeof root === "string");
+}
+
+/** Matches probable imports of URLs and packages. */
+const IMPORT = /\b(?:from|import)\s*\(?\s*["'`]((?:\.{0,2}\/|https?:|npm:|jsr:)[^"'`$\n]*)["'`]/g;
+/** Matches lines whose imports never run: comments and type-only imports. */
+const NO_CODE = /^[ \t]*(?:\/\/.*|\* (?!as\b|\/).*|(?:im|ex)port type \{[^}]*\}\s*from)/gm;
+
+/** A summary of a module's source. */
+interface Text {
+  /** SHA-256 of the source. */
+  readonly content: string;
+  /** Whether the source starts with WebAssembly's magic bytes. */
+  readonly isBinary: boolean;
+  /** URLs and packages that the module may import. */
+  readonly targets: readonly string[];
+}
+
+/** For each module URL: the URLs that the module imports, and what each resolved to. */
+const imported = new Map<string, Map<string, string>>();
+/** URLs of the modules that this thread has loaded. Their source can no longer change. */
+const loaded = new Set<string>();
+/** Number of changes of {@linkcode imported} and {@linkcode loaded}. */
+let changes = 0;
+/** Each module's source in Deno's cache, by URL. `text` is set once the read has finished. */
+const texts = new Map<string, { readonly reading: Promise<Text>; text?: Text }>();
+/** Makes the URL of each read unique, as Deno caches text imports. */
+let readings = 0;
+/**
+ * For each module URL, the pins of the latest function that can reach it. Hooks don't know the calling task.
+ */
+const lastPins = new Map<string, WebPins>();
+
+/** Records that the module at `importer` imports `name`, which resolved to `found`. */
+export function noteImport(importer: string, name: string, found: string): void {
+  if (!URL.canParse(name, importer)) return;
+  const targets = imported.get(importer) ?? new Map<string, string>();
+  const named = targetOf(name, importer);
+  if (targets.get(named) !== found) changes++;
+  imported.set(importer, targets.set(named, found));
+}
+
+/**
+ * Records that Deno has loaded the module at `url`, and discards any source read earlier. With `--reload`,
+ * Deno refetches a module when it loads it, but serves text imports from its cache.
+ */
+export function noteLoad(url: string): void {
+  if (loaded.has(url)) return;
+  loaded.add(url);
+  texts.delete(url);
+  changes++;
+}
+
+/**
+ * Resolves a specifier to a URL. Package specifiers stay as written, as URL parsing could escape their
+ * ranges.
+ */
+function targetOf(name: string, importer: string): string {
+  return /^(?:npm|jsr):/.test(name) ? name : URL.parse(name, importer)?.href ?? name;
+}
+
+/**
+ * Loads all remote modules and packages that a scan of the sources can reach, before any of them runs. Hooks
+ * can't do that, as they are synchronous. Mismatches are not errors yet, because a scanned specifier may
+ * never be imported.
+ */
+export async function prepareWebModules(pins: WebPins): Promise<void> {
+  const tried = new Set<string>();
+  for (;;) {
+    const fresh = (await followNames(pins)).filter((url) => !loaded.has(url) && !tried.has(url));
+    if (fresh.length === 0) return;
+    // Loading may fetch newer source, so discard what was read: stale source must not fail an import.
+    for (const url of fresh) {
+      tried.add(url);
+      texts.delete(url);
+    }
+    // Sequentially, because the first fetch usually loads most of the others.
+    for (const url of fresh) if (!loaded.has(url)) await fetchModule(url).catch(() => {});
+  }
+}
+
+/** Reads the source of all reachable modules, and pins their packages. Returns the modules' URLs. */
+async function followNames(pins: WebPins): Promise<string[]> {
+  const { remote, redirects, specifiers, roots } = pins;
+  const reached = new Set<string>();
+  const visit = async (named: string): Promise<void> => {
+    const at = redirects[named] ?? named;
+    if (reached.has(at) || !Object.hasOwn(remote, at)) return;
+    reached.add(at);
+    // Ignore a failed fetch, as the module may never be imported. If it is, the import reports the error.
+    const text = await textOf(at).catch(() => undefined);
+    if (text === undefined) return;
+    if (isAsLocked(at, text, remote)) lastPins.set(at, pins);
+    await Promise.all(text.targets.map((target) => {
+      const exact = lockedPackage(target, specifiers);
+      return exact === undefined ? visit(target) : pinPackage(at, target, exact);
+    }));
+  };
+  await Promise.all(roots.map(visit));
+  return [...reached];
+}
+
+/**
+ * Throws, before `url` runs, if {@linkcode prepareWebModules} found that it or one of its dependencies
+ * differs from the lock file. Dependencies are checked here because hooks are not called again for the
+ * imports of a loaded module.
+ *
+ * @param pins The importer's pins. Default: those of the latest function that can reach the importer.
+ */
+export function checkImport(
+  importer: string,
+  url: string,
+  pins: WebPins | undefined = lastPins.get(importer),
+): void {
+  if (pins === undefined) return;
+  const reached = new Set([pins.redirects[url] ?? url]);
+  for (const at of reached) {
+    const text = texts.get(at)?.text;
+    if (text !== undefined && Object.hasOwn(pins.remote, at)) checkText(at, text, pins.remote);
+    for (const found of imported.get(at)?.values() ?? []) reached.add(found);
+  }
+}
+
+/**
+ * Returns a function that verifies everything that the module at `url` has imported so far, transitively.
+ * That covers what a source scan misses: computed specifiers, and imports made for an earlier function. The
+ * function does nothing if there are no new imports, and rejects on a mismatch with the client's lock file.
+ */
+export function importsCheck(url: string, pins: WebPins): () => Promise<void> | undefined {
+  let checked: number | undefined;
+  return () => {
+    const now = changes;
+    return checked === now ? undefined : checkImports(url, pins).then(() => void (checked = now));
+  };
+}
+
+async function checkImports(url: string, { remote, redirects, specifiers }: WebPins): Promise<void> {
+  const reached = new Set([url]);
+  for (const at of reached) {
+    const isPinned = Object.hasOwn(remote, at);
+    if (isPinned) checkText(at, await textOf(at), remote);
+    for (const [named, found] of imported.get(at) ?? []) {
+      const exact = isPinned ? lockedPackage(named, specifiers) : undefined;
+      if (exact !== undefined) await checkPackage(at, named, found, exact);
+      const wanted = redirects[named] ?? (Object.hasOwn(remote, named) ? named : found);
+      if (wanted !== found) {
+        throw new Error(
+          `"${named}" resolves to "${found}" on this worker, but to "${wanted}" in the client's deno.lock: start ` +
+            `the worker with "deno run --reload=${named}", or run "deno cache --reload" for the program`,
+        );
+      }
+      reached.add(found);
+    }
+  }
+}
+
+/**
+ * Whether a module matches the lock file. WebAssembly is exempt, as Deno provides it only as text, from which
+ * its hash can't be computed. Both the URL and the content must indicate WebAssembly: Deno goes by the
+ * content type, so a server could swap one kind for the other.
+ */
+function isAsLocked(url: string, { content, isBinary }: Text, remote: WebPins["remote"]): boolean {
+  return content === remote[url] || (isBinary && new URL(url).pathname.endsWith(".wasm"));
+}
+
+function checkText(url: string, text: Text, remote: WebPins["remote"]): void {
+  if (isAsLocked(url, text, remote)) return;
+  throw new Error(
+    `"${url}" differs on this worker from the hash in the client's deno.lock: start the worker with ` +
+      `"deno run --reload=${url}", or run "deno cache --reload" for the program; a version in the URL avoids this`,
+  );
+}
+
+async function textOf(url: string): Promise<Text> {
+  const known = texts.get(url) ?? { reading: readText(url) };
+  texts.set(url, known);
+  try {
+    return known.text = await known.reading;
+  } catch (failure) {
+    if (texts.get(url) === known) texts.delete(url);
+    throw failure;
+  }
+}
+
+async function readText(url: string): Promise<Text> {
+  const text = String((await importModule(`${url}#${readings++}`, "text"))["default"]);
+  const targets = Array.from(
+    text.replace(NO_CODE, "").matchAll(IMPORT),
+    ([, name = ""]) => targetOf(name, url),
+  );
+  const content = createHash("sha256").update(text).digest("hex");
+  return { content, isBinary: text.startsWith("\0asm"), targets };
+}

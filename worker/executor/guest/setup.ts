@@ -1,0 +1,159 @@
+/**
+ * Sets up a thread or process to run tasks: the task loop, console capture, error handlers and the task API.
+ *
+ * @module
+ */
+
+import process from "node:process";
+import { makeRoom } from "../../../internal/v8/shared_memory.ts";
+import { announcePlace, type ClientTask } from "../../../internal/task_services.ts";
+import { setErrorLength } from "../../../protocol/values/errors/size_limits.ts";
+import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
+import { cleanMessagesBy, tracebackText } from "../../../protocol/values/errors/remote_error.ts";
+import { cleanStacksBy } from "../../../protocol/values/clone/encode.ts";
+import { THREAD } from "./actors/actor_host.ts";
+import { Builtins } from "./guards/builtins.ts";
+import { trackTimerErrors } from "./guards/timer_errors.ts";
+import { captureConsole } from "./console_capture.ts";
+import { announceTasks } from "../current_task.ts";
+import { hostFusedRuns } from "./functions/fused_function.ts";
+import { CallSender } from "../channel/actor_calls.ts";
+import type { ThreadCommand, ThreadReport } from "../channel/messages.ts";
+import { cleanStack } from "./functions/stack_positions.ts";
+import { IoPauses } from "./io_pauses.ts";
+import { SharedInputs } from "./inputs/shared_inputs.ts";
+import type { Slots } from "../channel/slots.ts";
+import { hideChecks, withoutChecks } from "./functions/stop_checks.ts";
+import { TaskActors } from "./actors/actor_handles.ts";
+import { TaskLinks } from "./proxied_connections.ts";
+import { TaskLoop, type TaskLoopParts } from "./task_loop.ts";
+import type { TaskRules } from "../task_settings.ts";
+
+/** What the hosting thread or process provides to the task loop. */
+export interface TaskHost<Large> extends Pick<TaskLoopParts<Large>, "sharesResults" | "processLimit"> {
+  /** The shared task table, through which tasks are withdrawn and stopped. */
+  readonly slots: Slots;
+  /** Settings for running tasks. */
+  readonly settings: TaskRules;
+  /** Sends a report to the executor. */
+  readonly post: (report: ThreadReport<Large>) => void;
+  /** Converts a large frame of a result for sending. */
+  readonly large: (frame: Uint8Array) => Large;
+  /** Converts a large frame of an actor call's arguments for sending. Default: `large`. */
+  readonly largeArgument?: (frame: Uint8Array) => Large;
+  /** Exits this thread or process at once. */
+  readonly exit: () => void;
+  /** Called when the loop starts or stops awaiting asynchronous tasks. */
+  readonly onAwait?: (isAwaiting: boolean) => void;
+}
+
+/** Handle to a running task loop. */
+export interface RunningTasks {
+  /** Handles a command. */
+  readonly handle: (command: ThreadCommand) => void;
+  /** Exits this thread. Idempotent. */
+  readonly end: () => void;
+}
+
+/** Calls `act` before this thread or process exits. Node and Deno have different events for that. */
+function onExit(act: () => void): void {
+  process.on("exit", act);
+  addEventListener("unload", act);
+}
+
+function freeMemory(inputs: SharedInputs): void {
+  inputs.clear();
+  makeRoom();
+}
+
+/**
+ * Registers a client for the calling task. If the task creates an actor, the client lives as long as the
+ * actor.
+ */
+function noteClient<Large>(loop: TaskLoop<Large>): ClientTask {
+  const ended = THREAD.endOfActorMadeBy(loop.caller() ?? loop.origin());
+  if (ended === undefined) return loop.noteClient();
+  // A constructor can't await, so its task may have ended by the time the client's code is loaded.
+  if (loop.caller() === undefined) return { stopped: new Promise(() => {}), ended, spare() {}, secede() {} };
+  return { ...loop.noteClient(), ended };
+}
+
+/** Starts the task loop in this thread. */
+export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
+  const { settings, post, large, largeArgument, exit, onAwait = () => {} } = host;
+  let isEnding = false;
+  // The close request arrives both as a message and through the slots, as a task can block either one. Exit
+  // listeners must run only once.
+  const end = (): void => {
+    if (isEnding) return;
+    isEnding = true;
+    try {
+      exit();
+    } catch { // fails if a task has frozen `globalThis`, for example
+      post({ op: "unusable", reason: "it failed to exit", functionHash: undefined });
+    }
+  };
+  setErrorLength(settings.errorLength);
+  cleanStacksBy(cleanStack);
+  cleanMessagesBy(withoutChecks);
+  if (settings.loopChecks) hideChecks();
+  const builtins = new Builtins();
+  const inputs = new SharedInputs(
+    settings,
+    builtins,
+    (text, slot) => post({ op: "log", level: "warning", text, slot }),
+  );
+  const pauses = new IoPauses();
+  const calls = new CallSender({ large: largeArgument ?? large, post });
+  const { at: actorAt } = new TaskActors({
+    send: (request, onPart) => calls.send(request, onPart),
+    // actor calls are stopped like a client's waits
+    stopOfCaller: () => loop.caller() && loop.noteClient().stopped,
+  });
+  const parts = { ...host, onAwait, pauses, inputs, actorAt, builtins };
+  const loop: TaskLoop<Large> = new TaskLoop(parts);
+  hostFusedRuns(host.slots, () => loop.caller());
+  announceTasks(() => loop.currentTask());
+  const links = new TaskLinks((message) => post({ op: "link", message }), pauses);
+  announcePlace({
+    scheduler: settings.scheduler,
+    task: () => loop.caller(),
+    open: (address, expect, first) => links.open(address, expect, first),
+    noteClient: () => noteClient(loop),
+  });
+  captureConsole((level, text) => post({ op: "log", level, text, slot: loop.slot }));
+
+  const throwerOf = trackTimerErrors(loop.origin);
+  // An uncaught error from a timer or promise of a finished task is only logged, and affects neither the
+  // thread nor other tasks. If the task is still running, it fails: its promise might never settle, and a
+  // standalone program would exit here. User listeners for these events are ignored, as an earlier task may
+  // have left them.
+  const onStray = (error: unknown, thrower: ReturnType<typeof throwerOf>): void => {
+    if (thrower !== undefined && loop.failAwaited(thrower, error)) return THREAD.giveUp(thrower.hash, error);
+    const who = thrower === undefined ? "a task" : `task "${keyText(thrower.key)}"`;
+    let text = "(the error can't be formatted)";
+    try {
+      text = tracebackText(error, cleanStack);
+    } catch {
+      // The error's own getters or methods threw.
+    }
+    post({ op: "stray", text: `thrown by ${who} outside its promise: ${text}` });
+  };
+  process.on("uncaughtException", (error) => onStray(error, throwerOf(error)));
+  process.on("unhandledRejection", (error) => onStray(error, loop.origin()));
+  // A task that exits its thread must not lose the unreported results of other tasks.
+  onExit(() => {
+    loop.flush();
+    post({ op: "exit", slot: loop.slot });
+  });
+
+  const handle = (command: ThreadCommand): void => {
+    if (command.op === "close") end();
+    else if (command.op === "collect-garbage") freeMemory(inputs);
+    else if (command.op === "interrupt") loop.interrupt(command.slot);
+    else if (command.op === "link") links.handle(command.message);
+    else if (command.op === "calls") calls.handle(command);
+    else loop.handle(command);
+  };
+  return { handle, end };
+}

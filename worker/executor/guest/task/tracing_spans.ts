@@ -1,0 +1,54 @@
+/**
+ * OpenTelemetry spans for task runs. They are the parents of the spans that a task creates itself, and of
+ * those that Deno creates for it, as for `fetch`.
+ *
+ * @module
+ */
+
+import { keySplit } from "../../../../protocol/messages/types/key_split.ts";
+import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
+import { SpanKind } from "../../../../runtime/telemetry/api.ts";
+import { belowSpan, markFailed, type OpenSpan, Tracing } from "../../../../runtime/telemetry/tracing.ts";
+import type { Job } from "./job.ts";
+import type { TaskFunction } from "../functions/load_function.ts";
+
+/** Makes the spans of one thread. */
+export class RunSpans {
+  readonly #tracing: Tracing;
+  readonly #open = new WeakMap<Job, OpenSpan>();
+
+  private constructor(tracing: Tracing) {
+    this.#tracing = tracing;
+  }
+
+  /** Returns undefined if tracing is off. */
+  static open(): RunSpans | undefined {
+    const tracing = Tracing.open();
+    return tracing === undefined ? undefined : new RunSpans(tracing);
+  }
+
+  /** Wraps a task's function in a span, if the task is part of a trace. */
+  around(job: Job, fn: TaskFunction): TaskFunction {
+    const traceparent = job.task[7]?.traceparent;
+    if (traceparent === undefined) return fn;
+    return (...args) => {
+      const attributes = { "dask.task.key": job.key };
+      const options = { kind: SpanKind.consumer, attributes };
+      const span = this.#tracing.continue(traceparent, `run ${keySplit(keyText(job.key))}`, options);
+      // Keep the unsampled parent, or each span that the task creates would start a new, possibly sampled,
+      // trace.
+      if (span === undefined) return belowSpan(traceparent, () => fn(...args));
+      this.#open.set(job, span);
+      return this.#tracing.within(span, () => fn(...args));
+    };
+  }
+
+  /** Ends a task's span. `error` is set if the task failed. */
+  end(job: Job, error?: unknown): void {
+    const open = this.#open.get(job);
+    if (open === undefined) return;
+    if (error !== undefined) markFailed(open, error);
+    open.span.end();
+    this.#open.delete(job);
+  }
+}

@@ -1,0 +1,273 @@
+/**
+ * Encodes the task loop's commands and reports as IPC messages, and validates those from task processes.
+ *
+ * @module
+ */
+
+import { sum } from "../../../internal/sum.ts";
+import { CALLS_MAX } from "../../../protocol/messages/requests/actor_handles.ts";
+import { type FunctionHash, isInteger, isName, isRecord } from "../../../protocol/messages/types/fields.ts";
+import type { SerializedHeader } from "../../../protocol/msgpack/serialized.ts";
+import type { LineLevel, ProcessUsage } from "../executor.ts";
+import type { PackedCalls, RunTasks, ThreadCommand, ThreadReport } from "../channel/messages.ts";
+import { OutcomeKind, type PackedOutcome } from "../channel/batch_format.ts";
+import type { LinkMessage } from "../connection_proxy.ts";
+import type { CacheUpdate, KeptFrames, PipedFrames } from "./frame_cache.ts";
+import { encodeIpcMessage, IpcKind, type IpcMessage, recordOf } from "./ipc_framing.ts";
+
+/** A large frame, which is written to the pipe without copying. */
+export type Frame = Uint8Array;
+
+/** The first buffer of a command lists the slots of its tasks. This one is for commands without tasks. */
+const NO_SLOTS = new ArrayBuffer(0);
+
+/** Process → worker. */
+export type ProcessReport =
+  | ThreadReport
+  | {
+    /** Confirms that these tasks were withdrawn. */
+    readonly op: "withdrawn";
+    /** Slots of the tasks. */
+    readonly slots: readonly number[];
+  }
+  | {
+    /** The process has exceeded its memory limit, and is exiting. */
+    readonly op: "too-large";
+    /** Resident memory in bytes. */
+    readonly bytes: number;
+    /** Slot of the task that runs; -1 if none does. */
+    readonly slot: number;
+  }
+  | {
+    /** A periodic report of resource usage. */
+    readonly op: "usage";
+    /** Memory and CPU time of the process. */
+    readonly usage: ProcessUsage;
+  };
+
+/** Encodes a batch of tasks. */
+export function encodeRun(
+  { text, bytes }: RunTasks<Frame>,
+  slots: readonly number[],
+  frames: PipedFrames,
+): Uint8Array[] {
+  const [piped, keeping = null] = frames.pipe(bytes.buffers);
+  return encodeIpcMessage(IpcKind.tasks, { op: "run", text, headers: bytes.headers, keeping }, [
+    new Float64Array(slots).buffer,
+    bytes.arena,
+    ...piped,
+  ]);
+}
+
+/** Encodes one part of the reply to actor calls. */
+export function encodeCallReply(
+  { op, text, bytes: { arena, buffers, headers } }: PackedCalls<Frame>,
+): Uint8Array[] {
+  return encodeIpcMessage(IpcKind.tasks, { op, text, headers, keeping: null }, [NO_SLOTS, arena, ...buffers]);
+}
+
+/** Encodes any other command. */
+export function encodeCommand(command: Exclude<ThreadCommand, { op: "run" | "calls" }>): Uint8Array[] {
+  if (command.op !== "link") return encodeIpcMessage(IpcKind.tasks, command, []);
+  const { record, buffers } = linkParts(command.message);
+  return encodeIpcMessage(IpcKind.tasks, record, [NO_SLOTS, ...buffers]);
+}
+
+/** Splits a proxied connection's message into its fields and its data buffer. */
+function linkParts(message: LinkMessage): { record: Record<string, unknown>; buffers: ArrayBuffer[] } {
+  const { bytes, ...rest } = message as LinkMessage & { readonly bytes?: ArrayBuffer };
+  return { record: { op: "link", message: rest }, buffers: bytes === undefined ? [] : [bytes] };
+}
+
+/** Encodes a withdrawal of tasks that have not started. `isLate` includes finished but unreported tasks. */
+export function encodeWithdraw(slots: readonly number[], isLate: boolean): Uint8Array[] {
+  return encodeIpcMessage(IpcKind.withdraw, {}, [new Float64Array([Number(isLate), ...slots]).buffer]);
+}
+
+/**
+ * Encodes a stop request for the task in `slot` (-1 for none). `count` is the total number of tasks to stop.
+ */
+export function encodeStop(slot: number, order: number, count: number): Uint8Array[] {
+  return encodeIpcMessage(IpcKind.stop, {}, [new Float64Array([slot, order, count]).buffer]);
+}
+
+/** Decodes a command from the relay, which has already removed the buffer of slots. */
+export function commandFrom(given: IpcMessage, frames: KeptFrames): ThreadCommand {
+  const record = recordOf(given) as unknown as
+    | Exclude<ThreadCommand, { op: "run" | "calls" }>
+    | {
+      op: "run" | "calls";
+      text: string;
+      headers: readonly SerializedHeader[];
+      keeping: CacheUpdate | null;
+    };
+  if (record.op === "link") {
+    const [bytes] = given.buffers;
+    return bytes === undefined
+      ? record
+      : { op: "link", message: { ...record.message, bytes } as LinkMessage };
+  }
+  if (!("text" in record)) return record;
+  const { op, text, headers, keeping } = record;
+  const [arena = new ArrayBuffer(0), ...piped] = given.buffers;
+  const buffers = keeping === null ? piped : frames.complete(piped, keeping);
+  return { op, text, bytes: { arena, buffers, headers } };
+}
+
+/** Encodes a report for the worker. */
+export function encodeReport(
+  report: ThreadReport<Frame>,
+): Uint8Array[] {
+  if (report.op === "link") {
+    const { record, buffers } = linkParts(report.message);
+    return encodeIpcMessage(IpcKind.tasks, record, buffers);
+  }
+  if (report.op !== "outcomes" && report.op !== "calls") {
+    return encodeIpcMessage(IpcKind.tasks, { ...report }, []);
+  }
+  const { op, text, bytes: { arena, buffers, headers } } = report;
+  return encodeIpcMessage(IpcKind.tasks, { op, text, headers }, [arena, ...buffers]);
+}
+
+/**
+ * Decodes and validates a report from a task process.
+ *
+ * @throws If the report is invalid. Tasks run in the same process, and can forge reports.
+ */
+export function reportFrom(given: IpcMessage): ProcessReport {
+  const numbers = () => [...new Float64Array(given.buffers[0] ?? [])];
+  switch (given.kind) {
+    case IpcKind.withdraw:
+      return { op: "withdrawn", slots: numbers() };
+    case IpcKind.tooLarge: {
+      const [bytes = 0, slot = -1] = numbers();
+      return { op: "too-large", bytes, slot };
+    }
+    case IpcKind.usage: {
+      const [memory = 0, cpuSeconds = 0] = numbers();
+      return { op: "usage", usage: { memory, cpuSeconds } };
+    }
+    case IpcKind.tasks:
+      return taskReport(recordOf(given), given.buffers);
+    default:
+      throw new TypeError(`Invalid IPC message: unknown kind ${given.kind}`);
+  }
+}
+
+function taskReport(
+  record: Readonly<Record<string, unknown>>,
+  [arena = new ArrayBuffer(0), ...buffers]: readonly ArrayBuffer[],
+): ProcessReport {
+  const { op, text, level, slot, timeOrigin, reason, functionHash, headers, id } = record;
+  switch (op) {
+    case "outcomes":
+    case "calls":
+      check(typeof text === "string" && Array.isArray(headers) && headers.every(isRecord));
+      if (op === "calls") checkCalls(text, sum([arena, ...buffers], ({ byteLength }) => byteLength));
+      return { op, text, bytes: { arena, buffers, headers } };
+    case "calls-dropped":
+      check(isInteger(id));
+      return { op, id };
+    case "log":
+      check(isText(text) && isLevel(level) && typeof slot === "number");
+      return { op, text, level, slot };
+    case "stray":
+      check(isText(text));
+      return { op, text };
+    case "unusable":
+      check(isText(reason));
+      return {
+        op,
+        reason,
+        functionHash: typeof functionHash === "string" ? functionHash as FunctionHash : undefined,
+      };
+    case "exit":
+    case "secede":
+      check(typeof slot === "number");
+      return { op, slot };
+    case "link":
+      return { op, message: linkMessage(record["message"], arena) };
+    case "ready":
+      check(typeof timeOrigin === "number");
+      return { op, timeOrigin };
+    default:
+      throw new TypeError("Invalid IPC message: unknown op");
+  }
+}
+
+/** Validates a task's message about a proxied connection. */
+function linkMessage(given: unknown, bytes: ArrayBuffer): LinkMessage {
+  check(isRecord(given));
+  const { kind, id, address, expect, error } = given;
+  check(typeof id === "number");
+  switch (kind) {
+    case "open":
+      check(typeof address === "string");
+      check(expect === "scheduler" || expect === "worker" || expect === "machine");
+      return { kind, id, address, expect };
+    case "bytes":
+      return { kind, id, bytes };
+    case "taken":
+      return { kind, id };
+    case "end":
+      check(error === null || typeof error === "string");
+      return { kind, id, error };
+    default:
+      throw new TypeError("Invalid IPC message: unknown kind of connection message");
+  }
+}
+
+/**
+ * Validates the JSON of actor calls (`actor_calls.ts`). Frames get copied, so their total must not exceed
+ * `bytes`.
+ */
+function checkCalls(text: string, bytes: number): void {
+  const request: unknown = JSON.parse(text);
+  check(Array.isArray(request));
+  const [id, worker, actor, rows] = request as readonly unknown[];
+  check(isInteger(id) && isName(worker) && isText(actor) && Array.isArray(rows) && rows.length <= CALLS_MAX);
+  for (const row of rows as readonly unknown[]) {
+    check(Array.isArray(row) && row.length % 2 === 1 && row.every(isInteger));
+    for (let at = 2; at < row.length; at += 2) {
+      const length = row[at] as number;
+      bytes -= length;
+      check(length > 0 && bytes >= 0);
+    }
+  }
+}
+
+/** Parses and validates the JSON of a batch of outcomes. */
+export function outcomesFrom(text: string): readonly PackedOutcome[] {
+  const rows: unknown = JSON.parse(text);
+  check(Array.isArray(rows));
+  for (let i = 0; i < rows.length; i++) { // hot: per task
+    const row: unknown = rows[i];
+    check(Array.isArray(row) && isText(row[4]) && isText(row[5]));
+    check(row[1] !== OutcomeKind.declined); // processes run no series
+    check(row[1] !== OutcomeKind.selfContained); // processes get no spare buffers
+    check(row[1] !== OutcomeKind.success || isName(row[4]));
+    for (let at = 0; at < row.length; at++) check(typeof row[at] === "number" || at === 4 || at === 5);
+    for (let at = 10; at < row.length; at += 2) check(isInteger(row[at]) && isInteger(row[at + 1]));
+  }
+  return rows as readonly PackedOutcome[];
+}
+
+/**
+ * Maximum length of a string in a report. The task loop sends far shorter ones; longer ones would break the
+ * worker's connection to its scheduler.
+ */
+const TEXT_MAX = 2 ** 20;
+
+function isText(value: unknown): value is string {
+  return typeof value === "string" && value.length <= TEXT_MAX;
+}
+
+const LEVELS: readonly unknown[] = ["debug", "info", "warning", "error"];
+
+function isLevel(level: unknown): level is LineLevel {
+  return LEVELS.includes(level);
+}
+
+function check(isRight: boolean): asserts isRight {
+  if (!isRight) throw new TypeError("Invalid IPC message: missing or malformed fields");
+}

@@ -1,0 +1,85 @@
+/**
+ * The worker's settings for running tasks, in the form that executor threads and processes receive.
+ *
+ * @module
+ */
+
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import { messageMax } from "../../protocol/values/errors/size_limits.ts";
+import type { ExecutorOptions, Sampling } from "./executor.ts";
+
+/**
+ * Default limit of a thread's JavaScript heap. The larger a full heap is, the longer V8 takes to give up on
+ * it.
+ */
+const HEAP_BYTES_DEFAULT = 2 * 2 ** 30;
+/** Default grace period: milliseconds that a task gets to stop by itself after a stop request. */
+const GRACE_MS_DEFAULT = 1000;
+/** Fraction of the memory limit that garbage from earlier tasks may take, summed over all threads. */
+const GARBAGE_SHARE = 1 / 8;
+/** Minimum garbage allowance per thread, in bytes. V8's young generation alone can be that large. */
+const GARBAGE_BYTES_MIN = 48 * 2 ** 20;
+
+/** Permissions of tasks in a process. */
+export interface GivenPermissions {
+  /** The permissions, in the syntax of `--task-permissions`. */
+  readonly text: string;
+  /** Whether the client, not the worker, chose these permissions. */
+  readonly byClient: boolean;
+}
+
+/** Settings for running tasks. They are the same in all threads of a worker. */
+export interface TaskRules {
+  /** Address of the worker, for `currentTask().worker`. */
+  readonly worker: Address;
+  /** Address of the scheduler, for clients created in tasks. */
+  readonly scheduler: Address;
+  /** Maximum number of asynchronous tasks that run concurrently in a thread. */
+  readonly tasksPerThread: number;
+  /** Whether stop checks are inserted into functions, so that their loops can be interrupted. */
+  readonly loopChecks: boolean;
+  /** Milliseconds that a task gets to stop by itself after a stop request. */
+  readonly grace: number;
+  /** Whether to verify that tasks leave shared inputs unchanged. */
+  readonly validate: boolean;
+  /** Whether tasks depend on state left by earlier ones, as actor calls do. Such tasks can't be rerun. */
+  readonly keepsState: boolean;
+  /**
+   * Whether a thread is kept even if a task does not stop; see {@linkcode ExecutorOptions.isIrreplaceable}.
+   */
+  readonly isIrreplaceable: boolean;
+  /** Number of threads or processes that run tasks. */
+  readonly nthreads: number;
+  /** Bytes of garbage at which a thread collects between two tasks; 0 for never. */
+  readonly garbageBytes: number;
+  /** Maximum length of an error message, in characters. */
+  readonly errorLength: number;
+  /** Settings of the sampling profiler; undefined if it is off. */
+  readonly sampling: Sampling | undefined;
+  /** Permissions of the tasks; absent if they have the worker's. */
+  readonly permissions?: GivenPermissions;
+}
+
+/** Derives the task settings from an executor's options, and fills in defaults. */
+export function settingsOf(options: ExecutorOptions): TaskRules {
+  const { memoryBytes = 0, nthreads } = options;
+  return {
+    worker: options.address ?? "" as Address,
+    scheduler: options.scheduler ?? "" as Address,
+    tasksPerThread: options.tasksPerThread ?? 1,
+    loopChecks: options.loopChecks ?? true,
+    grace: options.grace ?? GRACE_MS_DEFAULT,
+    validate: options.validate ?? false,
+    keepsState: options.keepsState ?? false,
+    isIrreplaceable: options.isIrreplaceable ?? false,
+    nthreads,
+    garbageBytes: memoryBytes && Math.max(memoryBytes * GARBAGE_SHARE / nthreads, GARBAGE_BYTES_MIN),
+    errorLength: messageMax,
+    sampling: options.sampling,
+  };
+}
+
+/** Returns the limit of a JavaScript heap in MiB, as V8 takes it. */
+export function heapMibOf({ heapBytes = HEAP_BYTES_DEFAULT }: Pick<ExecutorOptions, "heapBytes">): number {
+  return Math.max(1, Math.round(heapBytes / 2 ** 20));
+}

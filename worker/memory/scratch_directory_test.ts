@@ -1,0 +1,139 @@
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { makeWorkFolder, removeLeftOvers } from "./scratch_directory.ts";
+
+/** A temporary directory that is deleted on disposal. */
+class Fixture extends AsyncDisposableStack {
+  readonly parent = Deno.makeTempDirSync({ prefix: "dask-spill-" });
+
+  constructor() {
+    super();
+    this.defer(() => Deno.remove(this.parent, { recursive: true }));
+  }
+}
+
+/** Makes a directory that this process cannot write to, as if it were another user's; works even as root. */
+function othersFolder(path: string): Disposable {
+  Deno.mkdirSync(path);
+  const { open } = Deno;
+  const refuse = () => Promise.reject(new Deno.errors.PermissionDenied("Permission denied"));
+  Deno.open = (file, options) => `${file}`.startsWith(`${path}/`) ? refuse() : open(file, options);
+  return { [Symbol.dispose]: () => void Object.assign(Deno, { open }) };
+}
+
+Deno.test({
+  name: "makeWorkFolder uses and cleans a per-user directory if another user owns the shared one",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    await using fixture = new Fixture();
+    using _shared = othersFolder(`${fixture.parent}/dask-scratch-space`);
+    const own = `${fixture.parent}/dask-scratch-space-${Deno.uid()}`;
+    await using folder = await makeWorkFolder(fixture.parent);
+    assert(folder.path.startsWith(`${own}/`), folder.path);
+    await Deno.writeTextFile(`${own}/worker-dead.lock`, "");
+    await removeLeftOvers(fixture.parent);
+    assertEquals([...Deno.readDirSync(own)].length, 2);
+  },
+});
+
+Deno.test({
+  name: "makeWorkFolder does not expose the target of a symlink that replaces the shared directory",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    await using fixture = new Fixture();
+    const secret = `${fixture.parent}/secret`;
+    await Deno.mkdir(secret, { mode: 0o700 });
+    await Deno.symlink(secret, `${fixture.parent}/dask-scratch-space`);
+    await using _folder = await makeWorkFolder(fixture.parent);
+    assertEquals(((await Deno.stat(secret)).mode ?? 0) & 0o7777, 0o700);
+  },
+});
+
+Deno.test({
+  name: "makeWorkFolder makes the shared directory private, so that others cannot replace its contents",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    await using fixture = new Fixture();
+    await using _folder = await makeWorkFolder(`${fixture.parent}/new`);
+    assertEquals(((await Deno.stat(`${fixture.parent}/new/dask-scratch-space`)).mode ?? 0) & 0o777, 0o700);
+  },
+});
+
+Deno.test("makeWorkFolder works on a file system without locks, and its directory is not removed as a leftover", async () => {
+  await using fixture = new Fixture();
+  const { lock } = Deno.FsFile.prototype;
+  Deno.FsFile.prototype.lock = () => Promise.reject(new Error("Function not implemented (os error 38)"));
+  fixture.defer(() => void (Deno.FsFile.prototype.lock = lock));
+  await using folder = await makeWorkFolder(fixture.parent);
+  await removeLeftOvers(fixture.parent); // as from a machine that has locks
+  assert((await Deno.stat(folder.path)).isDirectory);
+});
+
+Deno.test({
+  name: "makeWorkFolder avoids another user's directory, even if it is world-writable (needs root)",
+  ignore: Deno.uid() !== 0,
+  async fn() {
+    await using fixture = new Fixture();
+    const plant = async (name: string) => {
+      await Deno.mkdir(`${fixture.parent}/${name}`, { recursive: true });
+      await Deno.chown(`${fixture.parent}/${name}`, 12345, null);
+    };
+    await removeLeftOvers(fixture.parent); // as an earlier worker does at start-up
+    await plant("dask-scratch-space");
+    await using folder = await makeWorkFolder(fixture.parent);
+    assert(folder.path.startsWith(`${fixture.parent}/dask-scratch-space-0/`), folder.path);
+    await plant("dask-scratch-space-0");
+    await assertRejects(() => makeWorkFolder(fixture.parent), Error, "belongs to another user");
+    const bait = `${fixture.parent}/dask-scratch-space-0/worker-bait.lock`;
+    await Deno.writeTextFile(bait, "");
+    await removeLeftOvers(fixture.parent);
+    assert((await Deno.stat(bait)).isFile);
+  },
+});
+
+Deno.test({
+  name: "makeWorkFolder is not deceived by an owner who replaces the files in the folder (needs root)",
+  ignore: Deno.uid() !== 0,
+  async fn() {
+    await using fixture = new Fixture();
+    const shared = `${fixture.parent}/dask-scratch-space`;
+    await Deno.mkdir(shared);
+    await Deno.chown(shared, 12345, null);
+    const { stat } = Deno;
+    fixture.defer(() => void (Deno.stat = stat));
+    Deno.stat = async (path) => {
+      if (`${path}`.startsWith(`${shared}/`)) await Deno.chown(path, 12345, null);
+      return await stat(path);
+    };
+    await using folder = await makeWorkFolder(fixture.parent);
+    assert(folder.path.startsWith(`${shared}-0/`), folder.path);
+  },
+});
+
+Deno.test("removeLeftOvers opens nothing in a directory whose owner deletes the probe file", async () => {
+  await using fixture = new Fixture();
+  const shared = `${fixture.parent}/dask-scratch-space`;
+  await Deno.mkdir(shared);
+  await Deno.writeTextFile(`${shared}/worker-bait.lock`, "");
+  const { remove } = Deno;
+  fixture.defer(() => void (Deno.remove = remove));
+  Deno.remove = async (path, options) => {
+    if (`${path}`.startsWith(`${shared}/probe-`)) await remove(path);
+    await remove(path, options);
+  };
+  await removeLeftOvers(fixture.parent);
+  assert((await Deno.stat(`${shared}/worker-bait.lock`)).isFile);
+});
+
+Deno.test({
+  name: "makeWorkFolder uses a per-user directory if the shared one is a symlink that it may not follow",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    await using fixture = new Fixture();
+    const shared = `${fixture.parent}/dask-scratch-space`;
+    using _shared = othersFolder(shared);
+    await Deno.remove(shared);
+    await Deno.symlink(`${fixture.parent}/hidden`, shared); // `mkdir` does not accept it as a directory
+    await using folder = await makeWorkFolder(fixture.parent);
+    assert(folder.path.startsWith(`${shared}-${Deno.uid()}/`), folder.path);
+  },
+});

@@ -1,0 +1,80 @@
+/**
+ * The IPC messages between a nanny and its worker's process, sent through `runtime/processes/`.
+ *
+ * @module
+ */
+
+import type { ConfigRecipe } from "../../runtime/config/load.ts";
+import { isNumber, isRecord, isText } from "../../protocol/messages/types/fields.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { Security } from "../../security/security.ts";
+import type { WorkerOptions } from "../driver/options.ts";
+
+/** Warm-up parameters that a process receives when it is spawned, before its {@linkcode WorkerTask}. */
+export interface Preparation {
+  /** Whether the worker will need TLS. */
+  readonly speaksTls: boolean;
+  /** Number of threads to pre-start; 0 if that is not allowed. */
+  readonly nthreads: number;
+  /** JavaScript heap limit of each thread, in bytes. */
+  readonly threadHeap: number;
+}
+
+/** The start message, which describes the worker to run. It may contain private keys. */
+export interface WorkerTask {
+  /** Address of the scheduler, as it was given. */
+  readonly scheduler: string | undefined;
+  /** Options of the worker. */
+  readonly options: Omit<WorkerOptions, "config" | "plugins" | "signal">;
+  /** Instructions for rebuilding the worker's configuration. */
+  readonly config: ConfigRecipe;
+  /** Address of the nanny. */
+  readonly nanny: Address;
+  /** Whether the worker is restarted when its lifetime expires. */
+  readonly restartsAfterLifetime: boolean;
+  /** Whether the worker replaces an earlier one, in which case the scheduler should already be up. */
+  readonly isReplacement: boolean;
+  /** Whether the previous worker was stopped by a signal that the nanny did not send. */
+  readonly followsSignalled: boolean;
+}
+
+/** Nanny → worker's process. */
+export type ToWorker =
+  /** Close the worker, without waiting for running tasks. */
+  | { readonly op: "close" }
+  /** Reload the certificates. */
+  | { readonly op: "reload-security"; readonly security: Security | undefined };
+
+/** Worker's process → nanny. */
+export type FromWorker =
+  /** The worker has registered with its scheduler; sent again after each reconnect. */
+  | {
+    readonly op: "up";
+    readonly address: Address;
+    readonly name: string;
+    readonly memoryLimit: number;
+    readonly scheduler: Address;
+  }
+  /** A heartbeat from the main thread. `memory` is the process's usage in bytes. */
+  | { readonly op: "alive"; readonly memory: number }
+  /** The worker is closing, and must not be restarted. */
+  | { readonly op: "leaving" }
+  /** The process received a termination signal. */
+  | { readonly op: "signalled" }
+  /** The worker could not start. */
+  | { readonly op: "failed"; readonly message: string };
+
+/**
+ * Validates a message from a worker's process; returns undefined if it is invalid. Tasks run in that process,
+ * so it is trusted no more than any other peer.
+ */
+export function fromWorker(message: unknown): FromWorker | undefined {
+  if (!isRecord(message)) return undefined;
+  const { op, address, name, memoryLimit, scheduler, memory, message: text } = message;
+  if (op === "up" && isText(address) && isText(name) && isNumber(memoryLimit) && isText(scheduler)) {
+    return { op, address: address as Address, name, memoryLimit, scheduler: scheduler as Address };
+  }
+  if (op === "alive" && isNumber(memory)) return { op, memory };
+  if (op === "leaving" || op === "signalled") return { op };
+  return op === "failed" && isText(text) ? { op, message: text } : undefined;
+}

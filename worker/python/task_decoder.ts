@@ -1,0 +1,67 @@
+/**
+ * Decodes JavaScript tasks that arrive through Dask's Python scheduler. Each carries its function's body.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import type { FunctionHash } from "../../protocol/messages/types/fields.ts";
+import { unpackTask } from "../../protocol/messages/types/packed_task.ts";
+import type { NativeSpec, OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
+import { decodePickle } from "../../protocol/pickle/decode.ts";
+import { plainFromPython } from "../../protocol/values/python/convert.ts";
+import type { Executor } from "../executor/executor.ts";
+
+/** Maximum number of functions that the executor keeps. */
+const FUNCTIONS_MAX = 1000;
+
+/** Registers the functions of incoming tasks with an executor, as an LRU cache. */
+export class PackedFunctions {
+  readonly #executor: Pick<Executor, "addFunction" | "removeFunctions">;
+  /** The functions that the executor has, least recently used first. */
+  readonly #known = new Set<FunctionHash>();
+
+  constructor(executor: Pick<Executor, "addFunction" | "removeFunctions">) {
+    this.#executor = executor;
+  }
+
+  /**
+   * Decodes a task, and registers its function with the executor.
+   *
+   * @throws {TypeError} If it is a Python task.
+   */
+  readonly read = (spec: OpaqueSpec): NativeSpec => { // hot: per task
+    const { body, args, references } = unpackTask(bytesIn(spec));
+    const hash = createHash("sha256").update(body).digest("hex") as FunctionHash;
+    if (!this.#known.delete(hash)) this.#executor.addFunction(hash, body);
+    this.#known.add(hash);
+    if (this.#known.size > FUNCTIONS_MAX) this.#forgetOldest();
+    return [hash, args, references];
+  };
+
+  #forgetOldest(): void {
+    for (const hash of this.#known) {
+      this.#known.delete(hash);
+      this.#executor.removeFunctions([hash]); // tasks already in the executor still run
+      return;
+    }
+  }
+}
+
+function bytesIn({ header, frames }: OpaqueSpec): Uint8Array {
+  const pickle = header["pickled-obj"];
+  const value = pickle instanceof Uint8Array ? valueOf(pickle, frames) : undefined;
+  if (value instanceof Uint8Array) return value;
+  throw new TypeError(
+    "This is a Python task, but this worker only runs JavaScript and TypeScript. Don't name this worker " +
+      'in "workers"',
+  );
+}
+
+function valueOf(pickle: Uint8Array, frames: readonly Uint8Array[]): unknown {
+  try {
+    return plainFromPython(decodePickle(pickle, frames), pickle.byteLength);
+  } catch {
+    return undefined; // a Python object
+  }
+}

@@ -1,0 +1,236 @@
+/**
+ * Reconnects a worker that has lost its scheduler: the worker drops all tasks and results, and registers
+ * again as a new worker. Each registration gets a new `WorkerShell`.
+ *
+ * @module
+ */
+
+import { startSteadily } from "../comm/core/startup_retry.ts";
+import { currentConfig, reloadConfig } from "../runtime/config/load.ts";
+import { getLogger } from "../runtime/config/logging.ts";
+import { type Clock, systemClock } from "../internal/async/clock.ts";
+import { timeoutMs } from "../internal/async/deadline.ts";
+import { DistributedError, messageOf } from "../internal/errors.ts";
+import { asksForHttp, checkHttpOptions } from "../comm/http/options.ts";
+import { Ticks } from "../comm/http/process_metrics.ts";
+import type { Security } from "../security/security.ts";
+import { meter } from "../runtime/telemetry/api.ts";
+import { ExportedNumbers } from "../runtime/telemetry/exported_numbers.ts";
+import { WorkerCredentials } from "./driver/credentials.ts";
+import type { WorkerHttp } from "./http.ts";
+import type { WorkerOptions } from "./driver/options.ts";
+import { Lifetime, lifetimeOf, type LifetimeOptions } from "./registration/lifetime.ts";
+import { processUsage } from "./monitoring/heartbeat_metrics.ts";
+import { workerMetrics } from "./monitoring/prometheus.ts";
+import type { LeaveOptions } from "./registration/retirement.ts";
+import { Restarted, type WorkerParts, WorkerShell } from "./shell.ts";
+import { startWorkerShell } from "./startup.ts";
+import { monitorSettings, SystemMonitor } from "./driver/system_monitor.ts";
+
+const logger = getLogger("distributed.worker");
+
+/** Milliseconds to look for a lost scheduler if `deathTimeout` is not set. */
+const REJOIN_MS = 30_000;
+/**
+ * Milliseconds between attempts that fail immediately, for example because the scheduler rejects the worker.
+ */
+const RETRY_MS = 500;
+
+/** Resources that outlive a single registration. */
+interface SharedResources {
+  readonly http: WorkerHttp | undefined;
+  readonly credentials: WorkerCredentials;
+}
+
+/** A worker that survives the loss of its scheduler. */
+export class RejoiningWorker {
+  /**
+   * Resolves when the worker has closed on request. Rejects if it failed, or could not reconnect to a
+   * scheduler (code `SCHEDULER_LOST`).
+   */
+  readonly finished: Promise<void>;
+  /** Called after each re-registration. The worker's and the scheduler's addresses may have changed. */
+  onRejoin: () => void = () => {};
+  readonly #address: string | undefined;
+  readonly #options: WorkerOptions;
+  readonly #credentials: WorkerCredentials;
+  #shell: WorkerShell;
+  readonly #parts: WorkerParts;
+  readonly #clock: Clock;
+  readonly #lifetime: Lifetime;
+  readonly #http: WorkerHttp | undefined;
+  /** Aborted when the worker is asked to close. */
+  readonly #closeRequest = new AbortController();
+  readonly #exporting = new DisposableStack();
+
+  private constructor(
+    address: string | undefined,
+    options: WorkerOptions,
+    parts: WorkerParts,
+    shell: WorkerShell,
+    lifetime: LifetimeOptions,
+    { http, credentials }: SharedResources,
+  ) {
+    this.#http = http;
+    this.#credentials = credentials;
+    this.#address = address;
+    this.#options = options;
+    this.#parts = parts;
+    this.#clock = parts.platform?.clock ?? systemClock;
+    this.#shell = shell;
+    this.#lifetime = new Lifetime(lifetime, () => {
+      logger.info("The worker's lifetime has expired");
+      void RejoiningWorker.closeGracefully([this]);
+    }, this.#clock);
+    if (meter() !== undefined) {
+      const ticks = this.#exporting.use(new Ticks(this.#clock));
+      const read = () => workerMetrics(this.#shell, ticks, credentials.own.facts());
+      this.#exporting.use(ExportedNumbers.open(read, () => ({ worker: this.#shell.name })));
+    }
+    this.finished = this.#run();
+    this.finished.catch(() => {}); // avoids an unhandled rejection if nobody awaits it
+  }
+
+  /** Starts a worker and registers it. Throws the same errors as `startWorkerShell`. */
+  static async start(
+    address: string | undefined,
+    options: WorkerOptions,
+    parts: WorkerParts = {},
+  ): Promise<RejoiningWorker> {
+    const lifetime = lifetimeOf(options, options.config ?? currentConfig());
+    const self: { worker?: RejoiningWorker } = {};
+    checkHttpOptions(options);
+    await using stack = new AsyncDisposableStack();
+    const credentials = stack.use(await WorkerCredentials.load(options));
+    const http = asksForHttp(options)
+      ? await (await import("./http.ts")).WorkerHttp.start(options, credentials, () => self.worker?.shell)
+      : undefined;
+    stack.defer(() => http?.close());
+    const monitor = parts.platform === undefined
+      ? new SystemMonitor(
+        systemClock,
+        monitorSettings(options.config ?? currentConfig()),
+        () => self.worker?.shell.numbers.usage ?? processUsage(),
+      )
+      : undefined;
+    stack.use(monitor);
+    const all = {
+      ...parts,
+      ...http !== undefined && { services: http.services },
+      ...monitor !== undefined && { monitor },
+    };
+    const shell = await startSteadily(
+      (deathTimeout) => startWorkerShell(address, { ...options, deathTimeout }, credentials, all),
+      {
+        clock: parts.platform?.clock ?? systemClock,
+        logger,
+        signal: options.signal,
+        timeout: options.deathTimeout,
+      },
+    );
+    http?.announce(shell.address);
+    self.worker = new RejoiningWorker(address, options, all, shell, lifetime, { http, credentials });
+    stack.move();
+    return self.worker;
+  }
+
+  /** Whether the worker is closing, or has closed, because its lifetime expired. */
+  get isTimeOver(): boolean {
+    return this.#lifetime.isOver;
+  }
+
+  /** Moves the results of `workers` to other workers, then closes `workers`; see `Worker.closeGracefully`. */
+  static async closeGracefully(
+    workers: readonly RejoiningWorker[],
+    options?: LeaveOptions,
+  ): Promise<void> {
+    for (const worker of workers) worker.#closeRequest.abort();
+    await WorkerShell.closeGracefully(workers.map((worker) => worker.#shell), options);
+    await Promise.all(workers.map((worker) => worker.close()));
+  }
+
+  /** The shell of the current registration or, while reconnecting, of the previous one. */
+  get shell(): WorkerShell {
+    return this.#shell;
+  }
+
+  /** Reloads the certificates; see `Worker.reloadSecurity`. */
+  reloadSecurity(security?: Security): Promise<void> {
+    return this.#credentials.reload(security);
+  }
+
+  /** Leaves the cluster and closes the worker. Idempotent. */
+  async close(): Promise<void> {
+    this.#closeRequest.abort();
+    await this.#shell.close();
+    await this.finished.catch(() => {}); // errors are reported through `finished`, not by `close`
+  }
+
+  async #run(): Promise<void> {
+    try {
+      await this.#runRegistrations();
+    } finally {
+      this.#lifetime[Symbol.dispose]();
+      this.#exporting.dispose();
+      this.#parts.monitor?.[Symbol.dispose]();
+      await Promise.all([this.#http?.close(), this.#credentials[Symbol.asyncDispose]()]);
+    }
+  }
+
+  async #runRegistrations(): Promise<void> {
+    for (;;) {
+      await this.#shell.finished;
+      const { lost } = this.#shell;
+      if (lost === undefined || this.#closeRequest.signal.aborted) return;
+      const next = await this.#rejoin(lost);
+      if (next === undefined) return;
+      this.#shell = next;
+      if (this.#closeRequest.signal.aborted) await next.close(); // closed just after the start succeeded
+      else this.onRejoin();
+    }
+  }
+
+  /** Registers again and returns the new shell; undefined if the worker is closed in the meantime. */
+  async #rejoin(lost: Error): Promise<WorkerShell | undefined> {
+    const limit = timeoutMs(this.#options.deathTimeout ?? REJOIN_MS);
+    const end = this.#clock.now() + limit;
+    const level = lost instanceof Restarted ? "info" : "warning";
+    logger[level](`Looking for a scheduler for ${limit / 1000} s, to register as a new worker`);
+    // A certificate rotation may have caused the disconnect. A failed reload is logged, and keeps the old
+    // certificates.
+    await this.#credentials.reload(undefined).catch(() => {});
+    for (let cause: unknown = lost;;) {
+      try {
+        return await this.#startAgain(Math.max(end - this.#clock.now(), 1));
+      } catch (error) {
+        if (this.#closeRequest.signal.aborted) return undefined;
+        if (this.#clock.now() >= end) {
+          const text = `${lost.message}. Reconnecting failed: ${messageOf(error)}`;
+          logger.error(text);
+          throw new DistributedError("SCHEDULER_LOST", text, { cause: error });
+        }
+        if (messageOf(error) !== messageOf(cause)) {
+          logger.warning(`Cannot register again: ${messageOf(error)}`);
+        }
+        cause = error;
+      }
+      // the next attempt notices an abort
+      await this.#clock.sleep(RETRY_MS, this.#closeRequest.signal).catch(() => {});
+    }
+  }
+
+  #startAgain(deathTimeout: number): Promise<WorkerShell> {
+    const { config = currentConfig() } = this.#options;
+    return startWorkerShell(
+      this.#address,
+      {
+        ...this.#options,
+        config: reloadConfig(config),
+        deathTimeout,
+        signal: this.#closeRequest.signal,
+      },
+      this.#credentials,
+      this.#parts,
+    );
+  }
+}

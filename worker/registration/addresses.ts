@@ -1,0 +1,168 @@
+/**
+ * Validates a worker's address options, opens its listener, and determines the address that peers dial.
+ *
+ * @module
+ */
+
+import { addressHost, formatHostPort, parseAddress, splitAddress } from "../../comm/core/address.ts";
+import type { Comm, Listener } from "../../comm/core/comm.ts";
+import { AddressError } from "../../comm/core/errors.ts";
+import { addressInUse } from "../../comm/core/listen.ts";
+import { resolveAddress } from "../../comm/core/host.ts";
+import { checkLink, type LinkOptions } from "../../comm/core/connection_options.ts";
+import {
+  type DefaultScheme,
+  defaultScheme,
+  listenPlace,
+  type Place,
+  plainTextNotice,
+} from "../../comm/core/plaintext_policy.ts";
+import { seconds } from "../../comm/core/retry.ts";
+import { type SchedulerPlace, schedulerPlace } from "../../comm/core/scheduler_search.ts";
+import type { Config } from "../../runtime/config/config.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { Deadline } from "../../internal/async/deadline.ts";
+import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
+import type { Server } from "../../comm/rpc/server.ts";
+import type { Address } from "../../protocol/messages/types/fields.ts";
+import type { WorkerOptions } from "../driver/options.ts";
+
+const logger = getLogger("distributed.worker");
+
+/** The validated options that determine a worker's addresses. */
+export interface AddressOptions {
+  /** The scheduler's address, or the file that contains it. */
+  readonly scheduler: SchedulerPlace;
+  /** The worker's options. */
+  readonly options: WorkerOptions;
+  /** Options for the worker's connections. */
+  readonly links: LinkOptions;
+  /** The worker's configuration. */
+  readonly config: Config;
+}
+
+/**
+ * Validates the addresses in a worker's options before it connects (`distributed/cli/dask_worker.py`).
+ *
+ * @param address Address of the scheduler, if it was given.
+ * @throws {TypeError} If no scheduler address or scheduler file is given.
+ * @throws {AddressError} If an address cannot be parsed, or two options conflict.
+ * @throws {SecurityError} If encryption is required and an address is unencrypted.
+ * @throws {DistributedError} With code `PLAIN_TEXT`, if connections to other machines would be unencrypted
+ * without the user having asked for that.
+ */
+export function checkAddresses(
+  address: string | undefined,
+  options: WorkerOptions,
+  links: LinkOptions,
+  config: Config,
+): AddressOptions {
+  const { protocol, schedulerFile } = options;
+  const hasTls = links.context !== undefined || links.requireEncryption === true;
+  const scheme = protocol === undefined ? defaultScheme(hasTls, config) : { name: protocol, isNamed: true };
+  const scheduler = schedulerPlace({ address, schedulerFile }, scheme, config);
+  if (scheduler === undefined) {
+    throw wrongArgument("A worker needs the address of its scheduler, such as tls://10.0.0.5:8786");
+  }
+  if (options.schedulerSni !== undefined && links.context === undefined) {
+    throw wrongArgument('"schedulerSni" is sent in a TLS handshake: give certificates, or leave it out');
+  }
+  const addresses = { scheduler, options, links, config };
+  if (options.listenAddress === undefined) listenPlaceOf(addresses, 0);
+  checkListenAndContact(options, links);
+  return addresses;
+}
+
+function checkListenAndContact(options: WorkerOptions, links: LinkOptions): void {
+  const { listenAddress, contactAddress, host, port, protocol } = options;
+  if (contactAddress !== undefined && listenAddress === undefined) {
+    throw new AddressError(
+      contactAddress,
+      `A contact address, "${contactAddress}", requires a listen address`,
+    );
+  }
+  if (listenAddress === undefined) return;
+  if (host !== undefined || port !== undefined || protocol !== undefined) {
+    throw new AddressError(
+      listenAddress,
+      `The listen address "${listenAddress}" already includes host, port and protocol: omit those options`,
+    );
+  }
+  checkFullAddress("listen on", listenAddress, links);
+  if (contactAddress !== undefined) checkFullAddress("be reached at", contactAddress, links);
+}
+
+function checkFullAddress(what: string, address: string, links: LinkOptions): void {
+  splitAddress(address, { strict: true });
+  const parsed = parseAddress(address);
+  if (parsed.scheme === "inproc" || parsed.port === undefined) {
+    throw new AddressError(address, `Cannot ${what} "${address}": it must have a host and a port`);
+  }
+  checkLink(what, address, parsed, links);
+}
+
+/**
+ * Returns the address that peers connect to: `contactAddress` with its host name resolved, or else the
+ * listener's address.
+ *
+ * @throws {TimeoutError} If the name is not resolved within `deathTimeout`.
+ */
+export async function contactOf(listener: Listener, options: WorkerOptions, clock: Clock): Promise<Address> {
+  const { contactAddress, signal, deathTimeout: timeout } = options;
+  if (contactAddress === undefined) return listener.contactAddress;
+  const timedOut = (ms: number) =>
+    new TimeoutError(`Cannot resolve the host of "${contactAddress}": no answer within ${seconds(ms)}`);
+  using deadline = new Deadline({ signal, timeout }, timedOut, clock);
+  return await resolveAddress(contactAddress, deadline.signal);
+}
+
+/**
+ * Listens on the first free port of the range. Default host: the address of the interface that reaches the
+ * scheduler.
+ *
+ * @param comm The connection to the scheduler.
+ */
+export async function listenForPeers(
+  server: Server,
+  comm: Comm,
+  addresses: AddressOptions,
+): Promise<Listener> {
+  const { links, config, options: { port = 0, listenAddress } } = addresses;
+  const contactHost = addressHost(comm.localAddress);
+  if (listenAddress !== undefined) return await server.listen(listenAddress, { ...links, contactHost });
+  const [from, to] = typeof port === "number" ? [port, port] : port;
+  for (let candidate = from;; candidate++) {
+    const place = listenPlaceOf(addresses, candidate, comm);
+    try {
+      const listener = await server.listen(place.address, { ...links, contactHost });
+      if (place.isPlainByDefault) logger.warning(plainTextNotice(listener.listenAddress, config));
+      return listener;
+    } catch (error) {
+      if (!isAddressInUse(error) || from === to) throw error;
+      if (candidate >= to) throw allInUse(listenPlaceOf(addresses, from, comm).address, to, error);
+    }
+  }
+}
+
+/** Returns the listen address. Scheme and interface default to those of the scheduler connection. */
+function listenPlaceOf({ scheduler, options, config }: AddressOptions, port: number, comm?: Comm): Place {
+  const { protocol, host = formatHostPort(addressHost(comm?.localAddress ?? "")) } = options;
+  const known = comm?.peerAddress ?? ("address" in scheduler ? scheduler.address : "tcp://");
+  const isNamed = !("address" in scheduler && scheduler.isPlainByDefault);
+  const scheme: DefaultScheme = { name: parseAddress(known).scheme, isNamed };
+  if ((protocol ?? scheme.name) === "inproc") return listenPlace({ protocol: "inproc" }, scheme, config);
+  return listenPlace({ host, port, protocol }, scheme, config);
+}
+
+function allInUse(first: string, last: number, cause: unknown): Error {
+  return addressInUse(
+    `Cannot listen on "${first}", nor on the next ports up to ${last}: all are in use; choose ` +
+      `other ports, or 0 for any`,
+    cause,
+  );
+}
+
+function isAddressInUse(error: unknown): boolean {
+  return error instanceof Deno.errors.AddrInUse || (error as { code?: unknown }).code === "EADDRINUSE";
+}
