@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
-import { linkOptions } from "../comm/core/load_options.ts";
+import { commOptions } from "../comm/core/load_options.ts";
 import type { Address, Key } from "../protocol/messages/types/fields.ts";
 import { startCluster } from "../tests/support/clusters/cluster.ts";
 import { LogWatch } from "../tests/support/logs.ts";
@@ -21,7 +21,7 @@ Deno.test("status, story and explain work from a dump after the cluster is gone"
     const later = client.submit((x: number) => x, needy);
     await client.schedulerInfo();
     Object.assign(keys, { done: done.key, needy: needy.key, later: later.key });
-    const links = await linkOptions(security, "client");
+    const links = await commOptions(security, "client");
     const address = scheduler.address as Question["address"];
     await Deno.writeTextFile(path, asciiJson(await fetchDump({ address, links, timeoutMs: 60_000 })));
   }
@@ -50,7 +50,7 @@ Deno.test("A dump can omit tasks, and the dump command does so if there are too 
   const fieldsOf = (state: unknown) => ["tasks", "workers"].filter((name) => name in Object(state).scheduler);
   assertEquals(fieldsOf(await client.dumpClusterState()), ["tasks", "workers"]);
   assertEquals(fieldsOf(await client.dumpClusterState({ exclude: ["tasks"] })), ["workers"]);
-  const links = { ...await linkOptions(security, "client"), limits: { messageValues: 20_000 } };
+  const links = { ...await commOptions(security, "client"), limits: { messageValues: 20_000 } };
   using log = new LogWatch();
   const dump = await fetchDump({ address: scheduler.address as Address, links, timeoutMs: 60_000 });
   assertEquals(fieldsOf(dump.state), ["workers"]);

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { linkOptions } from "../comm/core/load_options.ts";
+import { commOptions } from "../comm/core/load_options.ts";
 import type { Key } from "../protocol/messages/types/fields.ts";
 import { startCluster, type TestCluster } from "../tests/support/clusters/cluster.ts";
 import { fetchExplanation } from "./explain.ts";
@@ -9,7 +9,7 @@ import { fetchStory } from "./story.ts";
 import { parseQuestion, type Question } from "./subcommand.ts";
 
 async function question({ scheduler, security }: TestCluster): Promise<Question> {
-  const links = await linkOptions(security, "client");
+  const links = await commOptions(security, "client");
   return { address: scheduler.address as Question["address"], links, timeoutMs: 60_000 };
 }
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { SchedulerWish } from "../comm/core/scheduler_search.ts";
+import type { SchedulerLocationOptions } from "../comm/core/scheduler_search.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { type Flags, type ParsedFlags, UsageError } from "./flags.ts";
 import { readableAddress } from "./host.ts";
@@ -29,7 +29,7 @@ export function schedulerFromFlags(
   { text }: ParsedFlags,
   config: Config,
   address: string | undefined,
-): SchedulerWish {
+): SchedulerLocationOptions {
   const schedulerFile = text["scheduler-file"];
   if (address !== undefined && schedulerFile !== undefined) {
     throw new UsageError(

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { linkOptions } from "../comm/core/load_options.ts";
+import { commOptions } from "../comm/core/load_options.ts";
 import { CommAuthError, Scheduler, Security, Worker } from "../mod.ts";
 import { startCluster } from "../tests/support/clusters/cluster.ts";
 import { TestCa } from "../tests/support/pki/pki.ts";
@@ -12,7 +12,7 @@ import type { Question } from "./subcommand.ts";
 async function question(address: string, security: Security | undefined): Promise<Question> {
   return {
     address: address as Question["address"],
-    links: await linkOptions(security, "client"),
+    links: await commOptions(security, "client"),
     timeoutMs: 60_000,
   };
 }

@@ -5,11 +5,11 @@
  */
 
 import { DEFAULT_PORT, formatAddress, parseAddress } from "../comm/core/address.ts";
-import type { LinkOptions } from "../comm/core/connection_options.ts";
+import type { CommOptions } from "../comm/core/connection_options.ts";
 import { defaultScheme } from "../comm/core/plaintext_policy.ts";
 import { systemPlatform } from "../comm/core/platform.ts";
-import { type SchedulerPlace, schedulerPlace, SchedulerSearch } from "../comm/core/scheduler_search.ts";
-import { linkOptions } from "../comm/core/load_options.ts";
+import { type SchedulerLocation, schedulerLocation, SchedulerSearch } from "../comm/core/scheduler_search.ts";
+import { commOptions } from "../comm/core/load_options.ts";
 import { announceConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Address } from "../protocol/messages/types/fields.ts";
@@ -37,7 +37,7 @@ export interface Question {
   /** The scheduler file that the address was read from, if any. */
   readonly file?: string;
   /** Connection options. */
-  readonly links: LinkOptions;
+  readonly links: CommOptions;
   /** Timeout for the whole command, in milliseconds. */
   readonly timeoutMs: number;
 }
@@ -91,8 +91,8 @@ export async function parseQuestion(
   announceConfig(config, "client");
   const timeoutMs = durationMs("timeout", flags.text["timeout"] ?? "10s");
   const wish = schedulerFromFlags(flags, config, address);
-  const links = await linkOptions(securityFromFlags("client", flags, config), "client", config);
-  const place = schedulerPlace(wish, defaultScheme(links.context !== undefined, config), config);
+  const links = await commOptions(securityFromFlags("client", flags, config), "client", config);
+  const place = schedulerLocation(wish, defaultScheme(links.context !== undefined, config), config);
   // Unreachable: `schedulerFromFlags` has already thrown for a missing address.
   if (place === undefined) throw new TypeError("No address");
   const question = { links, timeoutMs, operand, flags };
@@ -108,7 +108,7 @@ export function searchOf(question: Question): SchedulerSearch {
 }
 
 function searchFor(
-  place: SchedulerPlace,
+  place: SchedulerLocation,
   { links, timeoutMs }: Pick<Question, "links" | "timeoutMs">,
 ): SchedulerSearch {
   const logger = getLogger("distributed.client");

@@ -8,7 +8,7 @@ import { withoutPort } from "../comm/core/address.ts";
 import { RESOURCES } from "../protocol/messages/types/name_validators.ts";
 import { EXECUTOR_OPTIONS, type ExecutorChoice } from "../worker/driver/executor_selection.ts";
 import type { Validator } from "../internal/options/validators.ts";
-import { MEMORY_LIMIT, MOVING_MS, THREAD_HEAP } from "../worker/driver/options.ts";
+import { MEMORY_LIMIT, RETIRE_TIMEOUT_MS, THREAD_HEAP } from "../worker/driver/options.ts";
 import type { HttpOptions } from "../comm/http/options.ts";
 import { mayHaveNanny } from "../worker/nanny/permission_check.ts";
 import { Nanny } from "../worker/nanny/nanny.ts";
@@ -289,7 +289,7 @@ async function startEach(
   const start = (one: { name?: string }) => Worker.start(address, { ...options, ...one });
   return together(
     await startAll(names.map(start)),
-    (workers) => Worker.closeGracefully(workers, { timeout: MOVING_MS }),
+    (workers) => Worker.closeGracefully(workers, { timeout: RETIRE_TIMEOUT_MS }),
   );
 }
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { CommClosed, isLinkFailure } from "../comm/core/errors.ts";
+import { CommClosed, isConnectionFailure } from "../comm/core/errors.ts";
 import { type DeadlineOptions, orAborted } from "../internal/async/deadline.ts";
 import { DistributedError, wrongArgument } from "../internal/errors.ts";
 import { Fifo } from "../internal/collections/fifo.ts";
@@ -21,8 +21,8 @@ import {
 import {
   type ActorReplies,
   type ActorReply,
-  OUT_OF_REACH,
   type RelayedCalls,
+  WORKER_UNREACHABLE,
 } from "../protocol/messages/requests/actors.ts";
 import type { Address, Key } from "../protocol/messages/types/fields.ts";
 import type { FieldsOf } from "../protocol/messages/types/operation_table.ts";
@@ -258,7 +258,7 @@ export class RemoteActor implements ActorCaller {
       settle(await this.#ask(worker, calls.map(({ args }) => args), LAST_REPLIES_MS, settle));
     } catch (cause) {
       for (const { method, reject } of calls) {
-        reject(isLinkFailure(cause) ? this.#lost(worker, method, cause) : cause);
+        reject(isConnectionFailure(cause) ? this.#lost(worker, method, cause) : cause);
       }
       return;
     }
@@ -339,7 +339,7 @@ export class RemoteActor implements ActorCaller {
       const { replies: [reply] } = await this.#ask(worker, [PROBE], 0);
       return reply?.status === "OK" ? "there" : "lost";
     } catch (cause) {
-      if (isLinkFailure(cause)) return "unreachable";
+      if (isConnectionFailure(cause)) return "unreachable";
       throw cause;
     }
   }
@@ -422,7 +422,7 @@ async function callActor(
     const { actor_execute: operation } = SCHEDULER_OPERATIONS;
     return await pool.call(schedulerAddress, operation, { worker, ...request }, signal, undefined, onPart);
   } catch (cause) {
-    if (!(cause instanceof RpcError) || cause.remote.name !== OUT_OF_REACH) throw cause;
+    if (!(cause instanceof RpcError) || cause.remote.name !== WORKER_UNREACHABLE) throw cause;
     throw new CommClosed(worker, cause.remote.message, { cause });
   }
 }

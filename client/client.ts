@@ -1,7 +1,7 @@
 /**
  * The public `Client`. It documents the API, and delegates: tasks and values to `submitter.ts`, queries to
- * `cluster_queries.ts`, administration to `cluster_admin.ts`, and locks, queues and the like to `shared/`. All
- * of them work on one `Session` (`session/session.ts`).
+ * `cluster_queries.ts`, administration to `cluster_admin.ts`, and locks, queues and the like to `shared/`.
+ * All of them work on one `Session` (`session/session.ts`).
  *
  * @module
  */

@@ -31,9 +31,9 @@ import type { FieldsOf, Operation } from "../protocol/messages/types/operation_t
 import type { Profile as WireProfile } from "../protocol/messages/types/profile.ts";
 import { type Profile, profileFrom } from "./profile.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
-import { keysWritten } from "../protocol/msgpack/canonical_keys.ts";
+import { keysFromUserInput } from "../protocol/msgpack/canonical_keys.ts";
 import { inParts } from "../comm/rpc/split_requests.ts";
-import { linksOf } from "../comm/rpc/connection_info.ts";
+import { describeConnections } from "../comm/rpc/connection_info.ts";
 import { type Future, futuresOf, isFuture, keyOfFuture } from "./futures/future.ts";
 import { byShownKey, shownKey, shownKeys } from "./key_display.ts";
 import type { Session } from "./session/session.ts";
@@ -201,7 +201,7 @@ export class ClusterQueries {
 
   async links(address?: Address, options?: WaitOptions): Promise<LinkFacts[]> {
     checkOptions("Client.links", options, WAIT_OPTIONS);
-    if (address === undefined) return linksOf([], this.#session.openComms);
+    if (address === undefined) return describeConnections([], this.#session.openComms);
     checkArgument("Client.links", "address", address, PLACE);
     if (address === this.#session.schedulerAddress) {
       this.#session.refuseOnDask("does not report its connections");
@@ -441,7 +441,7 @@ const ABOUT: Validator = { ...ANY_KEY, wanted: `a Future, or the key of a task: 
 function keysOf(what: string, about: Future<unknown> | string): readonly Key[] {
   if (isFuture(about)) return [keyOfFuture(about)];
   checkArgument(what, "about", about, ABOUT);
-  return keysWritten(about) as Key[];
+  return keysFromUserInput(about) as Key[];
 }
 
 /** Returns one line for each package with more than one version; an empty string if all versions match. */

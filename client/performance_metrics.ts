@@ -5,7 +5,7 @@
  */
 
 import { sum } from "../internal/sum.ts";
-import type { DurationCounts, PerformanceFacts } from "../protocol/messages/types/performance.ts";
+import type { DurationCounts, PerformanceInfo } from "../protocol/messages/types/performance.ts";
 
 /** The total that all workers spent on one activity. */
 export interface SpentSum {
@@ -76,7 +76,7 @@ export interface PerformanceMetrics {
 }
 
 /** Converts the scheduler's reply. */
-export function metricsFrom({ digests, spans, durations }: PerformanceFacts): PerformanceMetrics {
+export function metricsFrom({ digests, spans, durations }: PerformanceInfo): PerformanceMetrics {
   return {
     spent: digests.map(([[context = "", ...labels], value]) => {
       const [unit = "", activity = "", prefix] = labels.toReversed();

@@ -9,16 +9,16 @@ import type { Comm } from "../comm/core/comm.ts";
 import type { ConnectOptions } from "../comm/core/connect.ts";
 import { CommClosed } from "../comm/core/errors.ts";
 import { type Platform, systemPlatform } from "../comm/core/platform.ts";
-import { greetingOf, openStreamComm } from "../comm/core/stream_comm.ts";
+import { encodedHandshake, openStreamComm } from "../comm/core/stream_comm.ts";
 import { Config } from "../runtime/config/config.ts";
 import { orAborted } from "../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
 import { BOOLEAN } from "../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../internal/options/options.ts";
-import { findPlace, type TaskPlace } from "../internal/task_services.ts";
+import { findTaskServices, type TaskServices } from "../internal/task_services.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import type { Address, Key } from "../protocol/messages/types/fields.ts";
-import { SharedLinks } from "../comm/rpc/shared_connections.ts";
+import { SharedConnections } from "../comm/rpc/shared_connections.ts";
 import { type Client, clientOf } from "./client.ts";
 import { SchedulerClosed } from "./futures/errors.ts";
 import { Session } from "./session/session.ts";
@@ -74,7 +74,7 @@ let shared: { readonly platform: Platform; readonly config: Config } | undefined
 export async function workerClient(options: WorkerClientOptions = {}): Promise<Client> {
   checkOptions("workerClient", options, OPTIONS);
   const { secede: secedes = true, ...wait } = options;
-  const place = findPlace();
+  const place = findTaskServices();
   if (place === undefined) {
     throw new DistributedError(
       "NO_TASK",
@@ -97,7 +97,7 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
     signal: options.signal === undefined ? over.signal : AbortSignal.any([over.signal, options.signal]),
     config,
     task: place.task()?.key as Key | undefined,
-    hasPulse: false,
+    hasHeartbeatThread: false,
     reconnect: 0, // the worker restarts its tasks if it loses the scheduler
   }, platform).finally(() => over.signal.aborted && spare());
   const client = clientOf(session);
@@ -123,13 +123,13 @@ export function closeAfterTask(client: Client, session: Session): Promise<void> 
 
 /** A network whose connections are opened by the worker on the task's behalf. */
 class WorkerNetwork {
-  readonly #place: TaskPlace;
-  readonly #shared = new SharedLinks(
+  readonly #place: TaskServices;
+  readonly #shared = new SharedConnections(
     { connect: (to, options) => this.#dial(to, options) },
     systemPlatform.clock,
   );
 
-  constructor(place: TaskPlace) {
+  constructor(place: TaskServices) {
     this.#place = place;
   }
 
@@ -143,11 +143,11 @@ class WorkerNetwork {
     const terms = { peerAddress, compression: null, silenceTimeout, limits, isAccepted: false, signal };
     try {
       // Prepare the handshake now: the peer waits only seconds for it, and this thread may be busy by then.
-      const greeting = greetingOf({ ...terms, localAddress: peerAddress });
+      const greeting = encodedHandshake({ ...terms, localAddress: peerAddress });
       const stream = await this.#place.open(peerAddress, expect, greeting);
       const { hostname, port } = stream.localAddr;
       const localAddress = formatAddress(parseAddress(address).scheme, hostname, port);
-      return await openStreamComm(stream, { ...terms, localAddress, hasGreeted: true });
+      return await openStreamComm(stream, { ...terms, localAddress, isHandshakeSent: true });
     } catch (cause) {
       signal?.throwIfAborted();
       const text = `Cannot connect to "${peerAddress}" through the worker: ${messageOf(cause)}`;
@@ -163,7 +163,7 @@ class WorkerNetwork {
     await orAborted(this.#place.open(address, "machine").then((link) => link.abort()), signal);
   }
 
-  findMachine(): Promise<never> {
+  probeMachine(): Promise<never> {
     return Promise.reject(new TypeError("A task's client can't look up the local machine"));
   }
 }

@@ -8,7 +8,7 @@
 import type { SocketAddress } from "./node_conn.ts";
 
 /** A connection that the worker proxies for a task. Has the same shape as `ByteStream`. */
-export interface ByteLink {
+export interface ProxiedStream {
   /** Local address of the worker's socket. */
   readonly localAddr: SocketAddress;
   /** Address of the peer. */
@@ -32,13 +32,13 @@ export interface ByteLink {
 export type ExpectedPeer = "scheduler" | "worker" | "machine";
 
 /** Services that an executor thread provides to its tasks. */
-export interface TaskPlace {
+export interface TaskServices {
   /** Address of the worker's scheduler. */
   readonly scheduler: string;
   /** Returns an object that stands for the calling task; undefined if there is none. */
   task(): { readonly key: string } | undefined;
   /** Opens a connection through the worker. `first` is sent without waiting for the worker's confirmation. */
-  open(address: string, expect: ExpectedPeer, first?: readonly Uint8Array[]): Promise<ByteLink>;
+  open(address: string, expect: ExpectedPeer, first?: readonly Uint8Array[]): Promise<ProxiedStream>;
   /** Creates the task's client directly. For simulated clusters, which have no byte streams. */
   client?(options: object, secedes: boolean): Promise<object>;
   /**
@@ -67,11 +67,11 @@ export interface ClientTask {
 const PLACE = Symbol.for("@dask/distributed/taskPlace");
 
 /** Registers this thread's services, so that clients created in its tasks can find them. */
-export function announcePlace(place: TaskPlace): void {
+export function registerTaskServices(place: TaskServices): void {
   Object.defineProperty(globalThis, PLACE, { value: place });
 }
 
 /** Returns this thread's services for tasks; undefined if it is not an executor thread. */
-export function findPlace(): TaskPlace | undefined {
-  return Reflect.get(globalThis, PLACE) as TaskPlace | undefined;
+export function findTaskServices(): TaskServices | undefined {
+  return Reflect.get(globalThis, PLACE) as TaskServices | undefined;
 }

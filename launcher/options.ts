@@ -16,7 +16,7 @@ import { asksForTls, type Security } from "../security/security.ts";
 import {
   EXECUTOR_OPTIONS,
   type ExecutorChoice,
-  executorWishes,
+  pickExecutorOptions,
 } from "../worker/driver/executor_selection.ts";
 import { MEMORY_LIMIT, THREADS } from "../worker/driver/options.ts";
 
@@ -162,7 +162,7 @@ export function planOf(options: LocalClusterOptions): LocalPlan {
     memoryLimit,
     resources,
     dashboard,
-    executor: executorWishes(options),
+    executor: pickExecutorOptions(options),
     config,
   };
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { linkOptions } from "../comm/core/load_options.ts";
+import { commOptions } from "../comm/core/load_options.ts";
 import type { Platform } from "../comm/core/platform.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { orAborted } from "../internal/async/deadline.ts";
@@ -142,7 +142,7 @@ export class SchedulerControl implements AsyncDisposable {
 
   async #connect(): Promise<ConnectionPool> {
     const { address, security, config, platform } = this.#options;
-    const links = await linkOptions(security, "client", config);
+    const links = await commOptions(security, "client", config);
     const credentials = new Credentials(links.context); // reloads certificate files when they change
     this.#open.defer(() => credentials.close());
     return this.#open.use(new ConnectionPool({ ...links, scheduler: address, platform }));

@@ -5,7 +5,7 @@
  */
 
 import { DistributedError } from "../internal/errors.ts";
-import { PATH, text, textsByName, whole } from "../internal/options/validators.ts";
+import { PATH, stringsByName, text, whole } from "../internal/options/validators.ts";
 import type { Validators } from "../internal/options/options.ts";
 
 /**
@@ -31,7 +31,7 @@ export const SSH_CONNECT_OPTIONS: Validators<SSHConnectOptions> = {
   port: whole(1, 65_535),
   clientKey: PATH,
   knownHosts: PATH,
-  settings: textsByName("an object with a text for each setting of ssh_config"),
+  settings: stringsByName("an object with a text for each setting of ssh_config"),
 };
 
 /**

@@ -9,15 +9,15 @@
 import { advertisedAddress, parseAddress } from "../comm/core/address.ts";
 import type { Listener } from "../comm/core/comm.ts";
 import { dashboardLinks } from "../comm/core/dashboard_link.ts";
-import type { HttpSides } from "../comm/http/services.ts";
+import type { HttpServices } from "../comm/http/services.ts";
 import { asksForHttp } from "../comm/http/options.ts";
 import { metricsNamespace } from "../comm/http/settings.ts";
 import { Ticks } from "../comm/http/process_metrics.ts";
-import type { LinkOptions } from "../comm/core/connection_options.ts";
+import type { CommOptions } from "../comm/core/connection_options.ts";
 import { PeerLog } from "../comm/core/peer_log.ts";
 import { plainTextNotice } from "../comm/core/plaintext_policy.ts";
 import { type Platform, systemPlatform } from "../comm/core/platform.ts";
-import { linkOptions } from "../comm/core/load_options.ts";
+import { commOptions } from "../comm/core/load_options.ts";
 import { applyErrorLength } from "../comm/core/settings.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { ConfigError } from "../runtime/config/errors.ts";
@@ -35,7 +35,7 @@ import { encodeError } from "../protocol/values/errors/remote_error.ts";
 import { Backlogs } from "../comm/rpc/fairness/backlog.ts";
 import { accessGuard } from "../comm/rpc/access_guard.ts";
 import { serve } from "../comm/rpc/handlers.ts";
-import { linksOf } from "../comm/rpc/connection_info.ts";
+import { describeConnections } from "../comm/rpc/connection_info.ts";
 import { ConnectionPool } from "../comm/rpc/pool.ts";
 import { Server } from "../comm/rpc/server.ts";
 import { Credentials } from "../security/live/credentials.ts";
@@ -52,12 +52,12 @@ import { ConnectionCounters, type MetricsHost, metricsOf } from "./http/promethe
 import { Observers } from "./handlers/observers.ts";
 import { schedulerOperations } from "./handlers/operations.ts";
 import { type SchedulerOptions, type SchedulerSettings, schedulerSettings } from "./driver/options.ts";
-import { PeerWatch } from "./streams/peer_liveness.ts";
+import { PeerLiveness } from "./streams/peer_liveness.ts";
 import { Peers } from "./driver/peers.ts";
-import { closingError, Performer } from "./driver/driver.ts";
+import { closingError, Driver } from "./driver/driver.ts";
 import { GraphQueue } from "./python/graph_queue.ts";
 import { materialise } from "./python/materialiser.ts";
-import { JournalFile, Recorder } from "./driver/recorder.ts";
+import { Recorder, RecordingFile } from "./driver/recorder.ts";
 import { ScatterRelay } from "./handlers/scatter.ts";
 import { SchedulerFile } from "./scheduler_file.ts";
 import { SchedulerPlugins } from "./scheduler_plugins.ts";
@@ -69,7 +69,7 @@ import { standardState } from "./driver/standard_state.ts";
 import { replaceSilent } from "./handlers/restart.ts";
 import { Streams } from "./streams/streams.ts";
 import type { SchedulerState } from "./state/scheduler_state.ts";
-import type { WorkerFacts } from "./state/model/worker_state.ts";
+import type { WorkerDescription } from "./state/model/worker_state.ts";
 
 const logger = getLogger("distributed.scheduler");
 
@@ -97,7 +97,7 @@ export class SchedulerShell {
   readonly #finish: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #platform: Platform;
   readonly #state: SchedulerState;
-  readonly #performer: Performer;
+  readonly #performer: Driver;
   readonly #peers = new Peers();
   readonly #server: Server;
   readonly #pool: ConnectionPool;
@@ -114,16 +114,16 @@ export class SchedulerShell {
   #listener: Listener | undefined;
   /** The advertised address, if it differs from the listener's. */
   #contact: Address | undefined;
-  #http: HttpSides | undefined;
+  #http: HttpServices | undefined;
   #ticks: Ticks | undefined;
   readonly #exporting = new DisposableStack();
   #isStarted = false;
   readonly #attendance = new ConnectionCounters();
   #file: SchedulerFile | undefined;
-  #journal: JournalFile | undefined;
+  #journal: RecordingFile | undefined;
   #closing: Promise<void> | undefined;
 
-  private constructor(settings: SchedulerSettings, links: LinkOptions, parts: SchedulerParts) {
+  private constructor(settings: SchedulerSettings, links: CommOptions, parts: SchedulerParts) {
     const { platform = systemPlatform, makeState = standardState } = parts;
     const { clock } = platform;
     this.#platform = platform;
@@ -134,7 +134,7 @@ export class SchedulerShell {
     this.#state = makeState({ ...settings.state, encodeError: (error) => encodeError(error, withoutFrames) });
     this.#credentials = new Credentials(links.context);
     this.#pool = new ConnectionPool({ ...links, expect: "worker", platform });
-    this.#performer = new Performer({
+    this.#performer = new Driver({
       state: this.#state,
       clock,
       peers: this.#peers,
@@ -174,7 +174,7 @@ export class SchedulerShell {
     const log = PeerLog.warnings(logger, clock);
     const describe = this.#observers.describe.bind(this.#observers);
     const fanOut = this.#errands = new FanOutRequests({ pool, state, driver, peers, log, clock, describe });
-    const watch = new PeerWatch(pool.liveness, peers);
+    const watch = new PeerLiveness(pool.liveness, peers);
     const countRefusal = () => this.#credentials.countRefusal();
     const shared = { state, driver, peers, graphs: this.#graphs, watch, countRefusal };
     const streams = new Streams({
@@ -236,12 +236,12 @@ export class SchedulerShell {
     announceConfig(config, "scheduler");
     applyErrorLength(config);
     if (schedulerFile !== undefined) SchedulerFile.check(schedulerFile);
-    if (options.record !== undefined) JournalFile.check(options.record);
+    if (options.record !== undefined) RecordingFile.check(options.record);
     const settings = schedulerSettings(options, config);
-    const links = { ...await linkOptions(security, "scheduler", config), limits: settings.limits };
+    const links = { ...await commOptions(security, "scheduler", config), limits: settings.limits };
     options.signal?.throwIfAborted();
     const preloads = await preloadPlugins<PluginScheduler>(options, config, "distributed.scheduler", logger);
-    const journal = options.record === undefined ? undefined : await JournalFile.open(options.record);
+    const journal = options.record === undefined ? undefined : await RecordingFile.open(options.record);
     const onRecord = journal === undefined ? parts.onRecord : (line: string) => journal.write(line);
     const shell = new SchedulerShell(settings, links, {
       ...parts,
@@ -311,10 +311,10 @@ export class SchedulerShell {
     this.#exporting.use(ExportedNumbers.open(() => metricsOf(scheduler, signal)));
   }
 
-  async #openHttp(options: SchedulerOptions, links: LinkOptions, config: Config): Promise<void> {
+  async #openHttp(options: SchedulerOptions, links: CommOptions, config: Config): Promise<void> {
     if (!asksForHttp(options)) return;
     const { schedulerRoutes } = await import("./http/routes.ts");
-    const { HttpSides } = await import("../comm/http/services.ts");
+    const { HttpServices } = await import("../comm/http/services.ts");
     const { clock } = this.#platform;
     const driver = this.#performer;
     const ticks = this.#ticks = new Ticks(clock);
@@ -338,16 +338,19 @@ export class SchedulerShell {
     });
     const { host } = parseAddress(this.address);
     const linkOf = linksFrom(config);
-    this.#http = await HttpSides.start(options, { links, config, routes, place: [host, 8787], linkOf });
+    this.#http = await HttpServices.start(options, { links, config, routes, place: [host, 8787], linkOf });
   }
 
   /** Lists the open connections. */
   links(): LinkFacts[] {
-    return linksOf(this.#server.comms(), this.#pool.openComms);
+    return describeConnections(this.#server.comms(), this.#pool.openComms);
   }
 
   /** See `Scheduler.retireWorkers`. */
-  async retireWorkers(options: RetireOptions, signal?: AbortSignal): Promise<Record<Address, WorkerFacts>> {
+  async retireWorkers(
+    options: RetireOptions,
+    signal?: AbortSignal,
+  ): Promise<Record<Address, WorkerDescription>> {
     checkRetireOptions(options);
     const stimulusId = options.stimulusId ?? `retire-workers-${this.#platform.clock.time()}`;
     return (await this.#performer.askLater<"retire">({ op: "retire", options, stimulusId }, signal)).workers;

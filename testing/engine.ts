@@ -15,7 +15,7 @@ import { SchedulerShell } from "../scheduler/shell.ts";
 import { standardState } from "../scheduler/driver/standard_state.ts";
 import type { SchedulerState } from "../scheduler/state/scheduler_state.ts";
 import { MemoryStore } from "../worker/memory/memory_store.ts";
-import { RejoiningWorker } from "../worker/reconnect.ts";
+import { ReconnectingWorker } from "../worker/reconnect.ts";
 import { Conditions, type Way } from "./conditions.ts";
 import { Outside } from "./outside.ts";
 import { runIn, type Surroundings, Timers } from "./program_time.ts";
@@ -80,7 +80,7 @@ interface Member {
   readonly spec: WorkerSpec;
   readonly role: Role;
   readonly runners: Set<TaskRunner>;
-  worker: RejoiningWorker | undefined;
+  worker: ReconnectingWorker | undefined;
 }
 
 /** The parts of one cluster. */
@@ -200,7 +200,7 @@ export class Engine {
       onStep: () => this.pump.step(),
     };
     const options = { name, nthreads, resources, host, port: WORKER_PORT, protocol: "tcp", config } as const;
-    const starting = RejoiningWorker.start(SCHEDULER_ADDRESS, { ...options, deathTimeout: SEARCH_MS }, {
+    const starting = ReconnectingWorker.start(SCHEDULER_ADDRESS, { ...options, deathTimeout: SEARCH_MS }, {
       platform: role.platform,
       makeStore: () => new MemoryStore(),
       startExecutor: (given) => {
@@ -247,7 +247,7 @@ export class Engine {
     const count = ++this.#calls;
     const role = this.#makeRole("client", count === 1 ? "client" : `client-${count}`, `10.0.2.${count}`);
     const { config } = this.#options;
-    const given = { config, ...options, hasPulse: false };
+    const given = { config, ...options, hasHeartbeatThread: false };
     const session = await this.pump.during(Session.open(SCHEDULER_ADDRESS, given, role.platform));
     session.use.onWait = () => this.pump.wake();
     const client = clientOf(session);

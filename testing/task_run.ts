@@ -10,11 +10,11 @@ import { closeAfterTask, STOPPED } from "../client/worker_client.ts";
 import { Config } from "../runtime/config/config.ts";
 import { DistributedError } from "../internal/errors.ts";
 import type { Random } from "../internal/random.ts";
-import { announcePlace, findPlace } from "../internal/task_services.ts";
+import { findTaskServices, registerTaskServices } from "../internal/task_services.ts";
 import type { Address, Key } from "../protocol/messages/types/fields.ts";
 import { announceTasks, type CurrentTask } from "../worker/executor/current_task.ts";
 import type { ExecutionRequest, StopReason } from "../worker/executor/executor.ts";
-import type { ActorPlace } from "../worker/executor/guest/actors/actor_host.ts";
+import type { ActorHost } from "../worker/executor/guest/actors/actor_host.ts";
 import type { Outside, Waiting } from "./outside.ts";
 import { type Surroundings, surroundings, Timers } from "./program_time.ts";
 import type { Role } from "./world/role.ts";
@@ -38,7 +38,7 @@ export interface RunPlace {
   /** The scheduler's address. */
   readonly scheduler: Address | undefined;
   /** The actors on the task's thread. */
-  readonly actors: ActorPlace;
+  readonly actors: ActorHost;
   /** Functions that report whether an actor's client, or a call to another actor, is being awaited. */
   readonly waits: Set<() => boolean>;
   /** Called when the task secedes, with the seconds that it has run. */
@@ -156,7 +156,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
   /** Connects a client for the task, as `workerClient` does. */
   async connect(options: object, secedes: boolean): Promise<Client> {
     const { scheduler } = this.#place;
-    const own = { ...options, config: new Config(), task: this.key, hasPulse: false, reconnect: 0 };
+    const own = { ...options, config: new Config(), task: this.key, hasHeartbeatThread: false, reconnect: 0 };
     const endOfActor = this.#place.actors.endOfActorMadeBy(this);
     if (endOfActor !== undefined) this.#place.waits.add(this.#waitsForClient);
     this.#connecting++;
@@ -191,9 +191,9 @@ function noTask(): DistributedError {
 
 /** Lets `currentTask` and `workerClient` find simulated tasks in this thread. Idempotent. */
 export function announceRuns(): void {
-  if (findPlace() !== undefined) return;
+  if (findTaskServices() !== undefined) return;
   announceTasks(currentRun);
-  announcePlace({
+  registerTaskServices({
     scheduler: "",
     task: currentRun,
     open: () => Promise.reject(noTask()),

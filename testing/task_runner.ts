@@ -16,7 +16,7 @@ import {
   serializeValue,
   typenameOf,
 } from "../protocol/values/values.ts";
-import { ActorPlace } from "../worker/executor/guest/actors/actor_host.ts";
+import { ActorHost } from "../worker/executor/guest/actors/actor_host.ts";
 import { loadFunction, type TaskFunction } from "../worker/executor/guest/functions/load_function.ts";
 import { cleanStack } from "../worker/executor/guest/functions/stack_positions.ts";
 import { placeCarried, placeInputs } from "../worker/executor/argument_paths.ts";
@@ -47,7 +47,7 @@ export class TaskRunner implements Executor {
   readonly #role: Role;
   readonly #setting: RunSetting;
   readonly #onClosed: () => void;
-  readonly #actor = new ActorPlace();
+  readonly #actor = new ActorHost();
   readonly #closed = new AbortController();
   readonly #called = new TaskActors({
     send: (request, onPart) => {

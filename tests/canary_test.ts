@@ -7,7 +7,11 @@
 import { assertEquals } from "@std/assert";
 import { connect, type ConnectionOptions, createServer, type TLSSocket } from "node:tls";
 import type { AddressInfo } from "node:net";
-import { freeIfNeverConnected, shownCertificates, tcpBelow } from "../comm/transport/tls/node_internals.ts";
+import {
+  freeIfNeverConnected,
+  presentedCertificates,
+  tcpBelow,
+} from "../comm/transport/tls/node_internals.ts";
 import { isReadable } from "../security/x509/webpki.ts";
 import { parseCertificate } from "../security/x509/certificate.ts";
 import { claim, NULL, OddCa } from "./support/pki/odd_certificates.ts";
@@ -163,7 +167,7 @@ Deno.test("Canary: node:tls has the list of all certificates that a peer sent", 
     const socket = await handshake({ host: "127.0.0.1", port });
     tell(
       "a node:tls socket has getPeerCertificateChain",
-      socket !== undefined && shownCertificates(socket).sent?.length === 1,
+      socket !== undefined && presentedCertificates(socket).sent?.length === 1,
       true,
     );
     await gone(socket);

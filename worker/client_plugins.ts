@@ -28,7 +28,7 @@ export function isPickle(bytes: Uint8Array): boolean {
  *
  * @param refusal The reason why client plugins are rejected; undefined if they are allowed.
  */
-export async function addShipped<Host, Plugin extends AnyPlugin<Host>>(
+export async function addClientPlugin<Host, Plugin extends AnyPlugin<Host>>(
   plugins: PluginSet<Host, Plugin>,
   name: string,
   bytes: Uint8Array,

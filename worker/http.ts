@@ -13,7 +13,7 @@ import { getLogger, recentLines } from "../runtime/config/logging.ts";
 import { EXPOSITION, exposition } from "../comm/http/prometheus_format.ts";
 import { htmlPage, STYLE_ROUTE, table } from "../comm/http/html.ts";
 import { json, type RoutedRequest, type Routes, text } from "../comm/http/listener.ts";
-import { healthRoutes, HttpSides } from "../comm/http/services.ts";
+import { healthRoutes, HttpServices } from "../comm/http/services.ts";
 import { metricsNamespace } from "../comm/http/settings.ts";
 import { Ticks } from "../comm/http/process_metrics.ts";
 import { systemClock } from "../internal/async/clock.ts";
@@ -39,10 +39,10 @@ export interface HttpWorkerView extends MeasuredWorker, ServedWorker {
 
 /** The HTTP listeners of one worker. They stay open when the worker re-registers. */
 export class WorkerHttp implements AsyncDisposable {
-  readonly #listeners: HttpSides;
+  readonly #listeners: HttpServices;
   readonly #ticks: Ticks;
 
-  private constructor(sides: HttpSides, ticks: Ticks) {
+  private constructor(sides: HttpServices, ticks: Ticks) {
     this.#listeners = sides;
     this.#ticks = ticks;
   }
@@ -63,7 +63,7 @@ export class WorkerHttp implements AsyncDisposable {
     await using stack = new AsyncDisposableStack();
     const ticks = stack.use(new Ticks(systemClock));
     const routes = workerRoutes(worker, ticks, credentials.own, metricsNamespace(config));
-    const sides = await HttpSides.start(options, { links, config, routes, place: ["", 0] });
+    const sides = await HttpServices.start(options, { links, config, routes, place: ["", 0] });
     stack.move();
     return new WorkerHttp(sides, ticks);
   }

@@ -14,7 +14,7 @@ import { isPython } from "../comm/core/handshake.ts";
 import { ownVersions } from "../internal/versions.ts";
 import { type Address, type Key, MessageError } from "../protocol/messages/types/fields.ts";
 import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
-import type { LinkFacts, SecurityFacts, WorkerSelf } from "../protocol/messages/types/cluster_info.ts";
+import type { LinkFacts, SecurityFacts, WorkerOwnIdentity } from "../protocol/messages/types/cluster_info.ts";
 import { CONFIRMATION } from "../protocol/messages/types/operation_table.ts";
 import type { GetData, GetDataReply, UpdateWorkerDataReply } from "../protocol/messages/requests/results.ts";
 import type { Run, RunReply, WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
@@ -146,7 +146,7 @@ export function workerOperations(
 }
 
 /** Returns the answer to `identity`. */
-export function identityOf(worker: ServedWorker): WorkerSelf {
+export function identityOf(worker: ServedWorker): WorkerOwnIdentity {
   const { name, schedulerAddress, nthreads } = worker;
   const security = worker.security();
   const held_threads = worker.heldThreads();

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { startSteadily } from "../comm/core/startup_retry.ts";
+import { startWithRetries } from "../comm/core/startup_retry.ts";
 import { currentConfig, reloadConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import { type Clock, systemClock } from "../internal/async/clock.ts";
@@ -43,14 +43,14 @@ interface SharedResources {
 }
 
 /** A worker that survives the loss of its scheduler. */
-export class RejoiningWorker {
+export class ReconnectingWorker {
   /**
    * Resolves when the worker has closed on request. Rejects if it failed, or could not reconnect to a
    * scheduler (code `SCHEDULER_LOST`).
    */
   readonly finished: Promise<void>;
   /** Called after each re-registration. The worker's and the scheduler's addresses may have changed. */
-  onRejoin: () => void = () => {};
+  onReconnect: () => void = () => {};
   readonly #address: string | undefined;
   readonly #options: WorkerOptions;
   readonly #credentials: WorkerCredentials;
@@ -80,7 +80,7 @@ export class RejoiningWorker {
     this.#shell = shell;
     this.#lifetime = new Lifetime(lifetime, () => {
       logger.info("The worker's lifetime has expired");
-      void RejoiningWorker.closeGracefully([this]);
+      void ReconnectingWorker.closeGracefully([this]);
     }, this.#clock);
     if (meter() !== undefined) {
       const ticks = this.#exporting.use(new Ticks(this.#clock));
@@ -96,9 +96,9 @@ export class RejoiningWorker {
     address: string | undefined,
     options: WorkerOptions,
     parts: WorkerParts = {},
-  ): Promise<RejoiningWorker> {
+  ): Promise<ReconnectingWorker> {
     const lifetime = lifetimeOf(options, options.config ?? currentConfig());
-    const self: { worker?: RejoiningWorker } = {};
+    const self: { worker?: ReconnectingWorker } = {};
     checkHttpOptions(options);
     await using stack = new AsyncDisposableStack();
     const credentials = stack.use(await WorkerCredentials.load(options));
@@ -119,7 +119,7 @@ export class RejoiningWorker {
       ...http !== undefined && { services: http.services },
       ...monitor !== undefined && { monitor },
     };
-    const shell = await startSteadily(
+    const shell = await startWithRetries(
       (deathTimeout) => startWorkerShell(address, { ...options, deathTimeout }, credentials, all),
       {
         clock: parts.platform?.clock ?? systemClock,
@@ -129,7 +129,7 @@ export class RejoiningWorker {
       },
     );
     http?.announce(shell.address);
-    self.worker = new RejoiningWorker(address, options, all, shell, lifetime, { http, credentials });
+    self.worker = new ReconnectingWorker(address, options, all, shell, lifetime, { http, credentials });
     stack.move();
     return self.worker;
   }
@@ -141,7 +141,7 @@ export class RejoiningWorker {
 
   /** Moves the results of `workers` to other workers, then closes `workers`; see `Worker.closeGracefully`. */
   static async closeGracefully(
-    workers: readonly RejoiningWorker[],
+    workers: readonly ReconnectingWorker[],
     options?: LeaveOptions,
   ): Promise<void> {
     for (const worker of workers) worker.#closeRequest.abort();
@@ -186,7 +186,7 @@ export class RejoiningWorker {
       if (next === undefined) return;
       this.#shell = next;
       if (this.#closeRequest.signal.aborted) await next.close(); // closed just after the start succeeded
-      else this.onRejoin();
+      else this.onReconnect();
     }
   }
 

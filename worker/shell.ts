@@ -7,7 +7,7 @@
  */
 
 import type { Comm, Listener } from "../comm/core/comm.ts";
-import type { LinkOptions } from "../comm/core/connection_options.ts";
+import type { CommOptions } from "../comm/core/connection_options.ts";
 import { CommClosed } from "../comm/core/errors.ts";
 import type { Platform } from "../comm/core/platform.ts";
 import { getLogger } from "../runtime/config/logging.ts";
@@ -28,8 +28,8 @@ import {
 import { keyText } from "../protocol/msgpack/canonical_keys.ts";
 import type { PluginWorker, WorkerPlugin } from "../runtime/plugins/plugins.ts";
 import { getDataInParts } from "../comm/rpc/gather_from_workers.ts";
-import { sayGoodbye } from "../comm/rpc/graceful_close.ts";
-import { linksOf } from "../comm/rpc/connection_info.ts";
+import { sendClosingMessage } from "../comm/rpc/graceful_close.ts";
+import { describeConnections } from "../comm/rpc/connection_info.ts";
 import { ConnectionPool } from "../comm/rpc/pool.ts";
 import { SCHEDULER_TIMEOUT_FACTOR } from "../comm/rpc/liveness.ts";
 import type { Server } from "../comm/rpc/server.ts";
@@ -46,22 +46,22 @@ import type {
 } from "./executor/executor.ts";
 import { Diagnostics } from "./monitoring/diagnostics.ts";
 import { Heartbeats } from "./registration/heartbeats.ts";
-import { reasonToEnd } from "./registration/lost_threads.ts";
+import { reasonToExit } from "./registration/lost_threads.ts";
 import { type LeaveOptions, moveResults } from "./registration/retirement.ts";
 import type { WorkerMemory } from "./memory/worker_memory.ts";
 import type { Store } from "./memory/store.ts";
 import { processUsage, usageWith } from "./monitoring/heartbeat_metrics.ts";
 import { ActorRoutes } from "./actors/actor_routes.ts";
-import { ownThreadsBeside } from "./actors/actor_threads.ts";
+import { defaultActorThreads } from "./actors/actor_threads.ts";
 import { Actors } from "./actors/actors.ts";
 import type { ServedWorker } from "./operations.ts";
-import { MOVING_MS, type WorkerOptions, type WorkerSettings } from "./driver/options.ts";
+import { RETIRE_TIMEOUT_MS, type WorkerOptions, type WorkerSettings } from "./driver/options.ts";
 import type { SystemMonitor } from "./driver/system_monitor.ts";
 import { WorkerDriver } from "./driver/driver.ts";
-import type { WorkerNumbers } from "./monitoring/prometheus.ts";
+import type { WorkerMetricSources } from "./monitoring/prometheus.ts";
 import { RunThreads } from "./actors/client_run_threads.ts";
 import { SchedulerStream } from "./registration/scheduler_stream.ts";
-import { SelfReport } from "./registration/worker_info.ts";
+import { WorkerInfoReporter } from "./registration/worker_info.ts";
 import type { DaskWorker } from "./python/dask_requests.ts";
 import { Status } from "./driver/pause_status.ts";
 import { WorkerState, type WorkerStateOptions } from "./state/worker_state.ts";
@@ -108,7 +108,7 @@ export interface WorkerResources {
   /** The worker's options, with all defaults filled in. */
   readonly settings: WorkerSettings;
   /** Options for the worker's connections. */
-  readonly links: LinkOptions;
+  readonly links: CommOptions;
   /** The connection to the scheduler. */
   readonly comm: Comm;
   /** The RPC server for peers. */
@@ -163,7 +163,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #memory: WorkerMemory | undefined;
   readonly #state: WorkerState;
   readonly #actors: Actors;
-  readonly #report: SelfReport;
+  readonly #report: WorkerInfoReporter;
   readonly #nanny: Address | null;
   readonly #credentials: Credentials;
   readonly #transfers: Transfers;
@@ -212,7 +212,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#actors = new Actors({
       clock: platform.clock,
       start: resources.startThreads,
-      ownThreads: resources.settings.actorThreads ?? ownThreadsBeside(executor, resources.memory?.limit),
+      ownThreads: resources.settings.actorThreads ?? defaultActorThreads(executor, resources.memory?.limit),
       onOutcome: (outcome) => this.driver.onOutcomes([outcome]),
       onLost: (key) => this.driver.lose(key),
       hasResult: (key) => this.#store.has(key),
@@ -245,12 +245,12 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       },
       stream: this.#stream,
       schedulerDelay: () => this.#heartbeats.delay,
-      readTask: this.#stream.readerOfTasks(executor),
+      readTask: this.#stream.taskDecoder(executor),
       spans: TaskSpans.open(platform.clock, this.address),
       settings: resources.settings,
       onFailure: (error) => this.#fail(error),
     });
-    this.#report = new SelfReport(this, {
+    this.#report = new WorkerInfoReporter(this, {
       platform,
       state: this.#state,
       driver: this.driver,
@@ -309,7 +309,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
 
   /** Describes the worker's open connections. */
   links(): LinkFacts[] {
-    return linksOf(this.#server.comms(), [this.#stream.comm, ...this.#pool.openComms]);
+    return describeConnections(this.#server.comms(), [this.#stream.comm, ...this.#pool.openComms]);
   }
 
   /** See {@linkcode ServedWorker.heldThreads}. */
@@ -326,7 +326,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   }
 
   /** The data sources for Prometheus metrics and the status page. */
-  get numbers(): WorkerNumbers {
+  get numbers(): WorkerMetricSources {
     return {
       state: this.#state,
       store: this.#store,
@@ -399,7 +399,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       hasNanny: this.#nanny !== null,
       used: () => processUsage().memory,
       isBusy: () => Object.keys(this.driver.executing()).length > 0,
-      onScarce: () => [this.#executor, this.#actors].forEach((threads) => threads.collectGarbage()),
+      onLowMemory: () => [this.#executor, this.#actors].forEach((threads) => threads.collectGarbage()),
       onPause: (isPaused) => this.#status.setLowMemory(isPaused),
     });
   }
@@ -517,8 +517,10 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.driver.onThreads(threads);
     this.#lostThreads = threads.lostCount;
     if (this.#exitError !== undefined) return;
-    this.#exitError = reasonToEnd(threads, this.nthreads);
-    if (this.#exitError !== undefined) void WorkerShell.closeGracefully([this], { timeout: MOVING_MS });
+    this.#exitError = reasonToExit(threads, this.nthreads);
+    if (this.#exitError !== undefined) {
+      void WorkerShell.closeGracefully([this], { timeout: RETIRE_TIMEOUT_MS });
+    }
   }
 
   /** Handles a bug: closes the worker, because continuing could give wrong results. */
@@ -560,7 +562,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   /** Unregisters, so that the scheduler does not count the exit as a crash. */
   async #unregister(): Promise<void> {
     if (!this.#isRegistered || this.#stream.comm.closed || this.#leaving?.blamesTasks === true) return;
-    await sayGoodbye(this.schedulerAddress, this.#platform.clock, async (signal) => {
+    await sendClosingMessage(this.schedulerAddress, this.#platform.clock, async (signal) => {
       const request = { address: this.address, stimulus_id: `worker-close-${this.name}` };
       await this.#pool.call(this.schedulerAddress, SCHEDULER_OPERATIONS.unregister, request, signal);
       await this.#stream.end(signal);

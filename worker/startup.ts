@@ -7,7 +7,7 @@
 
 import { systemPlatform } from "../comm/core/platform.ts";
 import { SchedulerSearch } from "../comm/core/scheduler_search.ts";
-import { linkSettings } from "../comm/core/load_options.ts";
+import { commSettings } from "../comm/core/load_options.ts";
 import { accessGuard } from "../comm/rpc/access_guard.ts";
 import { serve } from "../comm/rpc/handlers.ts";
 import { Server } from "../comm/rpc/server.ts";
@@ -19,7 +19,7 @@ import { currentConfig } from "../runtime/config/load.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { PluginWorker } from "../runtime/plugins/plugins.ts";
 import { preloadPlugins } from "../runtime/plugins/preload.ts";
-import { TaskLinkServer } from "./actors/task_connection_proxy.ts";
+import { TaskConnectionProxy } from "./actors/task_connection_proxy.ts";
 import type { WorkerCredentials } from "./driver/credentials.ts";
 import { chooseExecutor } from "./driver/executor_selection.ts";
 import { executorSettings, type WorkerOptions, workerSettings } from "./driver/options.ts";
@@ -49,7 +49,7 @@ export async function startWorkerShell(
   const { config = currentConfig() } = options;
   const startExecutor = parts.startExecutor ?? await chooseExecutor(options, config);
   const settings = workerSettings(options, config);
-  const links = { ...credentials.links, ...linkSettings("worker", config), limits: settings.limits };
+  const links = { ...credentials.links, ...commSettings("worker", config), limits: settings.limits };
   const addresses = checkAddresses(address, options, links, config);
   const preloads = await preloadPlugins<PluginWorker>(options, config, "distributed.worker", logger);
   const { signal, deathTimeout: timeout } = options;
@@ -96,8 +96,8 @@ export async function startWorkerShell(
       ...executorSettings(settings),
       memoryBytes: memory?.limit ?? 0,
       scheduler: comm.peerAddress,
-      serveLinks: (answer, permissions) =>
-        new TaskLinkServer(() => credentials.ofTasks.options(), answer, permissions),
+      startProxy: (answer, permissions) =>
+        new TaskConnectionProxy(() => credentials.ofTasks.options(), answer, permissions),
       callActor: (...args) => self.shell?.actorRoutes.call(...args),
       onConsole: (line) => self.shell?.forwardConsole(line),
       ...given,

@@ -26,7 +26,7 @@ import { whileSeeding } from "../security/live/tls_warm_up.ts";
 import type { Security } from "../security/security.ts";
 import { SCHEDULER } from "../protocol/messages/types/name_validators.ts";
 import { WORKER_OPTIONS, type WorkerOptions } from "./driver/options.ts";
-import type { RejoiningWorker } from "./reconnect.ts";
+import type { ReconnectingWorker } from "./reconnect.ts";
 
 export type { WorkerOptions } from "./driver/options.ts";
 
@@ -55,9 +55,9 @@ export class Worker implements AsyncDisposable {
    * {@linkcode DistributedError} whose `code` is `"SCHEDULER_LOST"`.
    */
   readonly finished: Promise<void>;
-  readonly #worker: RejoiningWorker;
+  readonly #worker: ReconnectingWorker;
 
-  private constructor(worker: RejoiningWorker) {
+  private constructor(worker: ReconnectingWorker) {
     this.#worker = worker;
     this.finished = worker.finished;
   }
@@ -82,7 +82,7 @@ export class Worker implements AsyncDisposable {
     applyErrorLength(config);
     const all = { ...options, config };
     loaded = await whileSeeding(import("./reconnect.ts"), all.security, config);
-    return new Worker(await loaded.RejoiningWorker.start(address, all));
+    return new Worker(await loaded.ReconnectingWorker.start(address, all));
   }
 
   /**
@@ -127,7 +127,7 @@ export class Worker implements AsyncDisposable {
       if (worker instanceof Worker) return worker.#worker;
       throw wrongArgument(`${what} takes Workers, and was given ${described(worker)}`);
     });
-    await loaded?.RejoiningWorker.closeGracefully(leaving, options); // if not loaded, no worker exists
+    await loaded?.ReconnectingWorker.closeGracefully(leaving, options); // if not loaded, no worker exists
   }
 
   /**

@@ -12,7 +12,7 @@ import type { PluginReply } from "../protocol/messages/requests/plugins.ts";
 import { PluginSet } from "../runtime/plugins/plugin_set.ts";
 import type { PluginWorker, WorkerPlugin } from "../runtime/plugins/plugins.ts";
 import { passTransitions, type TransitionSource } from "../runtime/plugins/transitions.ts";
-import { addShipped, isPickle, replyOf } from "./client_plugins.ts";
+import { addClientPlugin, isPickle, replyOf } from "./client_plugins.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -56,7 +56,7 @@ export class WorkerPlugins {
       logger[level](`Plugin ${name} was not added: only Python workers can run it`);
       return { status: "OK" };
     }
-    const reply = await addShipped(this.#set, name, plugin, this.#refusal, logger);
+    const reply = await addClientPlugin(this.#set, name, plugin, this.#refusal, logger);
     passTransitions(this.#source, this.#set);
     return reply;
   }

@@ -7,7 +7,7 @@
 
 import { CommTimeoutError } from "../../comm/core/errors.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import { isolated } from "../../protocol/framing/payload_copies.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
@@ -155,7 +155,7 @@ export class FetchBatcher {
     const givenUp = new AbortController();
     const batch: Batch = {
       states: new Set(),
-      waiters: new TextMap(),
+      waiters: new StringMap(),
       signal,
       givenUp,
       callers: 0,

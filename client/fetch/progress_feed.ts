@@ -6,7 +6,7 @@
 
 import type { Comm } from "../../comm/core/comm.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
-import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
 import type { Platform } from "../../comm/core/platform.ts";
 import { type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
 import { type Address, isRecord, type Key } from "../../protocol/messages/types/fields.ts";
@@ -46,7 +46,7 @@ export interface FollowOptions {
   /**
    * Connection options; undefined for Dask's scheduler, whose `feed` would have to run a pickled function.
    */
-  readonly links: LinkOptions | undefined;
+  readonly links: CommOptions | undefined;
   /** Milliseconds between two reports. */
   readonly intervalMs: number;
   /** Stops the feed. */

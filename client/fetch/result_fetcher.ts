@@ -6,11 +6,11 @@
  */
 
 import type { Platform } from "../../comm/core/platform.ts";
-import { CommClosed, CommTimeoutError, isLinkFailure } from "../../comm/core/errors.ts";
+import { CommClosed, CommTimeoutError, isConnectionFailure } from "../../comm/core/errors.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import { isolated } from "../../protocol/framing/payload_copies.ts";
-import { gatherFromWorkers, type Results, untilFree } from "../../comm/rpc/gather_from_workers.ts";
+import { gatherFromWorkers, getDataWithRetries, type Results } from "../../comm/rpc/gather_from_workers.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
 import { inParts } from "../../comm/rpc/split_requests.ts";
 import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
@@ -95,7 +95,7 @@ export class ResultFetcher {
     signal: AbortSignal | undefined,
     isAbandoned?: (key: Key) => boolean,
   ): Promise<KeyState[]> {
-    const wanted: Wanted = new TextMap();
+    const wanted: Wanted = new StringMap();
     let nbytes = 0;
     let holder: Address | undefined;
     for (const state of states) {
@@ -123,11 +123,11 @@ export class ResultFetcher {
   /** Tries the scheduler once, and removes the keys that it delivered from `wanted`. */
   async #tryScheduler(wanted: Wanted, fetched: Fetched, signal: AbortSignal | undefined): Promise<void> {
     try {
-      await this.#fromScheduler(new TextMap(wanted), fetched, signal, SHORT_DIAL);
+      await this.#fromScheduler(new StringMap(wanted), fetched, signal, SHORT_DIAL);
     } catch (error) {
       if (signal?.aborted === true) throw error;
       if (error instanceof RpcError) this.#routes.noteGatherRefused();
-      else if (!isLinkFailure(error)) throw error;
+      else if (!isConnectionFailure(error)) throw error;
     }
     for (const [key, states] of wanted) if (states.every((state) => fetched.has(state))) wanted.delete(key);
   }
@@ -135,7 +135,7 @@ export class ResultFetcher {
   /** Fetches from reachable workers, and removes the keys that they delivered from `wanted`. */
   async #directly(wanted: Wanted, fetched: Fetched, signal: AbortSignal | undefined): Promise<void> {
     const routes = this.#routes;
-    const holders = new TextMap<Key, Address[]>();
+    const holders = new StringMap<Key, Address[]>();
     for (const [key, [state]] of wanted) {
       // One holder is enough: the scheduler knows the others, and whether they are reachable.
       const worker = state?.workers.find((one) => routes.shouldDial(one) && !routes.isUnresponsive(one));
@@ -164,7 +164,7 @@ export class ResultFetcher {
     signal: AbortSignal | undefined,
   ): Promise<void> {
     const { data } = await gatherFromWorkers([...holders.keys()], {
-      holders: (keys) => new TextMap(keys.map((key) => [key, holders.get(key) ?? []])),
+      holders: (keys) => new StringMap(keys.map((key) => [key, holders.get(key) ?? []])),
       ask: (worker, keys, given) => this.#fromWorker(worker, keys, given),
     }, signal);
     this.#keep(data, wanted, fetched);
@@ -172,7 +172,7 @@ export class ResultFetcher {
 
   /** Returns one holder for each key that has a holder not known to be unresponsive. */
   async #otherHolders(keys: readonly Key[], signal: AbortSignal | undefined): Promise<Map<Key, Address[]>> {
-    const holders = new TextMap<Key, Address[]>();
+    const holders = new StringMap<Key, Address[]>();
     await inParts(keys, async (some) => {
       const all = await this.#pool.call(
         this.#scheduler,
@@ -199,7 +199,7 @@ export class ResultFetcher {
       const results = await whileWorkerAlive(
         (given) => {
           const ask = (some: readonly Key[]) => this.#ask(worker, some, given);
-          return untilFree(keys, ask, this.#platform, given, () => this.#failures.get(worker));
+          return getDataWithRetries(keys, ask, this.#platform, given, () => this.#failures.get(worker));
         },
         (given) => this.#check(worker, keys, given),
         signal,
@@ -208,7 +208,7 @@ export class ResultFetcher {
       this.#failures.delete(worker);
       return results;
     } catch (error) {
-      if (signal.aborted || !isLinkFailure(error)) throw error;
+      if (signal.aborted || !isConnectionFailure(error)) throw error;
       if (error instanceof CommTimeoutError) this.#routes.markUnresponsive(worker, error);
       // A refused certificate stays refused until it is replaced, and every fetch is rerouted: warn only
       // once.

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { CommClosed, isLinkFailure } from "../../comm/core/errors.ts";
+import { CommClosed, isConnectionFailure } from "../../comm/core/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
 import type { Platform } from "../../comm/core/platform.ts";
@@ -23,10 +23,10 @@ import { convertForPython, pickleValue } from "../../protocol/values/python_payl
 import {
   COPIES_SENT,
   copiesOf,
-  isPassedOn,
+  isRelayedByWorkers,
   SCATTER_DIAL,
+  scatterDeadline,
   scatterToWorkers,
-  timeToTake,
   type Values,
 } from "../../comm/rpc/scatter_to_workers.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
@@ -275,7 +275,7 @@ export class Scatterer {
       return await this.#find(key, signal);
     } catch (error) {
       this.#disown(key);
-      const isRouteFailure = isLinkFailure(error) || error instanceof RpcError;
+      const isRouteFailure = isConnectionFailure(error) || error instanceof RpcError;
       if (!isRouteFailure || signal?.aborted === true) throw error;
       host.checkOpen();
       return undefined; // the normal path tries other workers, and waits for a reconnect
@@ -423,7 +423,7 @@ export class Scatterer {
     this.#isForPython = !isDirect;
     if (!isDirect) return await this.#throughScheduler(key, payload, candidates, options, signal);
     const copies = copiesOf(broadcast, candidates.length);
-    if (isPassedOn(copies, payload.nbytes)) {
+    if (isRelayedByWorkers(copies, payload.nbytes)) {
       const few = { ...options, broadcast: COPIES_SENT };
       const future = await this.#give(key, value, few, signal, mayChooseAgain);
       if (await this.#passOn(future, payload, options, signal)) return future;
@@ -517,7 +517,7 @@ export class Scatterer {
       // `future` keeps these replicas alive.
       (await this.#giveDirectly(key, payload, lacking, missing, signal))?.release();
     } catch (error) {
-      if (signal?.aborted === true || !(isLinkFailure(error) || error instanceof RpcError)) {
+      if (signal?.aborted === true || !(isConnectionFailure(error) || error instanceof RpcError)) {
         future.release();
         throw error;
       }
@@ -577,7 +577,7 @@ export class Scatterer {
     const [key] = Object.keys(data);
     const { routes, pool, platform } = this.#host;
     const upload = async () => {
-      using limit = timeToTake(worker, data, signal, pool, platform.clock);
+      using limit = scatterDeadline(worker, data, signal, pool, platform.clock);
       const values = { data, stimulus_id: `scatter-${key}` };
       return await routes.call(worker, WORKER_OPERATIONS.update_data, values, limit.signal, SCATTER_DIAL);
     };

@@ -7,7 +7,7 @@
  */
 
 import type { Ids } from "../../internal/ids.ts";
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { Future } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
@@ -44,10 +44,10 @@ interface Storing {
 export class ScatteredKeys {
   readonly #host: Host;
   /** The key under which each value was last stored, or may have been. */
-  readonly #last = new TextMap<Key, Key>();
-  readonly #storing = new TextMap<Key, Storing>();
+  readonly #last = new StringMap<Key, Key>();
+  readonly #storing = new StringMap<Key, Storing>();
   /** Uploads by the key that is actually stored, including uploads that later calls may no longer join. */
-  readonly #underWay = new TextMap<Key, Storing>();
+  readonly #underWay = new StringMap<Key, Storing>();
   #hasForgotten = false;
 
   constructor(host: Host) {

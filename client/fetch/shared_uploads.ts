@@ -5,7 +5,7 @@
  */
 
 import { onAbort } from "../../internal/async/abort.ts";
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 
 /** Wakes a waiting call: with its own reference to the value, or with undefined if it must upload itself. */
 type Follower<Hold> = (hold: Hold | undefined) => void;
@@ -15,7 +15,7 @@ type Store<Hold> = () => Promise<Hold>;
 
 /** The uploads in flight. Each call resolves to a `Hold`: a reference to the value, such as a Future. */
 export class SharedUploads<Hold> {
-  readonly #followers = new TextMap<string, Set<Follower<Hold>>>();
+  readonly #followers = new StringMap<string, Set<Follower<Hold>>>();
   readonly #hold: (first: Hold) => Hold;
 
   /** @param hold Returns another reference to a value that was just stored. */

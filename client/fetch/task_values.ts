@@ -1,6 +1,6 @@
 /**
- * Gets the values of tasks: waits for the tasks, fetches their results with `result_fetcher.ts`, and starts over if
- * a result is lost.
+ * Gets the values of tasks: waits for the tasks, fetches their results with `result_fetcher.ts`, and starts
+ * over if a result is lost.
  *
  * @module
  */

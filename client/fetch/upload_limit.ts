@@ -47,7 +47,7 @@ export class Uploads {
       // Fail the queue too, or the timeouts would add up. A caller's own timeout says nothing about the
       // worker.
       const isSlowFailure = error instanceof TimeoutError || error instanceof CommAuthError;
-      if (isSlowFailure && queue.taken === taken && signal?.aborted !== true) gate.turnAway(error);
+      if (isSlowFailure && queue.taken === taken && signal?.aborted !== true) gate.rejectWaiters(error);
       throw error;
     } finally {
       gate.leave(weight);

@@ -13,7 +13,7 @@ import { pathToFileURL } from "node:url";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";
 import { resolveHere } from "../../internal/modules/import_module.ts";
-import { readBytes, readText, textFrom, type Unread } from "../../internal/modules/local_files.ts";
+import { readBytes, readText, stringFromUtf8, type Unread } from "../../internal/modules/local_files.ts";
 import { isRequiredPath } from "../../internal/modules/required_path.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../internal/syntax/node.ts";
@@ -142,7 +142,9 @@ export function readModuleGraph(
   const present = Array.from(files).filter(([, file]) => file !== ABSENT);
   const texts = isUploaded &&
     Object.fromEntries(
-      present.map(([at, { scanned, bytes }]) => [at, scanned.runnable ??= runnable(at, textFrom(bytes))]),
+      present.map((
+        [at, { scanned, bytes }],
+      ) => [at, scanned.runnable ??= runnable(at, stringFromUtf8(bytes))]),
     );
   const pins = Array.from(fromWeb, ([target, importer]) => webPins(target, importer));
   return {
@@ -160,7 +162,7 @@ function scan(url: string, bytes: Uint8Array): Scanned {
   if (known?.content === content) return known;
   const scanned = {
     content,
-    ...url.endsWith(".wasm") ? importsOfWasm(bytes) : importsOf(textFrom(bytes), url),
+    ...url.endsWith(".wasm") ? importsOfWasm(bytes) : importsOf(stringFromUtf8(bytes), url),
   };
   if (scans.size >= FILES_MAX) scans.clear();
   scans.set(url, scanned);

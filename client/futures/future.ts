@@ -17,7 +17,7 @@ import {
   listFrom,
   type Validators,
 } from "../../internal/options/options.ts";
-import { TextSet } from "../../internal/collections/string_map.ts";
+import { StringSet } from "../../internal/collections/string_map.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import { REASON } from "../../protocol/messages/types/name_validators.ts";
@@ -159,7 +159,7 @@ interface Held {
 }
 
 /** Keys of the tasks whose errors user code has observed. */
-const observedErrors = new TextSet<Key>();
+const observedErrors = new StringSet<Key>();
 const OBSERVED_MAX = 10_000;
 
 /** Records that user code has observed the error of a task. */

@@ -6,7 +6,7 @@
  */
 
 import { sum } from "../../internal/sum.ts";
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
 import { CLIENT_COLLECTOR, type Collector } from "./garbage_collector.ts";
 
@@ -30,7 +30,7 @@ export class GcTrigger {
   /** Number of collections at the last check. */
   #collections: number;
   /** Result sizes in bytes, by key. Some results may have been released since the last check. */
-  readonly #sizes = new TextMap<Key, number>();
+  readonly #sizes = new StringMap<Key, number>();
   /** Summed bytes of the small results that are not booked in `#sizes` yet. */
   #smallBytes = 0;
   #bytesUntilCheck = 0;

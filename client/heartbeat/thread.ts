@@ -5,9 +5,9 @@
  */
 
 import { connect } from "../../comm/core/connect.ts";
-import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { SchedulerRoute } from "../../comm/core/scheduler_route.ts";
-import { linkOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/load_options.ts";
 import { Config } from "../../runtime/config/config.ts";
 import { setLogLevel } from "../../runtime/config/logging.ts";
 import { systemClock } from "../../internal/async/clock.ts";
@@ -71,8 +71,8 @@ async function beat(served: Served): Promise<void> {
   const route = new SchedulerRoute();
   // The stream counts as open, because this function is stopped when the stream closes.
   route.follow({ peerAddress: scheduler, peerIp: ip, closed: false });
-  const load = () => linkOptions(served.task.security, "client", new Config());
-  for (let links: LinkOptions = await load();;) {
+  const load = () => commOptions(served.task.security, "client", new Config());
+  for (let links: CommOptions = await load();;) {
     try {
       await using comm = await connect(scheduler, { ...links, route, expect: "scheduler", signal });
       for (;;) {

@@ -5,14 +5,14 @@
  */
 
 import { CONNECT_TIMEOUT } from "../../comm/core/connect.ts";
-import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { defaultScheme } from "../../comm/core/plaintext_policy.ts";
 import type { Platform } from "../../comm/core/platform.ts";
 import { SchedulerRoute } from "../../comm/core/scheduler_route.ts";
-import { schedulerPlace, SchedulerSearch } from "../../comm/core/scheduler_search.ts";
-import { linkOptions } from "../../comm/core/load_options.ts";
+import { schedulerLocation, SchedulerSearch } from "../../comm/core/scheduler_search.ts";
+import { commOptions } from "../../comm/core/load_options.ts";
 import { applyErrorLength } from "../../comm/core/settings.ts";
-import { startSteadily } from "../../comm/core/startup_retry.ts";
+import { startWithRetries } from "../../comm/core/startup_retry.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import { announceConfig, currentConfig } from "../../runtime/config/load.ts";
@@ -35,7 +35,7 @@ const HEARTBEAT_MS = 5000;
 /** Options of a session: the public client options, and internal ones. */
 export interface SessionOptions extends ClientOptions {
   /** Whether a background thread sends heartbeats while the event loop is blocked. Default: true. */
-  hasPulse?: boolean;
+  hasHeartbeatThread?: boolean;
   /** Key of the task that opened this client; absent for a client outside of tasks. */
   task?: Key | undefined;
 }
@@ -45,9 +45,9 @@ export interface SessionSettings {
   /** How the client registered. */
   readonly registration: Registration;
   /** Connection options. */
-  readonly links: LinkOptions;
+  readonly links: CommOptions;
   /** Whether a background thread sends heartbeats while the event loop is blocked. */
-  readonly hasPulse: boolean;
+  readonly hasHeartbeatThread: boolean;
   /** Milliseconds between heartbeats. */
   readonly heartbeatMs: number;
   /** Size in bytes above which the arguments of a task cause a warning. */
@@ -69,7 +69,8 @@ export async function connectAndRegister(
   options: SessionOptions,
   platform: Platform,
 ): Promise<{ readonly first: FirstConnection; readonly settings: SessionSettings }> {
-  const { security, name, task, schedulerFile, config = currentConfig(), hasPulse = true } = options;
+  const { security, name, task, schedulerFile, config = currentConfig(), hasHeartbeatThread = true } =
+    options;
   announceConfig(config, "client");
   applyErrorLength(config);
   const heartbeatMs = config.milliseconds(HEARTBEAT) ?? HEARTBEAT_MS;
@@ -83,9 +84,9 @@ export async function connectAndRegister(
   const needsSeed = task === undefined && platform.isSimulated !== true && hasAuthority(security, config);
   const seeding = needsSeed ? seedTls() : undefined;
   await using _seeding = { [Symbol.asyncDispose]: async () => await seeding };
-  const links = { ...await linkOptions(security, "client", config), route: new SchedulerRoute() };
+  const links = { ...await commOptions(security, "client", config), route: new SchedulerRoute() };
   const hasTls = links.context !== undefined || links.requireEncryption === true;
-  const place = schedulerPlace({ address, schedulerFile }, defaultScheme(hasTls, config), config);
+  const place = schedulerLocation({ address, schedulerFile }, defaultScheme(hasTls, config), config);
   if (place === undefined) throw wrongArgument("A client needs the address of a scheduler");
   const largeBytes = config.bytes("distributed.admin.large-graph-warning-threshold") ?? 10e6;
   const isDirect = options.directToWorkers ?? config.boolean("distributed.client.direct-to-workers") ?? true;
@@ -97,7 +98,7 @@ export async function connectAndRegister(
     logger,
   });
   const { start, hasReached } = firstAttempt(search, { name, task, reconnectMs }, platform);
-  const first = await startSteadily(start, {
+  const first = await startWithRetries(start, {
     clock: platform.clock,
     logger,
     signal: search.signal,
@@ -105,7 +106,7 @@ export async function connectAndRegister(
   });
   const registration = { name, client: first.client, task, reconnectMs, ticket: ticketOf(first.start) };
   const limits = { heartbeatMs, largeBytes };
-  const settings = { registration, links, hasPulse, ...limits, isDirect, config, platform };
+  const settings = { registration, links, hasHeartbeatThread, ...limits, isDirect, config, platform };
   return { first, settings };
 }
 

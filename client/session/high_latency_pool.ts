@@ -15,7 +15,7 @@ import { COORDINATION } from "../../protocol/messages/requests/coordination.ts";
 import { mayUse } from "../../protocol/messages/types/operation_table.ts";
 import type { Latency } from "../../comm/rpc/latency.ts";
 import { ConnectionPool, type ConnectionPoolOptions } from "../../comm/rpc/pool.ts";
-import { SharedLinks } from "../../comm/rpc/shared_connections.ts";
+import { SharedConnections } from "../../comm/rpc/shared_connections.ts";
 
 /**
  * The operations that may use channels: locks, queues and the like. Operations that read-only clients may
@@ -36,7 +36,8 @@ type Options = ConnectionPoolOptions & { readonly platform: Platform };
 /** Returns the connection pool for a client that is registered on `comm`. */
 export function clientPool(comm: Comm, options: Options): ConnectionPool {
   const { distance } = options;
-  const mayCarry = !isPython(comm.peerInfo) && comm.becomeCarrier !== undefined && comm.carrier === undefined;
+  const mayCarry = !isPython(comm.peerInfo) && comm.startMultiplexing !== undefined &&
+    comm.carrier === undefined;
   return mayCarry && distance?.isFar === true
     ? new HighLatencyPool(comm.peerAddress, distance, options)
     : new ConnectionPool(options);
@@ -46,7 +47,7 @@ export function clientPool(comm: Comm, options: Options): ConnectionPool {
 class HighLatencyPool extends ConnectionPool {
   readonly #scheduler: Address;
   readonly #distance: Latency;
-  readonly #shared: SharedLinks;
+  readonly #shared: SharedConnections;
   readonly #channels: ConnectionPool;
 
   constructor(scheduler: Address, distance: Latency, options: Options) {
@@ -54,7 +55,7 @@ class HighLatencyPool extends ConnectionPool {
     this.#scheduler = scheduler;
     this.#distance = distance;
     const { network, clock } = options.platform;
-    const shared = this.#shared = new SharedLinks(network, clock);
+    const shared = this.#shared = new SharedConnections(network, clock);
     const connect = async (address: string, given: ConnectOptions = {}) => {
       const comm =
         await (given.isProbe === true ? network.connect(address, given) : shared.open(scheduler, given));

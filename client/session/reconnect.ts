@@ -15,7 +15,7 @@ import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import type { Ids } from "../../internal/ids.ts";
 import type { Address, ClientId } from "../../protocol/messages/types/fields.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
-import { isBreak } from "../../comm/rpc/disconnect_reason.ts";
+import { isConnectionLoss } from "../../comm/rpc/disconnect_reason.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { ClientStreamMessage } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { SendMessage } from "../state/stimulus.ts";
@@ -89,12 +89,12 @@ export class Reconnector {
   }
 
   #wrap({ client, comm, start: { pulse } }: RegisteredConnection): SchedulerConnection {
-    const { platform: { clock }, links, hasPulse } = this.#settings;
+    const { platform: { clock }, links, hasHeartbeatThread } = this.#settings;
     const connection = new SchedulerConnection(comm, this.#pool, clock, this.#dask, {
       onUnsendable: (message, error) => this.#host.onUnsendable(message, error),
       onGone: (reason) => this.#onClosed(connection, reason),
     });
-    if (pulse !== undefined && hasPulse) connection.startHeartbeats(client, pulse, links.context);
+    if (pulse !== undefined && hasHeartbeatThread) connection.startHeartbeats(client, pulse, links.context);
     return connection;
   }
 
@@ -118,7 +118,7 @@ export class Reconnector {
     const { reconnectMs, ticket } = this.#settings.registration;
     const canBreak = comm.receivedBytes !== undefined; // an in-process connection can't break
     if (reconnectMs === 0 || !canBreak) return false;
-    return (isPython || ticket !== undefined) && isBreak(cause);
+    return (isPython || ticket !== undefined) && isConnectionLoss(cause);
   }
 
   /**

@@ -19,7 +19,7 @@ import type { Address, ClientId, RawMessage } from "../../protocol/messages/type
 import { splitMap } from "../../protocol/messages/streams/split_message.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import { BatchedSend } from "../../comm/rpc/batched.ts";
-import { sayGoodbye } from "../../comm/rpc/graceful_close.ts";
+import { sendClosingMessage } from "../../comm/rpc/graceful_close.ts";
 import { SCHEDULER_TIMEOUT_FACTOR } from "../../comm/rpc/liveness.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { lingerPolicyFor } from "../../comm/rpc/batch_linger.ts";
@@ -147,7 +147,7 @@ export class SchedulerConnection {
   /** Closes gracefully, and waits until the scheduler has read everything. */
   async leave(): Promise<void> {
     if (this.comm.closed) return;
-    await sayGoodbye(this.address, this.#clock, async (signal) => {
+    await sendClosingMessage(this.address, this.#clock, async (signal) => {
       this.#stream.send({ op: "close-client" });
       this.#stream.send({ op: "close-stream" });
       this.#stream.hurry();

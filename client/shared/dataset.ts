@@ -8,7 +8,7 @@ import { Deadline } from "../../internal/async/deadline.ts";
 import { DistributedError, TimeoutError } from "../../internal/errors.ts";
 import { BOOLEAN } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
 import { keyFromWire } from "../../protocol/messages/types/keys.ts";
@@ -74,7 +74,7 @@ export class Dataset<T> {
   async publish(value: T, options: PublishOptions = {}): Promise<void> {
     checkOptions("Dataset.publish", options, PUBLISH_OPTIONS);
     // keeps the Futures alive until the scheduler holds them
-    const futures = new TextMap<Key, Future<unknown>>();
+    const futures = new StringMap<Key, Future<unknown>>();
     const described = replaceFutures(value, (future) => {
       const key = sharedKey(this.#host, future);
       futures.set(key, future);

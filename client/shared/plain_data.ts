@@ -5,7 +5,7 @@
  */
 
 import { MARK } from "../../protocol/msgpack/canonical_keys.ts";
-import { TEXT_BYTES } from "../../protocol/framing/message.ts";
+import { STRING_BYTES_MAX } from "../../protocol/framing/message.ts";
 import { isBareArray, isMarker } from "../../protocol/msgpack/plain_data.ts";
 import { SerializationError, shownPath } from "../../protocol/msgpack/serialized.ts";
 import { stepTo } from "../../protocol/values/clone/encode.ts";
@@ -70,10 +70,10 @@ function checkText(text: string, path: Path): void {
   if (text.startsWith(MARK)) {
     throw refused(path, "a string that starts with U+0001 would be mistaken for a key");
   }
-  if (text.length <= TEXT_BYTES / 3) return; // a UTF-16 code unit takes at most 3 bytes in UTF-8
+  if (text.length <= STRING_BYTES_MAX / 3) return; // a UTF-16 code unit takes at most 3 bytes in UTF-8
   const bytes = new TextEncoder().encode(text).byteLength;
-  if (bytes > TEXT_BYTES) {
-    throw refused(path, `the string has ${bytes} bytes, and the limit is ${TEXT_BYTES}`);
+  if (bytes > STRING_BYTES_MAX) {
+    throw refused(path, `the string has ${bytes} bytes, and the limit is ${STRING_BYTES_MAX}`);
   }
 }
 

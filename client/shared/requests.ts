@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isLinkFailure } from "../../comm/core/errors.ts";
+import { isConnectionFailure } from "../../comm/core/errors.ts";
 import type { Platform } from "../../comm/core/platform.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { Deadline, type DeadlineOptions, timeoutMs } from "../../internal/async/deadline.ts";
@@ -160,7 +160,7 @@ export async function giveBack(ask: () => Promise<unknown>): Promise<void> {
     } catch (error) {
       // Dask's scheduler raises `KeyError` for a multi-lock that an earlier attempt has freed.
       if (tries > 1 && error instanceof RpcError && error.remote.name === "KeyError") return;
-      if (!isLinkFailure(error) || tries === RELEASE_TRIES) return unlessClosed(error);
+      if (!isConnectionFailure(error) || tries === RELEASE_TRIES) return unlessClosed(error);
     }
   }
 }

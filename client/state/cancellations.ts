@@ -7,7 +7,7 @@
 
 import { assert } from "../../internal/assert.ts";
 import { Fifo } from "../../internal/collections/fifo.ts";
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { KeyRef } from "./key_state.ts";
 
@@ -36,7 +36,7 @@ export class Cancellations {
   last = 0;
   readonly #open = new Fifo<Cancellation>();
   /** Indexed by the input's key, because the scheduler may report each cancelled key in its own message. */
-  readonly #suspects = new TextMap<Key, Set<SuspectInput>>();
+  readonly #suspects = new StringMap<Key, Set<SuspectInput>>();
 
   /** Adds a cancellation. Waiters of `keyRefs` are notified when it is confirmed. */
   add(number: number, keyRefs: readonly KeyRef[]): void {

@@ -6,7 +6,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { DistributedError } from "../../internal/errors.ts";
-import { findPlace } from "../../internal/task_services.ts";
+import { findTaskServices } from "../../internal/task_services.ts";
 
 /** The part of a client that `Delayed.compute` uses. */
 export interface CurrentClient {
@@ -24,7 +24,7 @@ const ofTasks = new WeakMap<object, CurrentClient>();
 /** Registers an open client, until the returned function is called. */
 export function noteCurrent(client: CurrentClient): () => void {
   open.add(client);
-  const task = findPlace()?.task();
+  const task = findTaskServices()?.task();
   if (task !== undefined) ofTasks.set(task, client);
   return () => void open.delete(client);
 }
@@ -40,7 +40,7 @@ export function runAsCurrent<T>(client: CurrentClient, fn: () => T): T {
  * @throws {DistributedError} With code `"NO_CLIENT"`, if none is open.
  */
 export function currentClient(what: string): CurrentClient {
-  const around = chosen.getStore() ?? ofTasks.get(findPlace()?.task() ?? {});
+  const around = chosen.getStore() ?? ofTasks.get(findTaskServices()?.task() ?? {});
   const client = around !== undefined && open.has(around) ? around : [...open].at(-1);
   if (client !== undefined) return client;
   throw new DistributedError(

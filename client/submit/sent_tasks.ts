@@ -5,7 +5,7 @@
  * @module
  */
 
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 
@@ -18,7 +18,7 @@ interface SentTask {
 
 /** Tracks the messages of one connection. It stores only tasks that have inputs, and those inputs. */
 export class SentTasks {
-  readonly #tasks = new TextMap<Key, SentTask>();
+  readonly #tasks = new StringMap<Key, SentTask>();
 
   /** Number of tasks. */
   get size(): number {

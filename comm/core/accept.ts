@@ -12,13 +12,13 @@ import { formatAddress, type Scheme } from "./address.ts";
 import type { Comm } from "./comm.ts";
 import { ClosedBeforeHandshake } from "./handshake.ts";
 import type { FullLinkLimits } from "./limits/limits.ts";
-import type { LinkOptions } from "./connection_options.ts";
+import type { CommOptions } from "./connection_options.ts";
 import { openStreamComm } from "./stream_comm.ts";
 
 const logger = getLogger("distributed.comm");
 
 /** Options of a listener. */
-export interface AcceptOptions extends LinkOptions {
+export interface AcceptOptions extends CommOptions {
   /** Receives each new comm, and takes ownership of it. Must not throw. */
   readonly onComm: (comm: Comm) => void;
 }

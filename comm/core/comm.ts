@@ -12,7 +12,7 @@ import type { TlsInfo } from "../../security/peer.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
 import type { CommClosed } from "./errors.ts";
 import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
-import type { LinkMessageLimits } from "./message_limits.ts";
+import type { CommMessageLimits } from "./message_limits.ts";
 
 /**
  * The first message that each side sends on a new connection (`distributed/comm/core.py`, `handshake_info`).
@@ -37,7 +37,7 @@ export interface JavascriptHandshake {
   /** Names of the protocol extensions that the role supports; see `sharedFeatures`. Absent: none. */
   readonly features?: readonly string[];
   /** Limits on the messages that the sender accepts. Absent: no limits. */
-  readonly limits?: LinkMessageLimits;
+  readonly limits?: CommMessageLimits;
   /** Id of the event loop that the role runs in (`internal/async/event_loop_id.ts`). */
   readonly loop?: string;
   /** Milliseconds without incoming data after which the sender drops its peer. Absent: no timeout. */
@@ -64,7 +64,9 @@ export interface Comm extends AsyncDisposable {
   readonly peerLimits: MessageLimits;
   /** Details of the TLS session; absent unless the scheme is `tls`. */
   readonly tls?: TlsInfo;
-  /** The underlying connection, if this comm is a multiplexed channel; see {@linkcode Comm.becomeCarrier}. */
+  /**
+   * The underlying connection, if this comm is a multiplexed channel; see {@linkcode Comm.startMultiplexing}.
+   */
   readonly carrier?: Comm | undefined;
   /** Whether the connection is closed. */
   readonly closed: boolean;
@@ -127,11 +129,11 @@ export interface Comm extends AsyncDisposable {
    * @param accept Receives the channels that the peer opens. Absent on the dialling side, which opens them.
    * @throws {CommClosed} If the connection is closed, or the peer has already sent more data.
    */
-  becomeCarrier?(accept?: (channel: Comm) => void): Channels;
+  startMultiplexing?(accept?: (channel: Comm) => void): Channels;
   /** Flushes queued messages, then closes the connection. Idempotent. */
   close(): Promise<void>;
-  /** Probes the peer's machine; see `ByteStream.askMachine`. Absent for in-process comms. */
-  askMachine?(): void;
+  /** Probes the peer's machine; see `ByteStream.sendKeepAliveProbe`. Absent for in-process comms. */
+  sendKeepAliveProbe?(): void;
   /**
    * Drops the connection immediately. Pending reads and writes reject, with `reason` if given. Idempotent.
    */

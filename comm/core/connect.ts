@@ -10,7 +10,7 @@ import { normalizeAddress, parseAddress } from "./address.ts";
 import type { Comm } from "./comm.ts";
 import { dialling, type DialOptions } from "./dial.ts";
 import { connectInproc } from "./inproc.ts";
-import { checkLink } from "./connection_options.ts";
+import { checkEncryption } from "./connection_options.ts";
 import { withRetries } from "./retry.ts";
 
 /** Dask's `distributed.comm.timeouts.connect`. */
@@ -43,7 +43,7 @@ export async function connect(address: string, options: ConnectOptions = {}): Pr
   const { signal, timeout = CONNECT_TIMEOUT, tries, clock, random, onFailure } = options;
   const parsed = parseAddress(address);
   const peer = normalizeAddress(address);
-  checkLink("connect to", address, parsed, options);
+  checkEncryption("connect to", address, parsed, options);
   signal?.throwIfAborted();
   if (parsed.scheme === "inproc") return connectInproc(peer);
   const timeoutMs = parseTimedelta(timeout, "ms") * 1000;

@@ -24,7 +24,7 @@ export interface RequestRetries {
 }
 
 /** Options for connecting and listening. */
-export interface LinkOptions {
+export interface CommOptions {
   /** Certificates, for `tls://`. */
   readonly context?: TlsContext | undefined;
   /** Whether `tcp://` is refused. Default: the setting of `context`; false without one. */
@@ -64,11 +64,11 @@ export interface LinkOptions {
  * @param what `"connect to"` or `"listen on"`, for the error message.
  * @throws {SecurityError} For `tcp://` if encryption is required, and for `tls://` without certificates.
  */
-export function checkLink(
+export function checkEncryption(
   what: string,
   address: string,
   { scheme }: ParsedAddress,
-  { context, requireEncryption = context?.requireEncryption ?? false }: LinkOptions,
+  { context, requireEncryption = context?.requireEncryption ?? false }: CommOptions,
 ): void {
   if (scheme === "tcp" && requireEncryption) {
     throw new ContradictionError(

@@ -17,7 +17,7 @@ import {
   type ParsedAddress,
 } from "./address.ts";
 import type { Comm } from "./comm.ts";
-import { checkLink, type LinkOptions } from "./connection_options.ts";
+import { checkEncryption, type CommOptions } from "./connection_options.ts";
 import type { Attempt } from "./retry.ts";
 import { dialKnownFirst } from "./scheduler_route.ts";
 import { openStreamComm } from "./stream_comm.ts";
@@ -29,7 +29,7 @@ import { openStreamComm } from "./stream_comm.ts";
 const DNS_NAME = /^(?=.{1,253}$)((?:\w(?:[\w-]{0,61}\w)?\.)*[a-z](?:[\w-]{0,61}\w)?)\.?$/i;
 
 /** Options of one connection attempt. */
-export interface DialOptions extends LinkOptions {
+export interface DialOptions extends CommOptions {
   /** Whether the connection is a liveness probe. A probe always opens a new connection, never a channel. */
   readonly isProbe?: boolean | undefined;
 }
@@ -75,11 +75,11 @@ async function dial(
  */
 export async function dialBytes(
   address: string,
-  options: LinkOptions,
+  options: CommOptions,
   signal: AbortSignal,
 ): Promise<ByteStream> {
   const parsed = parseAddress(address);
-  checkLink("connect to", address, parsed, options);
+  checkEncryption("connect to", address, parsed, options);
   if (parsed.scheme !== "inproc") return await dialStream(normalizeAddress(address), parsed, options, signal);
   throw new DistributedError("NO_SOCKET", `"${address}" is reachable only from its own process: use tls://`);
 }
@@ -93,7 +93,7 @@ async function dialStream(
   const sni = expect === "scheduler" ? schedulerSni ?? DNS_NAME.exec(host)?.[1] : undefined;
   const dialOne = (hostname: string, signal: AbortSignal, onConnect: () => void) => {
     if (scheme !== "tls") return dialTcp({ hostname, port, signal });
-    // Unreachable: `checkLink` has already rejected this case.
+    // Unreachable: `checkEncryption` has already rejected this case.
     if (context === undefined) throw new TypeError("TLS without certificates");
     return tlsTransport.dial({ hostname, port, context, expect, signal, sni, onConnect });
   };

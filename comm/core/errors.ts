@@ -94,6 +94,6 @@ export class CommTimeoutError extends TimeoutError {
 }
 
 /** Whether `error` is a connection failure or timeout, so that a retry or another peer may succeed. */
-export function isLinkFailure(error: unknown): error is CommClosed | CommTimeoutError {
+export function isConnectionFailure(error: unknown): error is CommClosed | CommTimeoutError {
   return error instanceof CommClosed || error instanceof CommTimeoutError;
 }

@@ -9,8 +9,8 @@
 import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
 import { described } from "../../internal/options/options.ts";
 import { isRecord, type RawMessage } from "../../protocol/messages/types/fields.ts";
-import { SHORT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
-import type { ShortForms } from "../../protocol/msgpack/compact_forms.ts";
+import { COMPACT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
+import type { CompactForms } from "../../protocol/msgpack/compact_forms.ts";
 import type { HandshakeInfo, JavascriptHandshake } from "./comm.ts";
 import { sameHost } from "./host.ts";
 import { parseMessageLimits } from "./message_limits.ts";
@@ -154,8 +154,8 @@ export function sharedFeatures(peer: HandshakeInfo, own: readonly string[] = FEA
 }
 
 /** Returns the compact message encodings that a peer supports, if any. */
-export function formsFor({ javascript }: HandshakeInfo): ShortForms | undefined {
-  return javascript?.wire === WIRE_VERSION ? SHORT_FORMS : undefined;
+export function formsFor({ javascript }: HandshakeInfo): CompactForms | undefined {
+  return javascript?.wire === WIRE_VERSION ? COMPACT_FORMS : undefined;
 }
 
 /** Whether the peer runs Python's Dask rather than this package. */

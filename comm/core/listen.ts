@@ -21,7 +21,7 @@ import { acceptComm, type AcceptOptions, handOver, onLeft } from "./accept.ts";
 import { isLoopback } from "./host.ts";
 import { contactHost } from "./network_interfaces.ts";
 import { listenInproc } from "./inproc.ts";
-import { checkLink } from "./connection_options.ts";
+import { checkEncryption } from "./connection_options.ts";
 import { PeerLog } from "./peer_log.ts";
 import { unencryptedListenerWarning } from "./plaintext_policy.ts";
 import { listenTcp } from "../transport/tcp.ts";
@@ -53,7 +53,7 @@ export interface ListenOptions extends AcceptOptions {
  */
 export async function listen(address: string, options: ListenOptions): Promise<Listener> {
   const parsed = parseAddress(address);
-  checkLink("listen on", address, parsed, options);
+  checkEncryption("listen on", address, parsed, options);
   const { signal } = options;
   signal?.throwIfAborted();
   const listener = parsed.scheme === "inproc"
@@ -112,12 +112,12 @@ export function listenForStreams(
  * Like {@linkcode listenForStreams}, but does not require a client certificate. Such peers must be given
  * almost no information, and never a comm.
  */
-export function listenToStrangers(
+export function listenUnauthenticated(
   parsed: ParsedAddress,
   options: StreamListenOptions,
   take: (stream: ByteStream, accepted: Accepted) => Promise<boolean>,
 ): Promise<Listener> {
-  return listenBy(tlsTransport.listenToStrangers, parsed, options, take);
+  return listenBy(tlsTransport.listenUnauthenticated, parsed, options, take);
 }
 
 async function listenBy(
@@ -160,7 +160,7 @@ async function listenBy(
     if (!started) stream.abort();
   };
   const { context } = options;
-  // Unreachable: `checkLink` has already rejected this case.
+  // Unreachable: `checkEncryption` has already rejected this case.
   if (scheme === "tls" && context === undefined) throw new TypeError("TLS without certificates");
   const bound = scheme === "tls" && context !== undefined
     ? await listenTls({

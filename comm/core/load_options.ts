@@ -14,7 +14,7 @@ import { loadTlsContext, type SecuritySource } from "../../security/live/context
 import { asksForTls, checkSecurity, requiresEncryption, Security } from "../../security/security.ts";
 import type { TlsRole } from "../../security/roles.ts";
 import { linkLimits } from "./limits/limits.ts";
-import type { LinkOptions } from "./connection_options.ts";
+import type { CommOptions } from "./connection_options.ts";
 import { compressionFrom } from "./settings.ts";
 
 const logger = getLogger("distributed.security");
@@ -36,11 +36,11 @@ const PAIRS = [
  * @param config Default: the configuration of this process.
  * @throws {SecurityError | ConfigError} If `security`, a setting, or a file that they name is invalid.
  */
-export async function linkOptions(
+export async function commOptions(
   security: Security | undefined,
   role: TlsRole,
   config: Config = currentConfig(),
-): Promise<LinkOptions> {
+): Promise<CommOptions> {
   const hasTls = asksForTls(withConfigured(security, config));
   // Re-read the configuration files: the TLS context only notices changes that are made after its creation.
   const current = hasTls ? freshConfig(config) : config;
@@ -53,7 +53,7 @@ export async function linkOptions(
   return {
     context: hasTls ? await loadTlsContext(checked, role, source) : undefined,
     requireEncryption: requiresEncryption(checked),
-    ...linkSettings(role, config),
+    ...commSettings(role, config),
   };
 }
 
@@ -62,7 +62,7 @@ export async function linkOptions(
  *
  * @throws {ConfigError} If a setting is invalid.
  */
-export function linkSettings(role: TlsRole, config: Config): LinkOptions {
+export function commSettings(role: TlsRole, config: Config): CommOptions {
   return {
     compression: compressionFrom(config, "distributed.comm.compression"),
     timeout: config.milliseconds("distributed.comm.timeouts.connect"),

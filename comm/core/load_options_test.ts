@@ -5,42 +5,42 @@ import { ConfigError } from "../../runtime/config/errors.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
 import { TestCa } from "../../tests/support/pki/pki.ts";
 import { CommTimeoutError } from "./errors.ts";
-import { linkOptions } from "./load_options.ts";
+import { commOptions } from "./load_options.ts";
 import { blockedHandlers } from "./settings.ts";
 
 function configOf(distributed: ConfigLayer["settings"]): Config {
   return new Config([{ source: "test.yaml", settings: { distributed } }]);
 }
 
-Deno.test("linkOptions takes compression and the connect timeout from the configuration", async () => {
-  const built = await linkOptions(undefined, "client", new Config());
+Deno.test("commOptions takes compression and the connect timeout from the configuration", async () => {
+  const built = await commOptions(undefined, "client", new Config());
   assertEquals([built.compression, built.timeout, built.requireEncryption], [null, 30_000, false]);
   const config = configOf({
     comm: { compression: "auto", timeouts: { connect: "200ms" }, "require-encryption": true },
   });
-  const { compression, timeout, requireEncryption } = await linkOptions(undefined, "client", config);
+  const { compression, timeout, requireEncryption } = await commOptions(undefined, "client", config);
   assertEquals([compression, timeout, requireEncryption], ["lz4", 200, true]);
   await assertRejects(
-    () => linkOptions(undefined, "client", configOf({ comm: { compression: "zstd" } })),
+    () => commOptions(undefined, "client", configOf({ comm: { compression: "zstd" } })),
     ConfigError,
     "test.yaml",
   );
 });
 
-Deno.test("linkOptions takes certificates from configuration where none are given", async () => {
+Deno.test("commOptions takes certificates from configuration where none are given", async () => {
   const security = await (await TestCa.make()).security();
   const tls = {
     "ca-file": security.tlsCaFile ?? "",
     client: { cert: security.tlsClientCert ?? "", key: security.tlsClientKey ?? "" },
   };
   const config = configOf({ comm: { tls } });
-  const { context, requireEncryption } = await linkOptions(undefined, "client", config);
+  const { context, requireEncryption } = await commOptions(undefined, "client", config);
   assert(context !== undefined);
   assertEquals(requireEncryption, true);
-  assertEquals((await linkOptions({ requireEncryption: false }, "client", config)).requireEncryption, false);
+  assertEquals((await commOptions({ requireEncryption: false }, "client", config)).requireEncryption, false);
 });
 
-Deno.test("linkOptions warns once where a setting allows plain text beside certificates", async () => {
+Deno.test("commOptions warns once where a setting allows plain text beside certificates", async () => {
   const security = await (await TestCa.make()).security();
   const config = configOf({ comm: { "require-encryption": false } });
   const variable = new Config([{
@@ -49,17 +49,17 @@ Deno.test("linkOptions warns once where a setting allows plain text beside certi
   }]);
   using log = new LogWatch();
   const warnings = () => log.lines.filter((line) => line.includes("require-encryption"));
-  for (const role of ["scheduler", "worker", "worker"] as const) await linkOptions(security, role, config);
+  for (const role of ["scheduler", "worker", "worker"] as const) await commOptions(security, role, config);
   assertEquals(warnings().length, 1);
   assertMatch(
     warnings()[0] ?? "",
     /WARNING - "distributed\.comm\.require-encryption" is false \(test\.yaml\) despite TLS settings: .* in plain text/,
   );
-  await linkOptions(security, "client", variable);
+  await commOptions(security, "client", variable);
   assertMatch(warnings()[1] ?? "", /\(DASK_DISTRIBUTED__COMM__REQUIRE_ENCRYPTION\) despite TLS settings/);
   // No warning if user code sets the option explicitly, or if there are no certificates.
-  await linkOptions({ ...security, requireEncryption: false }, "client", configOf({}));
-  await linkOptions(undefined, "client", config);
+  await commOptions({ ...security, requireEncryption: false }, "client", configOf({}));
+  await commOptions(undefined, "client", config);
   assertEquals(warnings().length, 2);
 });
 

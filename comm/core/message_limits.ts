@@ -16,7 +16,7 @@ import {
 import type { FullLinkLimits } from "./limits/limits.ts";
 
 /** Message limits of one end of a connection. */
-export interface LinkMessageLimits {
+export interface CommMessageLimits {
   /** Limits while the connection carries requests and responses. */
   readonly request: MessageLimits;
   /** Limits once the connection has become a stream. */
@@ -24,7 +24,7 @@ export interface LinkMessageLimits {
 }
 
 /** No limits: for peers that announced none, and for in-process comms. */
-export const NO_MESSAGE_LIMITS: LinkMessageLimits = { request: UNLIMITED, stream: UNLIMITED };
+export const NO_MESSAGE_LIMITS: CommMessageLimits = { request: UNLIMITED, stream: UNLIMITED };
 
 /** Message size that every peer running this package accepts; lower announced limits are raised to it. */
 const LEAST: MessageLimits = { bytes: 65_536, frames: 16, values: 10_000 };
@@ -40,7 +40,7 @@ export function messageLimitsFor(
   limits: FullLinkLimits,
   grant: Grant | undefined,
   isAccepted: boolean,
-): LinkMessageLimits {
+): CommMessageLimits {
   const stream = { bytes: limits.messageBytes, frames: limits.messageFrames, values: limits.messageValues };
   if (!isAccepted) return { request: stream, stream };
   if (grant?.role === "client" && grant.access === "observe") {
@@ -59,7 +59,7 @@ function atMost(limits: MessageLimits, most: MessageLimits): MessageLimits {
 }
 
 /** Parses the limits in a peer's handshake. A missing or invalid limit counts as unlimited. */
-export function parseMessageLimits(value: unknown): LinkMessageLimits | undefined {
+export function parseMessageLimits(value: unknown): CommMessageLimits | undefined {
   if (!isRecord(value)) return undefined;
   return { request: limitsOf(value["request"]), stream: limitsOf(value["stream"]) };
 }

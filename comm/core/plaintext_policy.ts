@@ -90,7 +90,7 @@ export interface ListenAddressOptions {
  * @throws {DistributedError} With code `PLAIN_TEXT`, if other machines could connect unencrypted without the
  * user having requested that.
  */
-export function listenPlace(options: ListenAddressOptions, scheme: DefaultScheme, config: Config): Place {
+export function listenEndpoint(options: ListenAddressOptions, scheme: DefaultScheme, config: Config): Place {
   const { port, defaultPort } = options;
   const host = withBrackets(options.host ?? "");
   const { scheme: given } = splitAddress(host, { defaultScheme: "" });

@@ -7,7 +7,7 @@ import {
   defaultScheme,
   dialEndpoint,
   type ListenAddressOptions,
-  listenPlace,
+  listenEndpoint,
   plainTextNotice,
 } from "./plaintext_policy.ts";
 
@@ -56,20 +56,20 @@ const HOSTS: readonly (readonly [host: string, address: string])[] = [
 ];
 
 for (const [host, address] of HOSTS) {
-  Deno.test(`listenPlace takes the host "${host}" as Dask does`, () => {
-    const place = listenPlace({ host, defaultPort: 8786 }, tls, config);
+  Deno.test(`listenEndpoint takes the host "${host}" as Dask does`, () => {
+    const place = listenEndpoint({ host, defaultPort: 8786 }, tls, config);
     assertEquals<unknown>(place, { address, isPlainByDefault: false });
   });
 }
 
-Deno.test("listenPlace: explicitly requested plain text listens on all interfaces, as in Dask", () => {
+Deno.test("listenEndpoint: explicitly requested plain text listens on all interfaces, as in Dask", () => {
   const wishes: readonly ListenAddressOptions[] = [
     { protocol: "tcp" },
     { protocol: "tcp", host: "0.0.0.0" },
     { host: "tcp://" },
     { host: "tcp://10.0.0.5" },
   ];
-  const addresses = wishes.map((wish) => listenPlace({ ...wish, port: 1 }, unnamed, config));
+  const addresses = wishes.map((wish) => listenEndpoint({ ...wish, port: 1 }, unnamed, config));
   assertEquals<unknown>(
     addresses,
     ["tcp://:1", "tcp://0.0.0.0:1", "tcp://:1", "tcp://10.0.0.5:1"].map((address) => ({
@@ -78,12 +78,12 @@ Deno.test("listenPlace: explicitly requested plain text listens on all interface
     })),
   );
   const named = defaultScheme(false, config.with({ "distributed.comm.default-scheme": "tcp" }));
-  assertEquals<unknown>(listenPlace({ port: 1 }, named, config).address, "tcp://:1");
+  assertEquals<unknown>(listenEndpoint({ port: 1 }, named, config).address, "tcp://:1");
 });
 
-Deno.test("listenPlace: plain text by default listens on loopback only", () => {
+Deno.test("listenEndpoint: plain text by default listens on loopback only", () => {
   for (const host of [undefined, "", ":1", "127.0.0.1", "127.0.0.1:1", "localhost", "::1", "[::1]"]) {
-    const { address, isPlainByDefault } = listenPlace({ host, defaultPort: 1 }, unnamed, config);
+    const { address, isPlainByDefault } = listenEndpoint({ host, defaultPort: 1 }, unnamed, config);
     assertEquals(isPlainByDefault, true);
     assertEquals(/^tcp:\/\/(127\.0\.0\.1|localhost|\[::1\]):1$/.test(address), true, address);
   }
@@ -91,7 +91,7 @@ Deno.test("listenPlace: plain text by default listens on loopback only", () => {
     const host of ["0.0.0.0", "::", "*", "10.0.0.5:1", "myhost", "127.0.0.1.example", "0", "[::ffff:1.2.3.4]"]
   ) {
     assertPlainTextRefused(
-      () => listenPlace({ host, defaultPort: 1 }, unnamed, config),
+      () => listenEndpoint({ host, defaultPort: 1 }, unnamed, config),
       `"${host}"`,
       "--tls-ca-file",
       "--protocol tcp",
@@ -99,19 +99,19 @@ Deno.test("listenPlace: plain text by default listens on loopback only", () => {
   }
 });
 
-Deno.test("listenPlace never downgrades a tls:// host to plain text, and rejects contradictions", () => {
+Deno.test("listenEndpoint never downgrades a tls:// host to plain text, and rejects contradictions", () => {
   assertThrows(
-    () => listenPlace({ host: "tls://h", protocol: "tcp" }, tls, config),
+    () => listenEndpoint({ host: "tls://h", protocol: "tcp" }, tls, config),
     AddressError,
     '"tls://h"',
   );
   assertEquals<unknown>(
-    listenPlace({ host: "tcp://h:1", protocol: "tls" }, tls, config).address,
+    listenEndpoint({ host: "tcp://h:1", protocol: "tls" }, tls, config).address,
     "tls://h:1",
   );
-  assertThrows(() => listenPlace({ host: "h:1", port: 2 }, tls, config), AddressError, "given twice");
-  assertThrows(() => listenPlace({ host: "ws://h" }, tls, config), AddressError, "not supported");
-  assertThrows(() => listenPlace({ host: "[::1" }, tls, config), AddressError, "brackets");
+  assertThrows(() => listenEndpoint({ host: "h:1", port: 2 }, tls, config), AddressError, "given twice");
+  assertThrows(() => listenEndpoint({ host: "ws://h" }, tls, config), AddressError, "not supported");
+  assertThrows(() => listenEndpoint({ host: "[::1" }, tls, config), AddressError, "brackets");
 });
 
 Deno.test("dialEndpoint uses plain text to other machines only if explicitly requested", () => {
@@ -131,5 +131,5 @@ Deno.test("plainTextNotice explains how to allow other machines, TLS first, and 
     plainTextNotice("tcp://127.0.0.1:1", unread).includes("DASK_… variables (--allow-env=DASK_*)"),
     true,
   );
-  assertPlainTextRefused(() => listenPlace({ host: "h" }, unnamed, unread), "--allow-env=DASK_*");
+  assertPlainTextRefused(() => listenEndpoint({ host: "h" }, unnamed, unread), "--allow-env=DASK_*");
 });

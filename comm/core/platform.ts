@@ -9,7 +9,7 @@ import { type Ids, systemIds } from "../../internal/ids.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
 import type { Comm, Listener } from "./comm.ts";
 import { connect, type ConnectOptions } from "./connect.ts";
-import { findMachine, probePort } from "./tcp_probe.ts";
+import { probeMachine, probePort } from "./tcp_probe.ts";
 import { listen, type ListenOptions } from "./listen.ts";
 import type { SchedulerRoute } from "./scheduler_route.ts";
 
@@ -21,8 +21,8 @@ export interface Network {
   listen(address: string, options: ListenOptions): Promise<Listener>;
   /** Probes a peer's port; see {@linkcode probePort}. */
   probePort(address: Address, signal: AbortSignal, route?: SchedulerRoute): Promise<void>;
-  /** Probes a peer's machine; see {@linkcode findMachine}. */
-  findMachine(address: Address, signal: AbortSignal): Promise<void>;
+  /** Probes a peer's machine; see {@linkcode probeMachine}. */
+  probeMachine(address: Address, signal: AbortSignal): Promise<void>;
 }
 
 /** What a role needs from the machine that it runs on. */
@@ -41,5 +41,5 @@ export interface Platform {
 export const systemPlatform: Platform = {
   clock: systemClock,
   ids: systemIds,
-  network: { connect, listen, probePort, findMachine },
+  network: { connect, listen, probePort, probeMachine },
 };

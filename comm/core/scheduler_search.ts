@@ -12,7 +12,7 @@ import type { Address } from "../../protocol/messages/types/fields.ts";
 import { ContradictionError, SecurityError } from "../../security/material/errors.ts";
 import type { Comm } from "./comm.ts";
 import { CommTimeoutError } from "./errors.ts";
-import type { LinkOptions } from "./connection_options.ts";
+import type { CommOptions } from "./connection_options.ts";
 import { type DefaultScheme, dialEndpoint, type Place } from "./plaintext_policy.ts";
 import type { Platform } from "./platform.ts";
 import { moreInformative, seconds, wasUnanswered } from "./retry.ts";
@@ -28,10 +28,10 @@ const FIRST_WARNING_MS = 3000;
 const WARNING_INTERVAL_MAX_MS = 3_600_000;
 
 /** Location of a scheduler: an address, or the file that the scheduler writes. */
-export type SchedulerPlace = Place | { readonly file: string };
+export type SchedulerLocation = Place | { readonly file: string };
 
 /** Options for the location of a scheduler. */
-export interface SchedulerWish {
+export interface SchedulerLocationOptions {
   /** Address of the scheduler. */
   readonly address?: string | undefined;
   /** Path of the scheduler file. */
@@ -46,11 +46,11 @@ export interface SchedulerWish {
  * @throws {TypeError} If both an address and a scheduler file are given.
  * @throws {DistributedError} With code `PLAIN_TEXT`; see {@linkcode dialEndpoint}.
  */
-export function schedulerPlace(
-  { address, schedulerFile }: SchedulerWish,
+export function schedulerLocation(
+  { address, schedulerFile }: SchedulerLocationOptions,
   scheme: DefaultScheme,
   config: Config,
-): SchedulerPlace | undefined {
+): SchedulerLocation | undefined {
   if (address !== undefined && schedulerFile !== undefined) {
     throw wrongArgument(`Both "${address}" and "schedulerFile" specify the scheduler: give only one of them`);
   }
@@ -62,7 +62,7 @@ export function schedulerPlace(
 /** Options of a {@linkcode SchedulerSearch}. */
 export interface SearchOptions extends DeadlineOptions {
   /** Options of a connection. */
-  readonly links: LinkOptions;
+  readonly links: CommOptions;
   /** Clock, randomness and network. */
   readonly platform: Platform;
   /** Receives warnings when the search takes long. */
@@ -78,7 +78,7 @@ export interface SearchOptions extends DeadlineOptions {
 export class SchedulerSearch implements Disposable {
   /** Aborted when the timeout expires, or by the caller's signal. */
   readonly signal: AbortSignal | undefined;
-  readonly #place: SchedulerPlace;
+  readonly #place: SchedulerLocation;
   readonly #options: SearchOptions;
   readonly #deadline: Deadline;
   readonly #began: number;
@@ -91,7 +91,7 @@ export class SchedulerSearch implements Disposable {
   #cause: unknown;
 
   /** Starts the timeout. */
-  constructor(place: SchedulerPlace, options: SearchOptions) {
+  constructor(place: SchedulerLocation, options: SearchOptions) {
     const { clock } = options.platform;
     this.#place = place;
     this.#options = options;

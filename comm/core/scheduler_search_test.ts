@@ -8,7 +8,7 @@ import { AddressError, CommTimeoutError } from "./errors.ts";
 import { listen } from "./listen.ts";
 import { defaultScheme } from "./plaintext_policy.ts";
 import { systemPlatform } from "./platform.ts";
-import { type SchedulerPlace, schedulerPlace, SchedulerSearch } from "./scheduler_search.ts";
+import { type SchedulerLocation, schedulerLocation, SchedulerSearch } from "./scheduler_search.ts";
 
 /** A logger, and its warnings. */
 class Warnings implements Logger {
@@ -23,7 +23,7 @@ class Warnings implements Logger {
 }
 
 function searchFor(
-  place: SchedulerPlace,
+  place: SchedulerLocation,
   timeout: number | undefined,
   logger = new Warnings(),
 ): SchedulerSearch {
@@ -187,11 +187,11 @@ Deno.test("SchedulerSearch does not log that it is still trying when its timeout
   assertEquals(times, [30_000, 3000]); // the time-out, and one report
 });
 
-Deno.test("schedulerPlace: an address, a file, or the setting; not two of them", () => {
+Deno.test("schedulerLocation: an address, a file, or the setting; not two of them", () => {
   const config = new Config();
   const scheme = defaultScheme(true, config);
-  const of = (wish: Parameters<typeof schedulerPlace>[0], given = config) =>
-    schedulerPlace(wish, scheme, given);
+  const of = (wish: Parameters<typeof schedulerLocation>[0], given = config) =>
+    schedulerLocation(wish, scheme, given);
   assertEquals<unknown>(of({ address: "h:1" }), { address: "tls://h:1", isPlainByDefault: false });
   assertEquals<unknown>(of({ schedulerFile: "s.json" }), { file: "s.json" });
   assertEquals(of({}), undefined);

@@ -18,8 +18,8 @@ const PAUSE_MS = 200;
  */
 const PAUSE_MAX_MS = 30_000;
 
-/** Options of {@linkcode startSteadily}. */
-export interface SteadyStartOptions extends DeadlineOptions {
+/** Options of {@linkcode startWithRetries}. */
+export interface StartupRetryOptions extends DeadlineOptions {
   /** Clock for the delays. */
   readonly clock: Clock;
   /** Receives a warning for each retry. */
@@ -38,9 +38,9 @@ export interface SteadyStartOptions extends DeadlineOptions {
  * @param start Receives the remaining milliseconds; `Infinity` for no limit.
  * @throws The error of `start`, if the scheduler did not die or no time is left.
  */
-export async function startSteadily<T>(
+export async function startWithRetries<T>(
   start: (leftMs: number) => Promise<T>,
-  { clock, logger, signal, timeout, hasReached = () => true }: SteadyStartOptions,
+  { clock, logger, signal, timeout, hasReached = () => true }: StartupRetryOptions,
 ): Promise<T> {
   const end = clock.now() + timeoutMs(timeout);
   for (let pause = PAUSE_MS;; pause = Math.min(2 * pause, PAUSE_MAX_MS)) {

@@ -4,7 +4,7 @@ import type { Clock } from "../../internal/async/clock.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
 import { CommAuthError, CommClosed } from "./errors.ts";
 import { HandshakeError } from "./handshake.ts";
-import { startSteadily } from "./startup_retry.ts";
+import { startWithRetries } from "./startup_retry.ts";
 
 const LOGGER: Logger = { debug() {}, info() {}, warning() {}, error() {} };
 const ADDRESS = "tls://10.0.0.5:8786" as Address;
@@ -20,18 +20,18 @@ function clockOfPauses(): Clock & { readonly pauses: number[] } {
   return { pauses, now, sleep } as unknown as Clock & { readonly pauses: number[] };
 }
 
-Deno.test("startSteadily retries with back-off while schedulers die, until its timeout", async () => {
+Deno.test("startWithRetries retries with back-off while schedulers die, until its timeout", async () => {
   const clock = clockOfPauses();
   const left: number[] = [];
   const start = (leftMs: number) => {
     left.push(leftMs);
     return Promise.reject(new CommClosed(ADDRESS, "closed by the peer"));
   };
-  await assertRejects(() => startSteadily(start, { clock, logger: LOGGER, timeout: 1500 }), CommClosed);
+  await assertRejects(() => startWithRetries(start, { clock, logger: LOGGER, timeout: 1500 }), CommClosed);
   assertEquals([left, clock.pauses], [[1500, 1300, 900, 100], [200, 400, 800]]);
 });
 
-Deno.test("startSteadily does not retry permanent failures", async () => {
+Deno.test("startWithRetries does not retry permanent failures", async () => {
   const failures = [
     new CommAuthError(ADDRESS, "refused"),
     new CommClosed(ADDRESS, "no Dask peer", { cause: new HandshakeError("it speaks HTTP") }),
@@ -40,7 +40,10 @@ Deno.test("startSteadily does not retry permanent failures", async () => {
   for (const failure of failures) {
     const clock = clockOfPauses();
     const start = () => Promise.reject(failure);
-    await assertRejects(() => startSteadily(start, { clock, logger: LOGGER }), failure.constructor as never);
+    await assertRejects(
+      () => startWithRetries(start, { clock, logger: LOGGER }),
+      failure.constructor as never,
+    );
     assertEquals(clock.pauses, []);
   }
 });

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { FairTurns } from "../../internal/async/fair_queue.ts";
+import { FairQueue } from "../../internal/async/fair_queue.ts";
 import { pauseIfBusy } from "../../internal/async/event_loop_yield.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
 import type { Grant } from "../../protocol/messages/types/grant.ts";
@@ -40,7 +40,7 @@ import {
 } from "./handshake.ts";
 import { decodeFairly } from "./large_messages.ts";
 import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "./limits/limits.ts";
-import { type LinkMessageLimits, messageLimitsFor, NO_MESSAGE_LIMITS } from "./message_limits.ts";
+import { type CommMessageLimits, messageLimitsFor, NO_MESSAGE_LIMITS } from "./message_limits.ts";
 
 /** Maximum number of entries of one map in a request. Responses and graphs can have more. */
 const MAP_ENTRIES = 250_000;
@@ -49,7 +49,7 @@ const MAP_ENTRIES = 250_000;
 const SLOW_MS = 10;
 
 /** Fair scheduling of requests among peers, shared by all roles in this process. */
-const turns = new FairTurns();
+const turns = new FairQueue();
 
 /** Options of a comm over a byte stream. */
 export interface StreamCommOptions {
@@ -65,18 +65,18 @@ export interface StreamCommOptions {
   readonly peerIp?: string | undefined;
   /** Compression that this side offers. */
   readonly compression: string | null;
-  /** See {@linkcode LinkOptions}. */
+  /** See {@linkcode CommOptions}. */
   readonly silenceTimeout?: number | undefined;
-  /** See {@linkcode LinkOptions}. */
+  /** See {@linkcode CommOptions}. */
   readonly isAlone?: boolean | undefined;
-  /** See {@linkcode LinkOptions}. */
+  /** See {@linkcode CommOptions}. */
   readonly shardBytes?: number | undefined;
-  /** See {@linkcode LinkOptions}. */
+  /** See {@linkcode CommOptions}. */
   readonly memory?: FrameMemory | undefined;
   /** Overrides fields of this side's handshake message. */
   readonly handshake?: Partial<HandshakeInfo> | undefined;
-  /** Whether this side's handshake, from {@linkcode greetingOf}, was already sent. Default: false. */
-  readonly hasGreeted?: boolean | undefined;
+  /** Whether this side's handshake, from {@linkcode encodedHandshake}, was already sent. Default: false. */
+  readonly isHandshakeSent?: boolean | undefined;
   /** Aborted when the handshake times out, which drops the connection. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -100,7 +100,7 @@ function bytesOf(local: HandshakeInfo): readonly Uint8Array[] {
 }
 
 /** Returns the encoded handshake of the dialling side, for callers that need it before they connect. */
-export function greetingOf(
+export function encodedHandshake(
   options: StreamCommOptions & { readonly compression: null },
 ): readonly Uint8Array[] {
   return bytesOf(ownTerms(options).local);
@@ -123,7 +123,7 @@ export async function openStreamComm(stream: ByteStream, options: StreamCommOpti
     const reader = new FrameReader(handshakeLimits, options.memory, !options.isAccepted);
     const [first, written] = await Promise.allSettled([
       readFirst(stream, reader),
-      options.hasGreeted === true ? undefined : stream.write(bytesOf(local)),
+      options.isHandshakeSent === true ? undefined : stream.write(bytesOf(local)),
     ]);
     signal?.throwIfAborted();
     // Report a read error first, because it explains more than the write error.
@@ -217,7 +217,7 @@ interface Terms {
   readonly options: Omit<StreamCommOptions, "signal">;
   readonly peerInfo: HandshakeInfo;
   readonly compression: string | null;
-  readonly ours: LinkMessageLimits;
+  readonly ours: CommMessageLimits;
   readonly decoding: DecodeLimits;
 }
 
@@ -230,16 +230,16 @@ class StreamComm implements Comm {
   readonly #terms: Terms;
   readonly #stream: ByteStream;
   readonly #reader: FrameReader;
-  readonly #ours: LinkMessageLimits;
-  readonly #theirs: LinkMessageLimits;
-  #use: keyof LinkMessageLimits = "request";
+  readonly #ours: CommMessageLimits;
+  readonly #theirs: CommMessageLimits;
+  #use: keyof CommMessageLimits = "request";
   #encoding: EncodeOptions;
   #decoding: DecodeLimits;
   #reading = false;
   /** Number of bytes that were written to the stream so far. */
   #writtenBytes: number;
   #receivedBytes = 0;
-  /** The multiplexer, which takes over reading and writing after `becomeCarrier`. */
+  /** The multiplexer, which takes over reading and writing after `startMultiplexing`. */
   #channels: Multiplexer | undefined = undefined;
   #ended: CommClosed | undefined = undefined;
   #closing: Promise<void> | undefined = undefined;
@@ -297,7 +297,7 @@ class StreamComm implements Comm {
     this.#decoding = { ...this.#decoding, values, repeatedBytes: bytes, mapEntries: Infinity };
   }
 
-  becomeCarrier(accept?: (channel: Comm) => void): Channels {
+  startMultiplexing(accept?: (channel: Comm) => void): Channels {
     if (this.#ended !== undefined) throw this.#ended;
     if (this.#reader.isInside) {
       throw this.#fail(`"${this.peerAddress}" sent data before multiplexing started`);
@@ -454,8 +454,8 @@ class StreamComm implements Comm {
     await this.#stream.close();
   }
 
-  askMachine(): void {
-    this.#stream.askMachine?.();
+  sendKeepAliveProbe(): void {
+    this.#stream.sendKeepAliveProbe?.();
   }
 
   abort(reason?: CommClosed): void {

@@ -50,7 +50,7 @@ export function probePort(address: Address, signal: AbortSignal, route?: Schedul
  * @throws The reason of `signal`, when it is aborted.
  * @throws {NotAskedError} If this machine can't open connections, or this process lacks the permission.
  */
-export async function findMachine(address: Address, signal: AbortSignal): Promise<void> {
+export async function probeMachine(address: Address, signal: AbortSignal): Promise<void> {
   const { host, port } = parseAddress(address);
   const place = hostPort(host, port ?? DEFAULT_PORT);
   // A server needs no permission to dial its peers, so it may lack it, and Deno must not prompt for it.

@@ -9,9 +9,9 @@ import { isIP } from "node:net";
 import { formatAddress, formatHostPort, isWildcard, parseAddress } from "../core/address.ts";
 import type { Listener } from "../core/comm.ts";
 import { isLoopback } from "../core/host.ts";
-import type { LinkOptions } from "../core/connection_options.ts";
-import { checkLink } from "../core/connection_options.ts";
-import { listenForStreams, listenToStrangers, refuseAddress } from "../core/listen.ts";
+import type { CommOptions } from "../core/connection_options.ts";
+import { checkEncryption } from "../core/connection_options.ts";
+import { listenForStreams, listenUnauthenticated, refuseAddress } from "../core/listen.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { systemClock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
@@ -77,7 +77,7 @@ export interface HttpListenerOptions {
   /** Prefix of all paths, such as `"dask"`. */
   readonly prefix?: string | undefined;
   /** Certificates and limits of the role. */
-  readonly links: LinkOptions;
+  readonly links: CommOptions;
   /** Host names that are allowed in the `Host` header of unencrypted requests; `"*"` allows any. */
   readonly names?: readonly string[];
   /** Whether peers need no certificate. */
@@ -115,8 +115,8 @@ export class HttpListener implements AsyncDisposable {
     const { address, links, isUnauthenticated = false } = place;
     const listener = new HttpListener(routes, place);
     const parsed = parseAddress(commAddress(place));
-    checkLink("listen on", address, parsed, links);
-    const listen = isUnauthenticated ? listenToStrangers : listenForStreams;
+    checkEncryption("listen on", address, parsed, links);
+    const listen = isUnauthenticated ? listenUnauthenticated : listenForStreams;
     const { handshakesPerHost = HANDSHAKES_PER_HOST, ...others } = links.limits ?? {};
     const limits = { ...others, handshakesPerHost: Math.min(handshakesPerHost, HANDSHAKES_PER_HOST) };
     listener.#listener = await listen(parsed, { ...links, limits }, (stream, { limits }) => {

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { LinkOptions } from "../core/connection_options.ts";
+import type { CommOptions } from "../core/connection_options.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
 import type { Logger } from "../../runtime/config/logging.ts";
@@ -22,7 +22,7 @@ const PROBE_PORT = 8080;
 /** What the HTTP services need from their role. */
 export interface HttpRole {
   /** Certificates and limits of the role. */
-  readonly links: LinkOptions;
+  readonly links: CommOptions;
   /** Configuration. */
   readonly config: Config;
   /** Default host and port of the dashboard; an empty host means all interfaces. */
@@ -34,7 +34,7 @@ export interface HttpRole {
 }
 
 /** The dashboard listener and the probe listener of a role. */
-export class HttpSides implements AsyncDisposable {
+export class HttpServices implements AsyncDisposable {
   readonly #dashboard: HttpListener | undefined;
   readonly #probes: HttpListener | undefined;
 
@@ -60,7 +60,7 @@ export class HttpSides implements AsyncDisposable {
     { dashboardAddress, dashboard = dashboardAddress !== undefined, dashboardPrefix: prefix, ...options }:
       HttpOptions,
     { links, config, routes, place: [host, port], linkOf }: HttpRole,
-  ): Promise<HttpSides> {
+  ): Promise<HttpServices> {
     const { probeAddress, probeTokenFile } = options;
     const names = hostsFrom(config);
     const token = probeTokenFile === undefined ? undefined : await TokenFile.open(probeTokenFile);
@@ -86,7 +86,7 @@ export class HttpSides implements AsyncDisposable {
       }),
     );
     stack.move();
-    return new HttpSides(page, probes, linkOf);
+    return new HttpServices(page, probes, linkOf);
   }
 
   /** Ports by Dask's service names. */
@@ -112,7 +112,7 @@ export class HttpSides implements AsyncDisposable {
     await Promise.all([this.#dashboard?.close(), this.#probes?.close()]);
   }
 
-  /** Same as {@linkcode HttpSides.close}. */
+  /** Same as {@linkcode HttpServices.close}. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

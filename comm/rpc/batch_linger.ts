@@ -9,13 +9,13 @@ import type { StreamTable } from "../../protocol/messages/types/operation_table.
 import type { LingerPolicy } from "./batched.ts";
 
 /**
- * Returns the `linger` option of a `BatchedSend`: messages may linger if `table` marks them `isPatient`.
+ * Returns the `linger` option of a `BatchedSend`: messages may linger if `table` marks them `mayLinger`.
  */
 export function lingerPolicyFor<Message extends { readonly op: string }>(
   table: StreamTable,
   clock: Clock,
 ): LingerPolicy<Message> {
-  const rows = Object.values(table).filter((row) => "isPatient" in row && row.isPatient === true);
+  const rows = Object.values(table).filter((row) => "mayLinger" in row && row.mayLinger === true);
   const patient = new Set(rows.map(({ op }) => op));
-  return { clock, isPatient: ({ op }) => patient.has(op) }; // hot: per message
+  return { clock, mayLinger: ({ op }) => patient.has(op) }; // hot: per message
 }

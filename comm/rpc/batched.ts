@@ -43,7 +43,7 @@ export interface LingerPolicy<Message> {
   /** Provides the linger timer. */
   readonly clock: Pick<Clock, "timer">;
   /** Whether a message may linger. After an urgent message, this is not called for the rest of the batch. */
-  readonly isPatient: (message: Message) => boolean;
+  readonly mayLinger: (message: Message) => boolean;
 }
 
 /** Options of a {@linkcode BatchedSend}. */
@@ -168,7 +168,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
 
   #waitOf(message: Message, mayWait: boolean): number { // hot: per message
     if (this.#linger === undefined) return 0;
-    if (this.#linger.isPatient(message)) return LINGER_MS;
+    if (this.#linger.mayLinger(message)) return LINGER_MS;
     return mayWait ? SHORT_LINGER_MS : 0;
   }
 

@@ -83,9 +83,9 @@ function linger() {
     time = milliseconds;
     return () => end = undefined;
   };
-  const isPatient = ({ op }: { readonly op: string }) => op === "patient";
+  const mayLinger = ({ op }: { readonly op: string }) => op === "patient";
   return {
-    option: { clock: { timer }, isPatient },
+    option: { clock: { timer }, mayLinger },
     isTimed: () => end !== undefined,
     /** Milliseconds that messages wait. */
     time: () => time,

@@ -8,7 +8,7 @@ import type { LinkFacts } from "../../protocol/messages/types/cluster_info.ts";
 import type { Comm } from "../core/comm.ts";
 
 /** Describes accepted and dialled comms. Channels are omitted, because their connection is listed. */
-export function linksOf(accepted: Iterable<Comm>, dialled: Iterable<Comm>): LinkFacts[] {
+export function describeConnections(accepted: Iterable<Comm>, dialled: Iterable<Comm>): LinkFacts[] {
   const describe = (comm: Comm, isDialled: boolean): LinkFacts => ({
     peer: comm.peerAddress,
     dialled: isDialled,

@@ -19,7 +19,7 @@ export function faultOf(error: unknown): Error | undefined {
  * Whether the connection was merely lost, so that reconnecting may help: no message was invalid, and neither
  * side refused the other's certificate.
  */
-export function isBreak(error: unknown): boolean {
+export function isConnectionLoss(error: unknown): boolean {
   if (!(error instanceof CommClosed) || error instanceof CommAuthError) return false;
   return !(error.cause instanceof TlsRefusedError) && faultOf(error) === undefined;
 }

@@ -8,7 +8,7 @@
 import { CommAuthError, CommTimeoutError } from "../core/errors.ts";
 import { messageOf } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
-import type { GatherFault } from "../../protocol/messages/requests/results.ts";
+import type { GatherFailureInfo } from "../../protocol/messages/requests/results.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
 
@@ -18,7 +18,7 @@ import { TlsRefusedError } from "../../security/tls_errors.ts";
  * @param reader The peer that sent the request, such as `worker tls://10.0.0.7:9000`.
  * @param worker The worker that holds the results.
  */
-export function gatherFault(reader: string, worker: Address, error: unknown): GatherFault {
+export function gatherFault(reader: string, worker: Address, error: unknown): GatherFailureInfo {
   const message = messageOf(error);
   if (error instanceof CommAuthError) return { reason: refusal(reader, worker, error), isFinal: true };
   if (error instanceof CommTimeoutError || error instanceof SecurityError) {

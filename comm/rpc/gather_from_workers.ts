@@ -7,7 +7,7 @@
 
 import { CommTimeoutError } from "../core/errors.ts";
 import type { Platform } from "../core/platform.ts";
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import type { GetDataReply } from "../../protocol/messages/requests/results.ts";
 import { inParts, isTooLarge } from "./split_requests.ts";
@@ -53,7 +53,7 @@ export async function gatherFromWorkers(
   source: GatherSource,
   signal: AbortSignal | undefined,
 ): Promise<Gathered> {
-  const data = new TextMap<Key, Serialized>();
+  const data = new StringMap<Key, Serialized>();
   const missing: Key[] = [];
   const failed = new Set<Address>();
   let wanted = keys;
@@ -80,7 +80,7 @@ export async function gatherFromWorkers(
  * busy worker times out, all waiting requests fail with that error; otherwise they would time out one after
  * another.
  */
-export async function untilFree(
+export async function getDataWithRetries(
   keys: readonly Key[],
   ask: (keys: readonly Key[]) => Promise<GetDataReply>,
   { clock, ids }: Pick<Platform, "clock" | "ids">,
@@ -88,7 +88,7 @@ export async function untilFree(
   failure: () => unknown = () => undefined,
 ): Promise<Results> {
   const before = failure();
-  const results = new TextMap<Key, Serialized>();
+  const results = new StringMap<Key, Serialized>();
   await inParts(keys, async (some) => {
     for (let pause = BUSY_MS;; pause = Math.min(2 * pause, BUSY_MAX_MS)) {
       const reply = await ask(some);
@@ -110,7 +110,7 @@ export async function getDataInParts(
   keys: readonly Key[],
   ask: (keys: readonly Key[]) => Promise<GetDataReply>,
 ): Promise<Results | "busy"> {
-  const results = new TextMap<Key, Serialized>();
+  const results = new StringMap<Key, Serialized>();
   let refusal: unknown;
   const statuses = await inParts(keys, async (some) => {
     try {

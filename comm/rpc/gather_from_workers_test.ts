@@ -7,7 +7,12 @@ import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { serializeValue } from "../../protocol/values/values.ts";
-import { gatherFromWorkers, type GatherSource, getDataInParts, untilFree } from "./gather_from_workers.ts";
+import {
+  gatherFromWorkers,
+  type GatherSource,
+  getDataInParts,
+  getDataWithRetries,
+} from "./gather_from_workers.ts";
 
 const [A, B] = ["tcp://10.0.0.1:1", "tcp://10.0.0.2:1"] as Address[] as [Address, Address];
 const [X, Y] = ["x", "y"] as Key[] as [Key, Key];
@@ -76,7 +81,7 @@ Deno.test("gatherFromWorkers cancels the other requests when one throws, and wai
   assertEquals(ended, true);
 });
 
-Deno.test("untilFree retries a busy worker with back-off and jitter", async () => {
+Deno.test("getDataWithRetries retries a busy worker with back-off and jitter", async () => {
   const slept: number[] = [];
   const clock = {
     ...systemClock,
@@ -92,24 +97,24 @@ Deno.test("untilFree retries a busy worker with back-off and jitter", async () =
     );
   const { signal } = new AbortController();
   const ids = { ...systemIds, random: () => 0.5 };
-  assertEquals([...await untilFree([X as never], ask, { clock, ids }, signal)], [[X, VALUE]]);
+  assertEquals([...await getDataWithRetries([X as never], ask, { clock, ids }, signal)], [[X, VALUE]]);
   assertEquals(slept, [150, 300, 600, 1200, 2000, 2000]);
   left = 1;
-  await untilFree([X as never], ask, { clock, ids: { ...systemIds, random: () => 0 } }, signal);
+  await getDataWithRetries([X as never], ask, { clock, ids: { ...systemIds, random: () => 0 } }, signal);
   assertEquals(slept.at(-1), 112.5);
 });
 
-Deno.test("untilFree gives up when its signal is aborted", async () => {
+Deno.test("getDataWithRetries gives up when its signal is aborted", async () => {
   const signal = AbortSignal.abort(new TypeError("the end"));
   const busy = () => Promise.resolve({ status: "busy" } as const);
   await assertRejects(
-    () => untilFree([X as never], busy, { clock: systemClock, ids: systemIds }, signal),
+    () => getDataWithRetries([X as never], busy, { clock: systemClock, ids: systemIds }, signal),
     TypeError,
     "the end",
   );
 });
 
-Deno.test("untilFree stops waiting for a busy worker when another request to it times out", async () => {
+Deno.test("getDataWithRetries stops waiting for a busy worker when another request to it times out", async () => {
   const platform = { clock: { ...systemClock, sleep: () => Promise.resolve() }, ids: systemIds };
   const { signal } = new AbortController();
   const errors = [1, 2].map((n) => new CommTimeoutError(A, `no answer ${n}`));
@@ -119,7 +124,7 @@ Deno.test("untilFree stops waiting for a busy worker when another request to it 
     return Promise.resolve({ status: "busy" } as const);
   };
   await assertRejects(
-    () => untilFree([X], busy, platform, signal, () => last),
+    () => getDataWithRetries([X], busy, platform, signal, () => last),
     CommTimeoutError,
     "no answer 2",
   );

@@ -21,7 +21,7 @@ const CLOSE_TIMEOUT_MS = 2000;
  *
  * @param peer Name of the peer, for the log.
  */
-export async function sayGoodbye(
+export async function sendClosingMessage(
   peer: string,
   clock: Clock,
   send: (signal: AbortSignal) => Promise<unknown>,

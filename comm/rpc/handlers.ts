@@ -7,13 +7,13 @@
 
 import type { Comm } from "../core/comm.ts";
 import {
-  isLacking,
-  type LackingOperation,
+  isUnimplemented,
   type Operation,
   type OperationTable,
   type ReplyOf,
   type RequestOf,
   type ServedBy,
+  type UnimplementedOperation,
 } from "../../protocol/messages/types/operation_table.ts";
 import type { Entries } from "../../protocol/framing/sliced_responses.ts";
 
@@ -63,7 +63,7 @@ export interface ServedOperation {
 /** An operation of Dask that this package does not implement. */
 export interface UnservedOperation {
   /** The entry in the operation table. */
-  readonly operation: LackingOperation;
+  readonly operation: UnimplementedOperation;
   /** No handler. */
   readonly handle?: undefined;
 }
@@ -77,8 +77,8 @@ export function serve<Table extends OperationTable>(
   handlers: Handlers<Table>,
 ): (ServedOperation | UnservedOperation)[] {
   const byName: Readonly<Record<string, ServedOperation["handle"]>> = handlers;
-  return Object.values<Operation | LackingOperation>(table).map((operation) => {
-    if (isLacking(operation)) return { operation };
+  return Object.values<Operation | UnimplementedOperation>(table).map((operation) => {
+    if (isUnimplemented(operation)) return { operation };
     const handle = byName[operation.op];
     if (handle === undefined) throw new TypeError(`Cannot serve "${operation.op}": it has no handler`);
     return { operation, handle };

@@ -50,7 +50,7 @@ export const SCHEDULER_TIMEOUT_FACTOR = 3;
 const Reached = { nobody: 0, machine: 1, process: 2 } as const;
 
 /** A connection whose peer is monitored. */
-export interface WatchedLink {
+export interface WatchedConnection {
   /** The connection. */
   readonly comm: Comm;
   /** Address at which the peer listens. If absent, only the peer's machine can be probed. */
@@ -125,12 +125,12 @@ export class LivenessMonitor {
   }
 
   /** Monitors the peer of a connection until the connection closes, or the returned function is called. */
-  watch(link: WatchedLink): () => void {
+  watch(link: WatchedConnection): () => void {
     // An in-process comm cannot break.
     if (this.#stepMs === Infinity || link.comm.receivedBytes === undefined) return () => {};
     const watched = new Watched(link);
     this.#watched.add(watched);
-    if (link.address === undefined) this.#findMachine(watched, () => watched.hasAnsweringMachine = true);
+    if (link.address === undefined) this.#probeMachine(watched, () => watched.hasAnsweringMachine = true);
     this.#stopTimer ??= this.#clock.every(this.#stepMs, () => this.#step());
     return () => this.#forget(watched);
   }
@@ -153,16 +153,16 @@ export class LivenessMonitor {
       if (hasActivity || watched.link.isAwaited?.() === false) {
         watched.markAlive();
         watched.idleSteps = hasActivity ? 0 : watched.idleSteps + 1;
-        if (!hasActivity && watched.idleSteps % IDLE_STEPS === 0) watched.link.comm.askMachine?.();
+        if (!hasActivity && watched.idleSteps % IDLE_STEPS === 0) watched.link.comm.sendKeepAliveProbe?.();
         continue;
       }
       watched.steps++;
       const { address, comm } = watched.link;
-      if (address === undefined) comm.askMachine?.();
+      if (address === undefined) comm.sendKeepAliveProbe?.();
       if (watched.steps === PROBE_AFTER) {
         if (address !== undefined) this.#probe(watched, address);
         else if (watched.hasAnsweringMachine) {
-          this.#findMachine(watched, () => watched.reached = Reached.machine);
+          this.#probeMachine(watched, () => watched.reached = Reached.machine);
         }
       }
       if (watched.steps >= EVALUATE_AFTER) this.#evaluate(watched);
@@ -192,13 +192,13 @@ export class LivenessMonitor {
    * Firewalls may drop such probes, so a missing response counts only if the machine responded when the
    * connection was new.
    */
-  #findMachine(watched: Watched, onAnswer: () => void): void {
+  #probeMachine(watched: Watched, onAnswer: () => void): void {
     const { comm: { peerAddress, peerInfo } } = watched.link;
     if (sharesEventLoop(peerInfo)) return;
     const { signal } = watched.startProbe();
     this.#probes.add(async (ended) => {
       try {
-        await this.#options.platform.network.findMachine(peerAddress, AbortSignal.any([signal, ended]));
+        await this.#options.platform.network.probeMachine(peerAddress, AbortSignal.any([signal, ended]));
         onAnswer();
       } catch (error) {
         // could not probe: assume that it is up
@@ -240,7 +240,7 @@ export class LivenessMonitor {
     }
   }
 
-  #isRegular({ comm, isRegular }: WatchedLink): boolean {
+  #isRegular({ comm, isRegular }: WatchedConnection): boolean {
     const { silence = Infinity } = comm.peerInfo.javascript ?? {};
     return isRegular?.() ?? silence <= this.#stepMs * STEPS;
   }
@@ -271,7 +271,7 @@ function isBusyTooLong({ link: { comm, timeoutFactor } }: Watched, rounds: numbe
 
 /** Monitoring state of one connection. A round is one silence timeout's worth of steps. */
 class Watched {
-  readonly link: WatchedLink;
+  readonly link: WatchedConnection;
   /** Number of silent steps in the current round. */
   steps = 0;
   /** Number of consecutive silent rounds. */
@@ -290,7 +290,7 @@ class Watched {
   #sentBytes = 0;
   #pendingProbe: AbortController | undefined;
 
-  constructor(link: WatchedLink) {
+  constructor(link: WatchedConnection) {
     this.link = link;
     this.#signs = this.#count();
   }

@@ -7,7 +7,7 @@ import { systemPlatform } from "../core/platform.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { EVENT_LOOP } from "../../internal/async/event_loop_id.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
-import { LivenessMonitor, type WatchedLink } from "./liveness.ts";
+import { LivenessMonitor, type WatchedConnection } from "./liveness.ts";
 
 const PEER = "tcp://10.0.0.1:8786" as Address;
 const never = new Promise<never>(() => {});
@@ -64,7 +64,7 @@ class Fixture {
       this.asked++;
       return this.reach === "nobody" ? never : Promise.resolve();
     };
-    const findMachine = async (_: Address, signal: AbortSignal) => {
+    const probeMachine = async (_: Address, signal: AbortSignal) => {
       this.machineAsked++;
       if (this.isOutOfSockets) throw new NotAskedError("no sockets");
       if (this.reach !== "nobody") return;
@@ -73,7 +73,7 @@ class Fixture {
     };
     this.monitor = new LivenessMonitor({
       silenceTimeout: 10_000,
-      platform: { ...systemPlatform, clock, network: { ...systemPlatform.network, probePort, findMachine } },
+      platform: { ...systemPlatform, clock, network: { ...systemPlatform.network, probePort, probeMachine } },
       connect: () => this.reach === "process" ? this.answer.then(() => new FakeComm(undefined).as()) : never,
     });
   }
@@ -83,7 +83,7 @@ class Fixture {
     return this.#step !== undefined;
   }
 
-  watch(comm: FakeComm, link: Partial<WatchedLink> = {}): () => void {
+  watch(comm: FakeComm, link: Partial<WatchedConnection> = {}): () => void {
     return this.monitor.watch({
       comm: comm.as(),
       address: PEER,
@@ -341,7 +341,7 @@ Deno.test("LivenessMonitor.beatMs suits the end with the shorter timeout", () =>
 Deno.test("LivenessMonitor probes an idle connection twice per timeout, so that firewalls keep it", async () => {
   const fixture = new Fixture();
   let probes = 0;
-  const comm = Object.assign(new FakeComm(OTHER_LOOP), { askMachine: () => void probes++ });
+  const comm = Object.assign(new FakeComm(OTHER_LOOP), { sendKeepAliveProbe: () => void probes++ });
   fixture.watch(comm, { isAwaited: () => false });
   await fixture.pass(30);
   assertEquals([probes, fixture.asked, fixture.gone], [6, 0, []]);

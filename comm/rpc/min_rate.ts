@@ -11,7 +11,7 @@ import { CommTimeoutError } from "../core/errors.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 
 /** Minimum transfer rate in bytes per millisecond (50 kB/s), for both directions together. */
-export const SLOWEST_RATE = 50;
+export const MIN_TRANSFER_RATE = 50;
 /** Number of progress checks per timeout. */
 const CHECKS = 10;
 /** Number of checks that a peer may fall behind. It is low enough to fire before `liveness.ts` would. */
@@ -63,7 +63,7 @@ export class MinRateMonitor implements Disposable {
     // Count checks rather than clock time, because nothing can arrive while this process is suspended.
     this.#stop = clock.every(step, () => {
       checks++;
-      const earned = (transferred(comm) - before) / SLOWEST_RATE / step;
+      const earned = (transferred(comm) - before) / MIN_TRANSFER_RATE / step;
       before = transferred(comm);
       behind += 1 - earned;
       // All open requests share our bandwidth, so scale the progress by their number. This lets a lagging

@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import type { Comm } from "../core/comm.ts";
 import { systemClock } from "../../internal/async/clock.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
-import { MinRateMonitor, SLOWEST_RATE, UnansweredError } from "./min_rate.ts";
+import { MIN_TRANSFER_RATE, MinRateMonitor, UnansweredError } from "./min_rate.ts";
 
 Deno.test("MinRateMonitor distinguishes a silent connection from a live peer that does not reply", () => {
   for (const signs of [0, 1]) {
@@ -43,13 +43,13 @@ function givenUpAt(requests: number, bytesAt: (check: number) => number): number
 }
 
 Deno.test("MinRateMonitor lets concurrent requests share the minimum rate", () => {
-  const quarter = () => SLOWEST_RATE / 4;
+  const quarter = () => MIN_TRANSFER_RATE / 4;
   assertEquals([1, 2, 4].map((requests) => givenUpAt(requests, quarter)), [10, 14, Infinity]);
   assertEquals(givenUpAt(4, (check) => check % 5 === 0 ? 5 * quarter() : 0), Infinity, "in bursts");
 });
 
 Deno.test("MinRateMonitor gives a stalled peer no extra time because other requests are open", () => {
-  const stops = (check: number) => check === 1 ? 20 * SLOWEST_RATE : 0;
+  const stops = (check: number) => check === 1 ? 20 * MIN_TRANSFER_RATE : 0;
   assertEquals([1, 100].map((requests) => givenUpAt(requests, stops)), [27, 27]);
   assertEquals(givenUpAt(100, () => 0), 7);
 });

@@ -234,7 +234,7 @@ export class ConnectionPool implements AsyncDisposable {
       // The peer is unreachable, so fail the queued requests too. Otherwise they would dial a few at a time,
       // and the last one would wait for the sum of all timeouts.
       if (connection === undefined && signal?.aborted !== true && !this.#hasConnectionTo(address)) {
-        throttle.turnAway(error);
+        throttle.rejectWaiters(error);
       }
       throw error;
     } finally {
@@ -301,9 +301,11 @@ export class ConnectionPool implements AsyncDisposable {
   }
 
   /** Enforces a minimum rate on requests for results, because other workers can provide them instead. */
-  #rateMonitorFor(comm: Comm, { isPaced }: Operation): MinRateMonitor | undefined { // hot: per request
+  #rateMonitorFor(comm: Comm, { hasMinimumRate }: Operation): MinRateMonitor | undefined { // hot: per request
     const { silenceTimeout = Infinity } = this.#options;
-    if (isPaced !== true || silenceTimeout === Infinity || comm.receivedBytes === undefined) return undefined;
+    if (hasMinimumRate !== true || silenceTimeout === Infinity || comm.receivedBytes === undefined) {
+      return undefined;
+    }
     return new MinRateMonitor(comm, silenceTimeout, this.#platform.clock, this.#rateMonitors);
   }
 
@@ -315,7 +317,7 @@ export class ConnectionPool implements AsyncDisposable {
       `Connections to "${address}" were dropped: the peer is gone`,
     ),
   ): void {
-    for (const throttle of this.#throttles.to(address)) throttle.turnAway(reason);
+    for (const throttle of this.#throttles.to(address)) throttle.rejectWaiters(reason);
     this.#dials.abort(address, reason);
     for (const connection of this.#connections) {
       if (connection.comm.peerAddress === address) this.#drop(connection, reason);

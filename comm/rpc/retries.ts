@@ -5,7 +5,7 @@
  * @module
  */
 
-import { CommAuthError, isLinkFailure } from "../core/errors.ts";
+import { CommAuthError, isConnectionFailure } from "../core/errors.ts";
 import type { Platform } from "../core/platform.ts";
 import type { RequestRetries } from "../core/connection_options.ts";
 
@@ -36,5 +36,5 @@ export async function withRequestRetries<T>(
 }
 
 function isWorthwhile(error: unknown): boolean {
-  return isLinkFailure(error) && !(error instanceof CommAuthError);
+  return isConnectionFailure(error) && !(error instanceof CommAuthError);
 }

@@ -8,7 +8,7 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { Deadline } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { ConnectionPool, DialLimits } from "./pool.ts";
@@ -36,7 +36,7 @@ const MORE_MS_PER_MB = 100_000;
  * `MinRateMonitor` is unsuitable because it lets a peer accumulate credit: one that hangs after 100 MB would
  * get half an hour.
  */
-export function timeToTake(
+export function scatterDeadline(
   worker: Address,
   values: Values,
   signal: AbortSignal | undefined,
@@ -76,7 +76,7 @@ export function copiesOf(broadcast: boolean | number, workers: number): number {
 }
 
 /** Whether a broadcast is large enough that workers should fetch most copies from each other. */
-export function isPassedOn(copies: number, nbytes: number): boolean {
+export function isRelayedByWorkers(copies: number, nbytes: number): boolean {
   return copies > 8 && nbytes > 2 ** 20;
 }
 
@@ -99,7 +99,7 @@ export async function scatterToWorkers(
 ): Promise<Map<Key, Address[]>> {
   const whoHas = new Map(Object.keys(values).map((key): [Key, Address[]] => [key as Key, []]));
   /** Number of workers that were tried for each key. */
-  const tried = new TextMap<Key, number>();
+  const tried = new StringMap<Key, number>();
   for (;;) {
     const byWorker = new Map<Address, Key[]>();
     let first = turn;

@@ -4,7 +4,7 @@ import type { Address } from "../../protocol/messages/types/fields.ts";
 import { serializeValue } from "../../protocol/values/values.ts";
 import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
-import { copiesOf, scatterToWorkers, timeToTake, type Values } from "./scatter_to_workers.ts";
+import { copiesOf, scatterDeadline, scatterToWorkers, type Values } from "./scatter_to_workers.ts";
 
 const WORKERS = ["a", "b", "c"] as Address[];
 const VALUES = { x: serializeValue(1), y: serializeValue(2) };
@@ -61,13 +61,13 @@ Deno.test("copiesOf is one without broadcast, all with it, and never more than t
   for (const [broadcast, expected] of cases) assertEquals(copiesOf(broadcast, 3), expected);
 });
 
-Deno.test("timeToTake extends the deadline while bytes are sent to its worker, but not to others", () => {
+Deno.test("scatterDeadline extends the deadline while bytes are sent to its worker, but not to others", () => {
   const secondsIfSendingTo = (address: string, until: number) => {
     const clock = new ManualClock();
     const comm = { peerAddress: address as Address, sentBytes: 0 };
     const pool = { openComms: [comm as Partial<Comm> as Comm] };
     const values = { x: new Serialized({}, [new Uint8Array(1e6)]) };
-    using limit = timeToTake("a" as Address, values, undefined, pool, clock);
+    using limit = scatterDeadline("a" as Address, values, undefined, pool, clock);
     for (const [callback, milliseconds] of clock.timers) {
       clock.timers.delete(callback);
       clock.milliseconds += milliseconds;

@@ -18,8 +18,8 @@ import { errorReply } from "../../protocol/values/errors/remote_error.ts";
 import { Entries, isLong, writeInSlices } from "../../protocol/framing/sliced_responses.ts";
 import {
   ADMINISTER,
-  type LackingOperation,
   type Operation,
+  type UnimplementedOperation,
 } from "../../protocol/messages/types/operation_table.ts";
 import { faultOf } from "./disconnect_reason.ts";
 import type { AccessGuard } from "./access_guard.ts";
@@ -192,13 +192,13 @@ export class Server implements AsyncDisposable {
 
   /** Serves the multiplexed channels of a connection until it closes. */
   async #serveChannels(comm: Comm): Promise<void> {
-    if (comm.becomeCarrier === undefined || comm.carrier !== undefined) {
+    if (comm.startMultiplexing === undefined || comm.carrier !== undefined) {
       throw new MessageError(
         "Cannot open channels on this comm: it is itself a channel, or an in-process comm",
       );
     }
     await comm.write({} satisfies ChannelsStart);
-    const reason = await comm.becomeCarrier((channel) => this.serve(channel)).ended;
+    const reason = await comm.startMultiplexing((channel) => this.serve(channel)).ended;
     const fault = faultOf(reason);
     if (fault !== undefined) this.#logDropped(comm, fault.message);
   }
@@ -225,7 +225,7 @@ export class Server implements AsyncDisposable {
     } finally {
       turn?.[Symbol.dispose](); // faster than `using`, which has a cost even for undefined
     }
-    return !(asked.isLast || operation?.endsLink === true || size === "stream");
+    return !(asked.isLast || operation?.closesConnection === true || size === "stream");
   }
 
   /** Reads the next request. If the message is not a request, returns whether the connection stays open. */
@@ -427,7 +427,7 @@ export class Server implements AsyncDisposable {
    * Returns the error reply for an operation of Dask that this role does not implement. Python would take a
    * nil reply for success, and believe for example that it holds a lock.
    */
-  #lacking({ op, instead }: LackingOperation, comm: Comm): unknown {
+  #lacking({ op, instead }: UnimplementedOperation, comm: Comm): unknown {
     const text = `This ${this.#name} of @dask/distributed does not have Dask's operation "${op}"`;
     this.#peers.about(comm.peerAddress, `${text}, which ${comm.peerAddress} asked for`);
     const whole = instead === undefined ? `${text} yet` : `${text}. ${instead}`;

@@ -86,7 +86,7 @@ const role: ServerOptions = {
       });
     },
   }, {
-    close: { endsLink: true },
+    close: { closesConnection: true },
     "register-client": { answer: "stream", refusal: refusals["register-client"] },
     "register-worker": { answer: "stream", refusal: refusals["register-worker"] },
   }),
@@ -581,7 +581,7 @@ for (const scheme of ["tcp", "inproc"] as const) {
 }
 
 Deno.test("Server replies to an unimplemented Dask operation with an error, because Python takes nil for success", async () => {
-  const operation = { op: "semaphore_acquire", access: ADMINISTER, isLacking: true } as const;
+  const operation = { op: "semaphore_acquire", access: ADMINISTER, isUnimplemented: true } as const;
   await using server = new Server({ name: "Scheduler", operations: [{ operation }] });
   await using listener = await server.listen("tcp://127.0.0.1:0");
   using peer = await RawPeer.greet(listener.contactAddress);

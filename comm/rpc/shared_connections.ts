@@ -22,7 +22,7 @@ import { RpcError } from "./errors.ts";
 const SHARED_MS = 10_000;
 
 /** Opens comms as channels of shared connections. All callers must have the same credentials and limits. */
-export class SharedLinks {
+export class SharedConnections {
   readonly #network: Pick<Network, "connect">;
   readonly #clock: Clock;
   /** The connection that gets new channels, by the peer's role and address. */
@@ -149,9 +149,9 @@ class SharedConnection {
     const { signal } = this.#givenUp;
     const comm = await dial(signal);
     try {
-      if (isPython(comm.peerInfo) || comm.becomeCarrier === undefined) return undefined;
+      if (isPython(comm.peerInfo) || comm.startMultiplexing === undefined) return undefined;
       const { error } = await call(comm, CHANNEL_OPERATIONS.open_channels, {}, signal);
-      return this.#channels = error === undefined ? comm.becomeCarrier() : undefined;
+      return this.#channels = error === undefined ? comm.startMultiplexing() : undefined;
     } catch (error) {
       if (error instanceof RpcError) return undefined; // the peer lists the operation in `blocked-handlers`
       throw error;

@@ -13,14 +13,14 @@ import { served } from "../../tests/support/served.ts";
 import { SilentProxy } from "../../tests/support/silent_proxy.ts";
 import { call } from "./call.ts";
 import { Server, type ServerOptions } from "./server.ts";
-import { SharedLinks } from "./shared_connections.ts";
+import { SharedConnections } from "./shared_connections.ts";
 
 /** Fires the timers that are currently set. */
 function passTime({ timers }: ManualClock): void {
   for (const callback of [...timers.keys()]) if (timers.delete(callback)) callback();
 }
 
-/** An echo server, and `SharedLinks` to it that record each connection they open. */
+/** An echo server, and `SharedConnections` to it that record each connection they open. */
 async function start(options: Partial<ServerOptions> = {}, scheme: keyof typeof SCHEMES = "tls") {
   const sides = await sidesOf(scheme);
   const operations = served({ echo: ({ data }) => data });
@@ -33,7 +33,7 @@ async function start(options: Partial<ServerOptions> = {}, scheme: keyof typeof 
     links.push(comm);
     return comm;
   };
-  const shared = new SharedLinks({ connect: dial }, clock);
+  const shared = new SharedConnections({ connect: dial }, clock);
   return {
     server,
     clock,
@@ -52,7 +52,7 @@ async function start(options: Partial<ServerOptions> = {}, scheme: keyof typeof 
 const echo = (comm: Comm, data: unknown) => call(comm, untyped("echo"), { data });
 
 for (const scheme of ["tcp", "tls"] as const) {
-  Deno.test(`SharedLinks opens many comms on one connection, with that connection's certificate, ${scheme}`, async () => {
+  Deno.test(`SharedConnections opens many comms on one connection, with that connection's certificate, ${scheme}`, async () => {
     await using peer = await start({ limits: { links: 1 } }, scheme);
     const comms = await Promise.all(Array.from({ length: 300 }, () => peer.open()));
     assertEquals(await Promise.all(comms.map((comm, i) => echo(comm, i))), [...comms.keys()]);
@@ -66,7 +66,7 @@ for (const scheme of ["tcp", "tls"] as const) {
   });
 }
 
-Deno.test("SharedLinks dials again after a while, and closes the old connection with its last channel", async () => {
+Deno.test("SharedConnections dials again after a while, and closes the old connection with its last channel", async () => {
   await using peer = await start();
   const old = await peer.open();
   peer.passTime();
@@ -77,7 +77,7 @@ Deno.test("SharedLinks dials again after a while, and closes the old connection 
   while (peer.server.comms().size > 3) await echo(asking, 0);
 });
 
-Deno.test("SharedLinks drops a stalled connection once all its channels were aborted", async () => {
+Deno.test("SharedConnections drops a stalled connection once all its channels were aborted", async () => {
   await using peer = await start({}, "tcp");
   await using proxy = new SilentProxy(peer.address);
   const comms = await Promise.all(Array.from({ length: 40 }, () => peer.open({}, proxy.address as Address)));
@@ -91,7 +91,7 @@ Deno.test("SharedLinks drops a stalled connection once all its channels were abo
   await writes;
 });
 
-Deno.test("SharedLinks dials again when the connection has closed, and for a probe", async () => {
+Deno.test("SharedConnections dials again when the connection has closed, and for a probe", async () => {
   await using peer = await start();
   const first = await peer.open();
   assertEquals((await peer.open({ isProbe: true })).carrier, undefined);
@@ -101,7 +101,7 @@ Deno.test("SharedLinks dials again when the connection has closed, and for a pro
   assertEquals(await echo(await peer.open(), 1), 1);
 });
 
-Deno.test("SharedLinks keeps dialling if the first caller cancels, and does not cache a failure", async () => {
+Deno.test("SharedConnections keeps dialling if the first caller cancels, and does not cache a failure", async () => {
   await using peer = await start();
   const controller = new AbortController();
   const [first, second] = [peer.open({ signal: controller.signal }), peer.open()];
@@ -109,7 +109,7 @@ Deno.test("SharedLinks keeps dialling if the first caller cancels, and does not 
   await assertRejects(() => first, RangeError);
   assertEquals([await echo(await second, 1), peer.links.length], [1, 1]);
   let dials = 0;
-  const failing = new SharedLinks(
+  const failing = new SharedConnections(
     { connect: () => Promise.reject(new Error(`dial ${++dials}`)) },
     peer.clock,
   );
@@ -118,14 +118,14 @@ Deno.test("SharedLinks keeps dialling if the first caller cancels, and does not 
   }
 });
 
-Deno.test("SharedLinks waits for a dial as long as a caller does, and no longer", async () => {
+Deno.test("SharedConnections waits for a dial as long as a caller does, and no longer", async () => {
   const clock = new ManualClock();
   const dials: AbortSignal[] = [];
   const hang = (_: string, { signal }: ConnectOptions = {}) => {
     dials.push(signal as AbortSignal);
     return orAborted(new Promise<never>(() => {}), signal);
   };
-  const shared = new SharedLinks({ connect: hang }, clock);
+  const shared = new SharedConnections({ connect: hang }, clock);
   const caller = new AbortController();
   const waiting = shared.connect("tcp://127.0.0.1:1" as Address, { signal: caller.signal });
   for (let i = 0; i < 5; i++) passTime(clock);
@@ -136,7 +136,7 @@ Deno.test("SharedLinks waits for a dial as long as a caller does, and no longer"
   assertEquals([dials.map(({ aborted }) => aborted), clock.timers.size], [[true], 0]);
 });
 
-Deno.test("SharedLinks uses separate connections if the peer refuses or lacks channels", async () => {
+Deno.test("SharedConnections uses separate connections if the peer refuses or lacks channels", async () => {
   const access = (op: string) => op === "open_channels" ? "not for observers" : undefined;
   for (const [options, scheme] of [[{ access }, "tls"], [{}, "inproc"]] as const) {
     await using peer = await start(options, scheme);

@@ -158,8 +158,8 @@ export class Throttle {
   }
 
   /** Rejects all queued requests with `reason`. */
-  turnAway(reason: unknown): void {
-    this.#gate.turnAway(reason);
+  rejectWaiters(reason: unknown): void {
+    this.#gate.rejectWaiters(reason);
   }
 
   #check(): void {

@@ -30,7 +30,7 @@ export interface ByteStream {
   readonly remoteAddr: SocketAddress;
   /**
    * Details of the TLS session; absent on plain sockets, and for unauthenticated peers
-   * (`TlsTransport.listenToStrangers`).
+   * (`TlsTransport.listenUnauthenticated`).
    */
   readonly tls?: TlsInfo;
   /** Number of written bytes that the operating system, or a bounded buffer, has accepted. */
@@ -63,7 +63,7 @@ export interface ByteStream {
    * Makes the operating system send a TCP keep-alive probe, unless data is in flight. After ten unanswered
    * probes the connection breaks. Absent if the transport cannot do this.
    */
-  askMachine?(): void;
+  sendKeepAliveProbe?(): void;
   /** Drops the connection immediately; pending reads and writes reject. Idempotent. */
   abort(): void;
 }

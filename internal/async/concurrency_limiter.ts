@@ -83,7 +83,7 @@ export class ConcurrencyLimiter {
   }
 
   /** Rejects all queued callers with `reason`. */
-  turnAway(reason: unknown): void {
+  rejectWaiters(reason: unknown): void {
     for (const waiter of this.#queue) waiter.settle?.({ reason });
   }
 

@@ -43,7 +43,7 @@ Deno.test("ConcurrencyLimiter gives no permit to aborted or rejected callers", a
   gate.leave();
   come("f");
   come("g");
-  gate.turnAway("gone");
+  gate.rejectWaiters("gone");
   come("h");
   assertEquals(await news(), ["c", "f: gone", "g: gone"]);
   gate.leave();

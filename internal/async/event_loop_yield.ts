@@ -88,14 +88,14 @@ async function setProbeTimer(): Promise<void> {
 
 function startPause(): void {
   isPausing = true;
-  lookAtSockets(() => {
+  afterSocketPoll(() => {
     probe(performance.now());
     resumeNext();
   });
 }
 
 /** Calls `done` after enough event-loop turns for Deno to poll all sockets, or after `PAUSE_MS` at most. */
-export function lookAtSockets(done: () => void): void {
+export function afterSocketPoll(done: () => void): void {
   const began = performance.now();
   let turns = 0;
   const turn = (): void => {

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { setImmediate } from "node:timers";
-import { lookAtSockets, pauseIfBusy } from "./event_loop_yield.ts";
+import { afterSocketPoll, pauseIfBusy } from "./event_loop_yield.ts";
 
 /** Keeps the process busy until there is a pause. */
 function busyUntilPause(): Promise<void> {
@@ -80,14 +80,14 @@ async function firstOf(client: Deno.Conn, server: Deno.Conn): Promise<string[]> 
   spin();
   const reading = server.read(new Uint8Array(1)).then(() => seen.push("socket"));
   await client.write(new Uint8Array(1));
-  await new Promise<void>((resolve) => lookAtSockets(resolve));
+  await new Promise<void>((resolve) => afterSocketPoll(resolve));
   seen.push("pause");
   isOver = true;
   await reading;
   return seen;
 }
 
-Deno.test("lookAtSockets delivers pending data even on a busy event loop", async () => {
+Deno.test("afterSocketPoll delivers pending data even on a busy event loop", async () => {
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   using client = await Deno.connect({ hostname: "127.0.0.1", port: listener.addr.port });
   using server = await listener.accept();

@@ -8,7 +8,7 @@
  */
 
 import { setImmediate } from "node:timers";
-import { lookAtSockets } from "./event_loop_yield.ts";
+import { afterSocketPoll } from "./event_loop_yield.ts";
 
 /** Time budget per event-loop turn, in milliseconds. Once it is spent, further requests are queued. */
 const BUDGET_MS = 5;
@@ -24,7 +24,7 @@ interface Waiting {
 }
 
 /** A fair queue of requests. The time used by each peer is reset whenever the queue is empty. */
-export class FairTurns {
+export class FairQueue {
   readonly #waiting: Waiting[] = [];
   /** Milliseconds used, by peer name. */
   readonly #used = new Map<string, number>();
@@ -72,7 +72,7 @@ export class FairTurns {
     this.#isResetScheduled = false;
     this.#spent = 0;
     if (this.#waiting.length === 0) this.#used.clear();
-    else if (wasLong) lookAtSockets(() => this.#next());
+    else if (wasLong) afterSocketPoll(() => this.#next());
     else this.#next();
   }
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { FairTurns } from "./fair_queue.ts";
+import { FairQueue } from "./fair_queue.ts";
 
 /** Keeps the process busy. */
 function work(milliseconds: number): void {
@@ -7,8 +7,8 @@ function work(milliseconds: number): void {
   while (performance.now() - start < milliseconds);
 }
 
-Deno.test("FairTurns serves the peer with the least usage first, and never queues cheap requests", async () => {
-  const turns = new FairTurns();
+Deno.test("FairQueue serves the peer with the least usage first, and never queues cheap requests", async () => {
+  const turns = new FairQueue();
   const order: string[] = [];
   const ask = async (peer: string, milliseconds: number) => {
     const turn = turns.enter(peer);
@@ -24,8 +24,8 @@ Deno.test("FairTurns serves the peer with the least usage first, and never queue
   assertEquals([turns.enter("greedy"), turns.enter("modest")], [undefined, undefined]);
 });
 
-Deno.test("FairTurns does not starve an expensive request behind many cheap ones", async () => {
-  const turns = new FairTurns();
+Deno.test("FairQueue does not starve an expensive request behind many cheap ones", async () => {
+  const turns = new FairQueue();
   turns.charge("modest", 6);
   let isOver = false;
   const flood = async () => {
@@ -41,8 +41,8 @@ Deno.test("FairTurns does not starve an expensive request behind many cheap ones
   await Promise.all(floods);
 });
 
-Deno.test("FairTurns limits the head start of a new peer", async () => {
-  const turns = new FairTurns();
+Deno.test("FairQueue limits the head start of a new peer", async () => {
+  const turns = new FairQueue();
   const order: string[] = [];
   const ask = async (peer: string) => {
     await turns.enter(peer);

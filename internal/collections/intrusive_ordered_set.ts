@@ -16,7 +16,7 @@ const COMPACT_MIN = 64;
  * Each subclass keeps the position in its own field of the task. So a task can be in only one instance of
  * each subclass at a time.
  */
-export abstract class IndexedLine<Task> implements Iterable<Task> {
+export abstract class IntrusiveOrderedSet<Task> implements Iterable<Task> {
   /** Removed tasks leave undefined gaps. The last element is never a gap. */
   #items: (Task | undefined)[] = [];
   /** Position that corresponds to array index 0. Earlier positions were dropped by compaction. */

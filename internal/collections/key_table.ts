@@ -8,13 +8,13 @@
  *   full garbage collection.
  *
  * The hash function here is fast but not collision-resistant, and peers choose the keys. Colliding keys go to
- * a `TextMap`, so no look-up takes more than a few probes.
+ * a `StringMap`, so no look-up takes more than a few probes.
  *
  * @module
  */
 
 import { codeAt } from "../char_code_at.ts";
-import { TextMap } from "./string_map.ts";
+import { StringMap } from "./string_map.ts";
 
 /**
  * A key is hashed backwards, over its chunk indices, until a word of 7 characters (part of its token) is
@@ -54,7 +54,7 @@ function hashOf(key: string): number { // hot: per look-up
   return hash ^ hash >>> 15 | 1 << 31;
 }
 
-/** An insertion-ordered map with string keys. Like `TextMap`, it resists hash flooding. */
+/** An insertion-ordered map with string keys. Like `StringMap`, it resists hash flooding. */
 export class KeyTable<K extends string, V extends object | number> implements ReadonlyMap<K, V> {
   /** Key and value at each position. Positions are filled in order; a removed entry leaves a gap. */
   readonly #entries: (K | V | undefined)[] = [];
@@ -67,7 +67,7 @@ export class KeyTable<K extends string, V extends object | number> implements Re
   /** The open-addressing index: pairs of hash and position. Two slots per position; no hash occurs twice. */
   #slots: Int32Array;
   /** Positions of the colliding keys, which have no slot of their own. */
-  readonly #collided = new TextMap<K, number>();
+  readonly #collided = new StringMap<K, number>();
   /** Number of positions used, including gaps. */
   #used = 0;
   /** All earlier positions are gaps. Saves rescanning them when a caller keeps removing the oldest entry. */

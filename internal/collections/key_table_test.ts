@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { runToEnd } from "../../tests/support/processes.ts";
 import { KeyTable } from "./key_table.ts";
-import { TextMap } from "./string_map.ts";
+import { StringMap } from "./string_map.ts";
 
 interface Value {
   readonly number: number;
@@ -69,13 +69,13 @@ Deno.test("KeyTable finds keys with equal hashes or crowded slots", () => {
 });
 
 Deno.test("KeyTable hashes tuples by their token and all indices, and keeps no key that was removed", () => {
-  const { set, delete: remove } = TextMap.prototype;
+  const { set, delete: remove } = StringMap.prototype;
   let collided = 0;
-  TextMap.prototype.set = function (key, value) {
+  StringMap.prototype.set = function (key, value) {
     if (!this.has(key)) collided++;
     return set.call(this, key, value);
   };
-  TextMap.prototype.delete = function (key) {
+  StringMap.prototype.delete = function (key) {
     return remove.call(this, key) && collided-- > 0;
   };
   try {
@@ -87,7 +87,7 @@ Deno.test("KeyTable hashes tuples by their token and all indices, and keeps no k
     for (let i = 0; i < 10_000; i++) table.set(`\u0001["add-${i % 4}c0ffee",${i >> 2},0,100000]`, i);
     assert(collided < 100, `${collided} keys have no slot`);
   } finally {
-    Object.assign(TextMap.prototype, { set, delete: remove });
+    Object.assign(StringMap.prototype, { set, delete: remove });
   }
 });
 

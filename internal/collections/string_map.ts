@@ -42,7 +42,7 @@ function bare<T extends string>(text: T): T {
 }
 
 /** A `Map` with string keys that resists hash flooding. */
-export class TextMap<K extends string, V> extends Map<K, V> {
+export class StringMap<K extends string, V> extends Map<K, V> {
   /** Creates a map with these entries. */
   constructor(entries?: Iterable<readonly [K, V]>) {
     super();
@@ -83,7 +83,7 @@ export class TextMap<K extends string, V> extends Map<K, V> {
 }
 
 /** A `Set` of strings that resists hash flooding. */
-export class TextSet<T extends string> extends Set<T> {
+export class StringSet<T extends string> extends Set<T> {
   /** Creates a set of these strings. */
   constructor(texts: Iterable<T> = []) {
     super();

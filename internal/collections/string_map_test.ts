@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { TextMap, TextSet } from "./string_map.ts";
+import { StringMap, StringSet } from "./string_map.ts";
 
 /** Strings that look like the internal encoding of numeric strings. */
 const LIKE_GUARDED = ["\u0001#x", "\u0001#1000131072"];
@@ -11,8 +11,8 @@ function isNumber(text: string): boolean {
   return /^\d{7,10}$/.test(text);
 }
 
-Deno.test("TextMap behaves like a Map, and stores no numeric string without a prefix", () => {
-  const map = new TextMap(TEXTS.map((text, i) => [text, i]));
+Deno.test("StringMap behaves like a Map, and stores no numeric string without a prefix", () => {
+  const map = new StringMap(TEXTS.map((text, i) => [text, i]));
   assert(![...Map.prototype.keys.call(map)].some(isNumber));
   const plain = new Map(TEXTS.map((text, i) => [text, i]));
   assertEquals([...map], [...plain]);
@@ -26,8 +26,8 @@ Deno.test("TextMap behaves like a Map, and stores no numeric string without a pr
   assertEquals([map.size, map.get("1000131072")], [0, undefined]);
 });
 
-Deno.test("TextSet behaves like a Set, and stores no numeric string without a prefix", () => {
-  const set = new TextSet(TEXTS);
+Deno.test("StringSet behaves like a Set, and stores no numeric string without a prefix", () => {
+  const set = new StringSet(TEXTS);
   assert(![...Set.prototype.values.call(set)].some((text) => isNumber(String(text))));
   const plain = new Set(TEXTS);
   assertEquals([[...set], [...set.keys()], [...set.entries()]], [[...plain], [...plain], [

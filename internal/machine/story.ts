@@ -68,7 +68,7 @@ export class Story<StateName extends string> {
   #count = 0;
   /** Index of the next entry. */
   #next = 0;
-  /** Entries since the last `takeNews`; undefined until its first call. */
+  /** Entries since the last `takeNewEntries`; undefined until its first call. */
   #news: StoryEntry<StateName>[] | undefined;
 
   /**
@@ -132,7 +132,7 @@ export class Story<StateName extends string> {
   }
 
   /** Returns all entries added since the last call. The first call returns none, and starts collecting. */
-  takeNews(): readonly StoryEntry<StateName>[] {
+  takeNewEntries(): readonly StoryEntry<StateName>[] {
     const news = this.#news ?? [];
     if (this.#news === undefined || news.length > 0) this.#news = [];
     return news;

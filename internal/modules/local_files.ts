@@ -39,11 +39,11 @@ export function readBytes(url: string): Uint8Array | Unread {
 /** Returns the text of a local file; undefined if it can't be read. */
 export function readText(url: string): string | undefined {
   const bytes = url.startsWith("file:") ? readBytes(url) : undefined;
-  return bytes instanceof Uint8Array ? textFrom(bytes) : undefined;
+  return bytes instanceof Uint8Array ? stringFromUtf8(bytes) : undefined;
 }
 
 /** Decodes UTF-8. */
-export function textFrom(bytes: Uint8Array): string {
+export function stringFromUtf8(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }
 

@@ -102,7 +102,7 @@ export const PORTS: Validator = either(PORT, listOf("ports", PORT, 2, 2));
 export const STRING: Validator = { wanted: "a string", accepts: (value) => typeof value === "string" };
 
 /** An object whose values are strings. `wanted` is the description for error messages. */
-export function textsByName(wanted: string): Validator {
+export function stringsByName(wanted: string): Validator {
   return {
     wanted,
     accepts: (value) =>

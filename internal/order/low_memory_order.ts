@@ -74,7 +74,7 @@ function peakOf(inputs: Edges, order: Uint32Array, widest: number, dependents?: 
  * @param submitted All tasks in submission order, which must be topological.
  * @param few Skip the search if `submitted` holds at most this many results.
  */
-export function* frugalOrder(
+export function* lowMemoryOrder(
   inputs: Edges,
   submitted: Uint32Array,
   few: number = FEW,
@@ -117,8 +117,8 @@ function* finish(walk: Walk, inputs: Edges): Generator<undefined, Candidate> {
   return { order, ...heldResults(inputs, order) };
 }
 
-/** Like {@linkcode frugalOrder}, but never yields. For small graphs. */
-export function frugalOrderAtOnce(inputs: Edges, submitted: Uint32Array): Uint32Array {
-  const search = frugalOrder(inputs, submitted);
+/** Like {@linkcode lowMemoryOrder}, but never yields. For small graphs. */
+export function lowMemoryOrderSync(inputs: Edges, submitted: Uint32Array): Uint32Array {
+  const search = lowMemoryOrder(inputs, submitted);
   for (let step = search.next();; step = search.next()) if (step.done) return step.value;
 }

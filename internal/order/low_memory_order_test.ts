@@ -2,7 +2,7 @@ import { assert, assertEquals, assertStrictEquals } from "@std/assert";
 import fc from "fast-check";
 import { GRAPH_SHAPES, type GraphShape } from "../../tests/support/graph_shapes.ts";
 import { Edges } from "./adjacency_lists.ts";
-import { frugalOrder, frugalOrderAtOnce, heldResults } from "./low_memory_order.ts";
+import { heldResults, lowMemoryOrder, lowMemoryOrderSync } from "./low_memory_order.ts";
 import { Walk } from "./depth_first_order.ts";
 
 const range = (length: number, first = 0) => Array.from({ length }, (_, i) => first + i);
@@ -28,7 +28,7 @@ function walk(graph: GraphShape, takesDetours: boolean): number[] {
 
 function heldAfterOrdering(graph: GraphShape) {
   const [inputs, submitted] = submit(graph);
-  return heldResults(inputs, frugalOrderAtOnce(inputs, submitted));
+  return heldResults(inputs, lowMemoryOrderSync(inputs, submitted));
 }
 
 Deno.test("Walk orders each task once, after its inputs", () => {
@@ -51,36 +51,36 @@ Deno.test("heldResults counts the results that are computed and still needed", (
   assertEquals(of(...roots(20), [0], range(21)), { all: 21, passing: 1, needed: 21 });
 });
 
-Deno.test("frugalOrder keeps the order of submission if that holds few results, or no other holds far fewer", () => {
+Deno.test("lowMemoryOrder keeps the order of submission if that holds few results, or no other holds far fewer", () => {
   const allToAll = [...roots(30), ...range(900).map((i) => [i % 30, Math.floor(i / 30)])];
   for (const graph of [zip(5), [...roots(100), range(100)], allToAll]) {
     const [inputs, submitted] = submit(graph);
-    assertStrictEquals(frugalOrderAtOnce(inputs, submitted), submitted);
+    assertStrictEquals(lowMemoryOrderSync(inputs, submitted), submitted);
   }
 });
 
-Deno.test("frugalOrder does not reorder a shuffle, which would reread each input many times", () => {
+Deno.test("lowMemoryOrder does not reorder a shuffle, which would reread each input many times", () => {
   const cuts = range(20).flatMap((row) => [[], ...range(20).map(() => [21 * row])]);
   const joins = range(20, 1).map((column) => range(20).map((row) => 21 * row + column));
   const [inputs, submitted] = submit([...cuts, ...joins]);
-  assert(frugalOrderAtOnce(inputs, submitted) === submitted);
+  assert(lowMemoryOrderSync(inputs, submitted) === submitted);
 });
 
-Deno.test("frugalOrder keeps unrelated work before a graph of which only one input was submitted earlier", () => {
+Deno.test("lowMemoryOrder keeps unrelated work before a graph of which only one input was submitted earlier", () => {
   const stores = range(50).map((i) => [3 + i, 53 + i, 0]);
-  const order = frugalOrderAtOnce(...submit([[], [], [1], ...roots(100), ...stores]));
+  const order = lowMemoryOrderSync(...submit([[], [], [1], ...roots(100), ...stores]));
   assertEquals([...order.subarray(0, 6)], [1, 2, 0, 3, 53, 103]);
 });
 
-Deno.test("frugalOrder frees inputs early even if a final task collects all results", () => {
+Deno.test("lowMemoryOrder frees inputs early even if a final task collects all results", () => {
   assertEquals(heldAfterOrdering([...zip(100), [...range(100, 200), 0]]).passing, 2);
 });
 
-Deno.test("frugalOrder runs all dependents of an input before it continues to a distant goal", () => {
+Deno.test("lowMemoryOrder runs all dependents of an input before it continues to a distant goal", () => {
   const [first, second] = [range(100).map((i) => [i]), range(100).map((i) => [i, 100 + i])];
   assertEquals(heldAfterOrdering([...roots(200), ...first, ...second, range(200, 200)]).passing, 2);
 });
 
-Deno.test("frugalOrder yields before its search, and after every 10,000 tasks", () => {
-  assertEquals([...frugalOrder(...submit(zip(10_000)))].length, 1 + 3);
+Deno.test("lowMemoryOrder yields before its search, and after every 10,000 tasks", () => {
+  assertEquals([...lowMemoryOrder(...submit(zip(10_000)))].length, 1 + 3);
 });

@@ -77,7 +77,7 @@ export function collectGarbage(urgency = 1): void {
   const heap = getHeapStatistics();
   const until = now + INCREMENTAL_TIMEOUT_MS;
   if (incremental === undefined) {
-    if (heap.used_heap_size < SMALL_HEAP_BYTES) return collectAtOnce();
+    if (heap.used_heap_size < SMALL_HEAP_BYTES) return collectGarbageSync();
     incremental = {
       startedAt: now,
       bytes: Math.max(heap.heap_size_limit * TRIGGER_FRACTION, heap.used_heap_size * GROWTH),
@@ -87,7 +87,7 @@ export function collectGarbage(urgency = 1): void {
     sentinel = {};
   } else if (incremental.bytes < heap.heap_size_limit) {
     incremental = { startedAt: now, bytes: incremental.bytes * 2, until };
-  } else return collectAtOnce();
+  } else return collectGarbageSync();
   try {
     new ArrayBuffer(incremental.bytes).transfer(0);
   } catch { // the allocation failed, which made V8 run a synchronous GC
@@ -100,12 +100,12 @@ export function collectGarbage(urgency = 1): void {
  */
 export function collectIfQuick(): boolean {
   if (getHeapStatistics().used_heap_size >= SMALL_HEAP_BYTES_PAUSED) return false;
-  collectAtOnce();
+  collectGarbageSync();
   return true;
 }
 
 /** Runs a synchronous GC, however long it takes. */
-export function collectAtOnce(): void {
+export function collectGarbageSync(): void {
   const startedAt = systemClock.now();
   if (collect === undefined) {
     setFlagsFromString("--expose-gc"); // applies only to contexts created afterwards

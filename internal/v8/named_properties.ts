@@ -42,7 +42,7 @@ export function nameOn(view: ArrayBufferView): PropertyKey | undefined {
 }
 
 /** Whether an array is known to have no enumerable non-index property. Always false outside Deno. */
-export function isSurelyNameless(array: readonly unknown[]): boolean {
+export function hasOnlyIndices(array: readonly unknown[]): boolean {
   return listNames?.(array, ENUMERABLE).length === 0;
 }
 

@@ -9,7 +9,7 @@
  */
 
 import { getHeapStatistics } from "node:v8";
-import { collectAtOnce, collectGarbage, collectIfQuick, onCollected } from "./garbage_collection.ts";
+import { collectGarbage, collectGarbageSync, collectIfQuick, onCollected } from "./garbage_collection.ts";
 
 /** Dropped bytes at which an idle thread triggers a GC, which takes about 20 ms. */
 const IDLE_BYTES = 32 * 2 ** 20;
@@ -93,5 +93,5 @@ export function freeIfIdle(): void {
 
 /** Runs a GC when a worker closes, if it has dropped at least 32 MiB and more than the size of the heap. */
 export function freeAtEnd(): void {
-  if (dropped >= Math.max(IDLE_BYTES, getHeapStatistics().used_heap_size)) collectAtOnce();
+  if (dropped >= Math.max(IDLE_BYTES, getHeapStatistics().used_heap_size)) collectGarbageSync();
 }

@@ -5,7 +5,7 @@ import { freeDropped, freeIfIdle, noteDropped } from "./shared_memory.ts";
 const MIB = 2 ** 20;
 
 /** Calls `look` until too few dropped bytes remain to trigger a collection. */
-async function untilFree(look: () => void): Promise<void> {
+async function getDataWithRetries(look: () => void): Promise<void> {
   for (let looks = 0; freeDropped(false); looks++) {
     assert(looks < 3000, "nobody looks for garbage"); // cool-downs are longer on a busy machine
     look();
@@ -18,16 +18,16 @@ Deno.test("freeDropped collects when the thread is idle, and between tasks only 
   assertEquals(freeDropped(true), false, "it is not worth while");
   noteDropped(50 * MIB);
   assertEquals([freeDropped(false), freeDropped(false)], [true, true], "it is when the thread is idle");
-  await untilFree(() => freeDropped(true));
+  await getDataWithRetries(() => freeDropped(true));
   noteDropped(200 * MIB);
-  await untilFree(() => {});
+  await getDataWithRetries(() => {});
 });
 
 Deno.test("freeIfIdle treats a thread that drops little as idle", async () => {
   noteDropped(50 * MIB);
   freeIfIdle();
   assertEquals(freeDropped(false), true, "much came since the last call");
-  await untilFree(() => {
+  await getDataWithRetries(() => {
     noteDropped(1000);
     freeIfIdle();
   });

@@ -9,7 +9,7 @@ import { codeAt } from "../../internal/char_code_at.ts";
 import { isOneValue } from "../msgpack/single_value.ts";
 
 /** A frame stored as a string with one character per byte. */
-export type FrameText = string;
+export type FrameString = string;
 
 /** The MessagePack tag of an array whose length follows in four bytes. */
 const ARRAY_32 = 0xdd;
@@ -23,7 +23,7 @@ const codesByLength = new Map<number, number[]>();
  * exactly one MessagePack value: when concatenated into an array, any other frame would shift or swallow its
  * neighbours.
  */
-export function frameText(frame: Uint8Array): FrameText | undefined { // hot: per task
+export function frameToString(frame: Uint8Array): FrameString | undefined { // hot: per task
   const { length } = frame;
   if (!isOneValue(frame)) return undefined;
   let codes = codesByLength.get(length);
@@ -32,13 +32,13 @@ export function frameText(frame: Uint8Array): FrameText | undefined { // hot: pe
   return String.fromCharCode.apply(null, codes);
 }
 
-/** Converts a string from {@linkcode frameText} back to a frame. */
-export function frameOfText(text: FrameText): Uint8Array {
+/** Converts a string from {@linkcode frameToString} back to a frame. */
+export function frameFromString(text: FrameString): Uint8Array {
   return listOfFrames([text]).subarray(ARRAY_HEAD_BYTES);
 }
 
 /** Concatenates `frames` into the frame of one MessagePack array, without decoding them. */
-export function listOfFrames(frames: readonly FrameText[]): Uint8Array {
+export function listOfFrames(frames: readonly FrameString[]): Uint8Array {
   let at = ARRAY_HEAD_BYTES;
   const list = new Uint8Array(frames.reduce((nbytes, { length }) => nbytes + length, at));
   list[0] = ARRAY_32;

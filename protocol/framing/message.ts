@@ -16,7 +16,7 @@ import { DEPTH_MAX, Encoder } from "../msgpack/encode.ts";
 import { MsgpackError } from "../msgpack/error.ts";
 import { needsSplit, SHARD_BYTES, splitPayload } from "./payload_shards.ts";
 import { type Payload, Pickled, Serialized, type SerializedHeader, Written } from "../msgpack/serialized.ts";
-import type { ShortForms } from "../msgpack/compact_forms.ts";
+import type { CompactForms } from "../msgpack/compact_forms.ts";
 
 export { MsgpackError };
 
@@ -29,7 +29,7 @@ export interface EncodeOptions {
   /** The peer's limits on message size. Default: none. */
   readonly limits?: MessageLimits;
   /** Compact forms that the peer supports, used for the messages of a batch. Default: none. */
-  readonly forms?: ShortForms | undefined;
+  readonly forms?: CompactForms | undefined;
 }
 
 const bodies = new Encoder(false, true);
@@ -110,7 +110,7 @@ function encodeHeader(header: SerializedHeader, count: number): EncodedHeader {
 }
 
 /** Maximum bytes of a string in a message body. Large user values travel as payloads instead. */
-export const TEXT_BYTES: number = 16 * 2 ** 20;
+export const STRING_BYTES_MAX: number = 16 * 2 ** 20;
 /** Maximum number of numeric keys per map or set. Dask's own messages have none. */
 const NUMERIC_KEYS = 1000;
 /** Maximum number of very long string keys per message. Only user data has any. */
@@ -125,7 +125,7 @@ export function decodeLimits(limits: Partial<DecodeLimits> = {}): DecodeLimits {
     depth,
     mapEntries,
     repeatedBytes,
-    stringBytes: TEXT_BYTES,
+    stringBytes: STRING_BYTES_MAX,
     numericKeys: NUMERIC_KEYS,
     longKeys: LONG_KEYS,
     forms,

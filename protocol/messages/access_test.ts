@@ -6,7 +6,7 @@ import type { Grant } from "./types/grant.ts";
 import { COORDINATION } from "./requests/coordination.ts";
 import {
   ADMINISTER,
-  isLacking,
+  isUnimplemented,
   mayUse,
   type OperationTable,
   type StreamTable,
@@ -28,7 +28,7 @@ const PEERS: readonly (readonly [letter: string, grant: Grant])[] = [
 
 /** Returns who may use each operation of a table. */
 function lettersOf(table: OperationTable | StreamTable): Record<string, string> {
-  const rows = Object.values(table).filter((row) => !isLacking(row));
+  const rows = Object.values(table).filter((row) => !isUnimplemented(row));
   return Object.fromEntries(rows.map(({ op, access }) => {
     const may = PEERS.filter(([, grant]) => mayUse(access, grant));
     return [op, may.map(([letter]) => letter).join("")];
@@ -201,7 +201,7 @@ Deno.test("Only workers may send WORKER_STREAM messages, and only the scheduler 
 Deno.test("mayUse restricts unimplemented operations to administrators", () => {
   for (const table of [SCHEDULER_OPERATIONS, WORKER_OPERATIONS, CLIENT_STREAM, WORKER_STREAM]) {
     for (const row of Object.values<OperationTable[string] | StreamTable[string]>(table)) {
-      if (isLacking(row)) assertEquals(row.access, ADMINISTER, row.op);
+      if (isUnimplemented(row)) assertEquals(row.access, ADMINISTER, row.op);
     }
   }
   const may = PEERS.filter(([, grant]) => mayUse(ADMINISTER, grant));

@@ -144,7 +144,7 @@ const PART = /\s*(?:([(),])|'((?:[^'\\]|\\.)*)'|"((?:[^"\\]|\\.)*)"|(-?\d+(?:\.\
  * Returns the canonical forms of the keys that a user may mean by typing `text`: the string itself, and the
  * tuple or number with that Python `repr`. Keys that contain bytes can only be given in canonical form.
  */
-export function keysWritten(text: string): string[] {
+export function keysFromUserInput(text: string): string[] {
   const key = /^[(\d-]/.test(text) ? canonicalKey(parseKeyRepr(text)) : undefined;
   return key === undefined ? [text] : [text, key];
 }

@@ -1,6 +1,6 @@
 import { assertEquals, assertNotEquals } from "@std/assert";
 import fc from "fast-check";
-import { canonicalKey, keysWritten, keyText, rawKey } from "./canonical_keys.ts";
+import { canonicalKey, keysFromUserInput, keyText, rawKey } from "./canonical_keys.ts";
 import { decodeMessage, encodeMessage } from "../framing/message.ts";
 
 Deno.test("canonicalKey keeps strings", () => {
@@ -111,14 +111,14 @@ Deno.test("keyText shows keys as Python does", () => {
   ]);
 });
 
-Deno.test("keysWritten finds the keys that a typed string can mean", () => {
+Deno.test("keysFromUserInput finds the keys that a typed string can mean", () => {
   const keys = [["x", 0], ["x"], [["a(b", 1.5], -2], ["it's, (here)"], [`'"\\`], 7, "inc-1f"];
   for (const key of keys) {
     const form = canonicalKey(key) as string;
-    assertEquals(keysWritten(keyText(form)).at(-1), form);
+    assertEquals(keysFromUserInput(keyText(form)).at(-1), form);
   }
-  assertEquals(keysWritten(`("x", 0)`), [`("x", 0)`, '\u0001["x",0]']);
+  assertEquals(keysFromUserInput(`("x", 0)`), [`("x", 0)`, '\u0001["x",0]']);
   for (const text of ["(x, 0)", "('x', 0", "('x', 0))", "7a", "7(", "-", "()", "('x', 0)\\"]) {
-    assertEquals(keysWritten(text), [text]);
+    assertEquals(keysFromUserInput(text), [text]);
   }
 });

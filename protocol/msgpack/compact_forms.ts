@@ -8,7 +8,7 @@
  */
 
 /** The tag that starts a compact form. */
-export const SHORT_FORM = 0xc1;
+export const COMPACT_FORM = 0xc1;
 /** Maximum number of values in a compact form, because it is decoded without yielding. */
 export const COMPACT_FORM_VALUES = 1000;
 
@@ -46,7 +46,7 @@ export interface CompactForm<Message = never> {
 }
 
 /** The compact forms that both ends of a connection support. Their order is part of the protocol. */
-export class ShortForms {
+export class CompactForms {
   readonly #forms: readonly CompactForm[];
   readonly #numbers: ReadonlyMap<unknown, number>;
   readonly #graphs: readonly unknown[];

@@ -35,13 +35,13 @@ import {
 } from "./containers.ts";
 import { MsgpackError } from "./error.ts";
 import { bytesAfterTag, endOfNumbers, NUMBER_BYTES, readNumber, readNumbers } from "./numbers.ts";
-import { StringTableReader, TABLE_STRING, TEXT_NUMBER } from "./string_table.ts";
+import { StringTableReader, TABLE_REFERENCE, TABLE_STRING } from "./string_table.ts";
 import { type PackedName, type RecordShape, type RecordShapeCache, shapeCacheFor } from "./record_shapes.ts";
 import {
+  COMPACT_FORM,
   COMPACT_FORM_VALUES,
+  type CompactForms,
   REPEATED_FIELDS,
-  SHORT_FORM,
-  type ShortForms,
   type ValueReader,
 } from "./compact_forms.ts";
 import { readShortUtf8 } from "./short_utf8.ts";
@@ -311,9 +311,9 @@ export class Decoder implements ValueReader {
         return this.#map(this.#uint16());
       case 0xdf:
         return this.#map(this.#uint32());
-      case SHORT_FORM:
+      case COMPACT_FORM:
       case TABLE_STRING:
-      case TEXT_NUMBER:
+      case TABLE_REFERENCE:
         return this.#extension(tag);
       default:
         return this.#number(tag);
@@ -324,8 +324,8 @@ export class Decoder implements ValueReader {
   #extension(tag: number): unknown { // hot: per message
     const { forms, repeatedBytes } = this.#limits;
     if (forms === undefined) return this.#number(tag); // throws
-    if (tag === SHORT_FORM) return this.#compact(forms);
-    if (tag === TEXT_NUMBER) return this.#stringTable.repeat(this.#uint32(), repeatedBytes);
+    if (tag === COMPACT_FORM) return this.#compact(forms);
+    if (tag === TABLE_REFERENCE) return this.#stringTable.repeat(this.#uint32(), repeatedBytes);
     const count = this.#uint8();
     return this.#stringTable.add(this.#string(count), count);
   }
@@ -353,7 +353,7 @@ export class Decoder implements ValueReader {
    * Reads a message in compact form without yielding, since it has few values. Compact forms can't nest:
    * repeated fields within repeated fields would let a few bytes expand to billions of values.
    */
-  #compact(forms: ShortForms): unknown { // hot: per message
+  #compact(forms: CompactForms): unknown { // hot: per message
     if (this.#depth !== 1) {
       throw new MsgpackError("Cannot decode: a compact form is only allowed as a message of a batch");
     }

@@ -5,7 +5,7 @@
  */
 
 import { DEPTH_MAX } from "./encode.ts";
-import type { ShortForms } from "./compact_forms.ts";
+import type { CompactForms } from "./compact_forms.ts";
 
 /** Limits on a decoded value. Payload headers count towards the limits of their message. */
 export interface DecodeLimits {
@@ -27,7 +27,7 @@ export interface DecodeLimits {
   /** Maximum total bytes that string-table references expand to. Forwarding the message costs that much. */
   readonly repeatedBytes: number;
   /** Compact forms that the sender may use. Default: none. */
-  readonly forms?: ShortForms | undefined;
+  readonly forms?: CompactForms | undefined;
 }
 
 /** No limits except on nesting. */

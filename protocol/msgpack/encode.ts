@@ -25,11 +25,11 @@ import {
   Written,
 } from "./serialized.ts";
 import {
+  COMPACT_FORM,
   COMPACT_FORM_VALUES,
   type CompactForm,
+  type CompactForms,
   REPEATED_FIELDS,
-  SHORT_FORM,
-  type ShortForms,
   type ValueWriter,
 } from "./compact_forms.ts";
 import { writeAscii, writeShortUtf8 } from "./short_utf8.ts";
@@ -103,7 +103,8 @@ export class Encoder implements ValueWriter {
 
   /**
    * @param plain Whether the encoder is for plain user data rather than for messages.
-   * @param keys Whether canonical forms of keys (`canonical_keys.ts`) are converted back to the original keys.
+   * @param keys Whether canonical forms of keys (`canonical_keys.ts`) are converted back to the original
+   * keys.
    */
   constructor(plain: boolean, keys = false) {
     this.#plain = plain;
@@ -197,7 +198,7 @@ export class Encoder implements ValueWriter {
    * Writes a batch of messages, in compact form where possible. Returns the total bytes of the strings that
    * were replaced by string-table references.
    */
-  messages(messages: readonly unknown[], forms: ShortForms): number { // hot: per message
+  messages(messages: readonly unknown[], forms: CompactForms): number { // hot: per message
     this.#head(messages.length, 0x90, 0xdc);
     this.#lastFields = [];
     try {
@@ -224,7 +225,7 @@ export class Encoder implements ValueWriter {
     const nextFrame = this.#nextFrame;
     const texts = stringTable.size;
     this.#reserve(4);
-    this.#bytes[length] = SHORT_FORM;
+    this.#bytes[length] = COMPACT_FORM;
     this.#bytes[length + 1] = number;
     this.#length = length + 4;
     this.#values += form.size;

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isSurelyNameless } from "../../internal/v8/named_properties.ts";
+import { hasOnlyIndices } from "../../internal/v8/named_properties.ts";
 
 /**
  * Thrown by the plain-data encoder at the first value that is not plain. It is a constant, because it is
@@ -30,7 +30,7 @@ export function isBareArray(array: readonly unknown[]): boolean { // hot: per ar
   if (prototype !== Array.prototype && !Array.isArray(prototype)) return false;
   const { length } = array;
   if (length <= SHORT_ARRAY) return Object.keys(array).length === length;
-  return isSurelyNameless(array) || Object.values(array).length === length;
+  return hasOnlyIndices(array) || Object.values(array).length === length;
 }
 
 /** `Object.assign` to this object throws if the source has a property, which is faster than listing keys. */

@@ -13,7 +13,7 @@ import { writeAscii } from "./short_utf8.ts";
 /** Tag of a string that gets the next number in the table. A length byte follows, then ASCII. */
 export const TABLE_STRING = 0xc7;
 /** Tag of a reference to a string in the table. Its number follows in four bytes. */
-export const TEXT_NUMBER = 0xd6;
+export const TABLE_REFERENCE = 0xd6;
 /**
  * Minimum length of a string in the table. Shorter ones are cheap to write, and mostly cached by the reader.
  */
@@ -61,7 +61,7 @@ export class StringTableWriter {
     const slot = hashOf(text) & this.#slots.length - 1;
     const number = this.#slots[slot] as number;
     if (number < strings.length && strings[number] === text) {
-      bytes[at] = TEXT_NUMBER;
+      bytes[at] = TABLE_REFERENCE;
       for (let i = 1; i <= 4; i++) bytes[at + i] = number >> 32 - 8 * i;
       this.#repeatedBytes += length;
       return at + 5;

@@ -9,9 +9,9 @@ import {
   MsgpackError,
 } from "../framing/message.ts";
 import { MessageTooLarge, UNLIMITED } from "../framing/message_limits.ts";
-import { TABLE_LENGTH_MAX, TABLE_STRING, TEXT_NUMBER } from "./string_table.ts";
+import { TABLE_LENGTH_MAX, TABLE_REFERENCE, TABLE_STRING } from "./string_table.ts";
 import { Serialized } from "./serialized.ts";
-import { COMPACT_FORM_VALUES, type CompactForm, ShortForms } from "./compact_forms.ts";
+import { COMPACT_FORM_VALUES, type CompactForm, CompactForms } from "./compact_forms.ts";
 
 const short: CompactForm<{ readonly items: unknown }> = {
   op: "short",
@@ -20,7 +20,7 @@ const short: CompactForm<{ readonly items: unknown }> = {
   write: ({ items }, to) => to.value(items),
   read: (from) => ({ op: "short", items: from.next() }),
 };
-const forms = new ShortForms([short], { graphs: ["graph"] });
+const forms = new CompactForms([short], { graphs: ["graph"] });
 const LIMITS = decodeLimits({ forms });
 const KEY = `add-${"0123456789abcdef".repeat(2)}`;
 
@@ -67,7 +67,7 @@ Deno.test("The string table never outlives its batch, even after an encoding or 
   assertEquals(decodeMessage(encodeMessage([graph(KEY, KEY)])), [graph(KEY, KEY)]); // as for Python
   assertArrives(graph(KEY));
   assertThrows(() => decodeMessage([Uint8Array.of(0x92, TABLE_STRING, 1, 0x61)], LIMITS), MsgpackError);
-  const first = [Uint8Array.of(TEXT_NUMBER, 0, 0, 0, 0)];
+  const first = [Uint8Array.of(TABLE_REFERENCE, 0, 0, 0, 0)];
   assertThrows(() => decodeMessage(first, LIMITS), MsgpackError, "the string table has no entry 0");
 });
 

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
-import { frameText } from "../framing/frame_strings.ts";
+import { frameToString } from "../framing/frame_strings.ts";
 import { MsgpackError } from "../framing/message.ts";
 import { splitPayload } from "../framing/payload_shards.ts";
 import { fromInline, kindOf, payloadOfKind, toInline } from "./payload_kinds.ts";
@@ -69,7 +69,7 @@ Deno.test("fromInline accepts any bytes; damaged ones fail only when read, and a
     fc.property(fc.nat(15), fc.uint8Array({ maxLength: 20 }), (kind, bytes) => {
       const inline = Uint8Array.of(0xc1, kind, ...bytes);
       fromInline(inline);
-      assertEquals(frameText(inline), undefined);
+      assertEquals(frameToString(inline), undefined);
       try {
         deserializeInline(inline);
       } catch (error) {

@@ -48,7 +48,7 @@ export async function preloadPlugins<Host>(
   logger: Logger,
 ): Promise<AnyPlugin<Host>[]> {
   const modules = preloadsOf(options, config, section);
-  const argv = options.preloadArgv ?? textsOf(config, `${section}.preload-argv`);
+  const argv = options.preloadArgv ?? stringsOf(config, `${section}.preload-argv`);
   if (modules.length === 0 && (options.preloadArgv ?? []).length > 0) {
     throw wrongArgument("There are arguments for modules, and no modules: leave them out, or add preload");
   }
@@ -64,7 +64,7 @@ export async function preloadPlugins<Host>(
 
 /** Returns the modules that {@linkcode preloadPlugins} imports. */
 export function preloadsOf({ preload }: PreloadOptions, config: Config, section: string): readonly string[] {
-  return preload ?? textsOf(config, `${section}.preload`);
+  return preload ?? stringsOf(config, `${section}.preload`);
 }
 
 async function load(module: string): Promise<Readonly<Record<string, unknown>>> {
@@ -97,7 +97,7 @@ function pluginOf<Host>(
 }
 
 /** Reads a setting that is a string or a list of strings. */
-function textsOf(config: Config, key: string): readonly string[] {
+function stringsOf(config: Config, key: string): readonly string[] {
   const value = config.get(key) ?? [];
   const list = Array.isArray(value) ? value : [value];
   if (list.every((one) => typeof one === "string")) return list;

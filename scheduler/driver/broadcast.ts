@@ -9,7 +9,11 @@ import type { PeerLog } from "../../comm/core/peer_log.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import type { Address, RawMessage } from "../../protocol/messages/types/fields.ts";
 import type { ByWorker, OnError } from "../../protocol/messages/requests/fan_out.ts";
-import { isLacking, type OperationTable, untyped } from "../../protocol/messages/types/operation_table.ts";
+import {
+  isUnimplemented,
+  type OperationTable,
+  untyped,
+} from "../../protocol/messages/types/operation_table.ts";
 import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
@@ -121,7 +125,7 @@ export class Broadcast {
 function hasOperation(op: string): boolean {
   const rows: OperationTable = WORKER_OPERATIONS;
   const row = Object.hasOwn(rows, op) ? rows[op] : undefined;
-  return row !== undefined && !isLacking(row);
+  return row !== undefined && !isUnimplemented(row);
 }
 
 function recipientsOf(

@@ -23,7 +23,7 @@ import type { ClientMessage, SchedulerStimulus, WaitForWorkers } from "../state/
 /** Minimum seconds by which the wall clock must outrun the monotonic clock to count as a forward jump. */
 const CLOCK_JUMP_SECONDS = 1;
 
-/** Arguments of {@linkcode Performer.waitForWorkers}: how many workers, which ones, and for how long. */
+/** Arguments of {@linkcode Driver.waitForWorkers}: how many workers, which ones, and for how long. */
 export type WorkersWanted = Omit<WaitForWorkers, "op" | "ask">;
 
 /** A stimulus that expects an answer, without its request id (`ask`). */
@@ -32,8 +32,8 @@ type MachineRequest<Op extends Answer["op"]> = Omit<
   "ask"
 >;
 
-/** Dependencies of a {@linkcode Performer}. */
-export interface PerformerParts {
+/** Dependencies of a {@linkcode Driver}. */
+export interface DriverParts {
   /** The state machine. */
   readonly state: SchedulerState;
   /** Source of time and timers. */
@@ -51,8 +51,8 @@ export interface PerformerParts {
 }
 
 /** Runs the state machine of one scheduler. */
-export class Performer {
-  readonly #parts: PerformerParts;
+export class Driver {
+  readonly #parts: DriverParts;
   /** Callers that wait for an answer, by request id. */
   readonly #waiting = new Map<number, PromiseWithResolvers<Answer>>();
   #nextRequestId = 0;
@@ -63,7 +63,7 @@ export class Performer {
   #isStopped = false;
   #onTransition: ((entry: StoryEntry<string>) => void) | undefined;
 
-  constructor(parts: PerformerParts) {
+  constructor(parts: DriverParts) {
     this.#parts = parts;
   }
 
@@ -158,7 +158,7 @@ export class Performer {
 
   /** Calls `onTransition`, which must not throw, with each transition from now on. */
   watchTransitions(onTransition: (entry: StoryEntry<string>) => void): void {
-    this.#parts.state.takeNews(); // the first call starts the collection of transitions
+    this.#parts.state.takeNewEntries(); // the first call starts the collection of transitions
     this.#onTransition = onTransition;
   }
 
@@ -204,7 +204,7 @@ export class Performer {
     }
     for (const [client, reports] of toClient) peers.sendToClient(client, reports);
     for (const event of events) onEvent(event);
-    if (this.#onTransition !== undefined) this.#parts.state.takeNews().forEach(this.#onTransition);
+    if (this.#onTransition !== undefined) this.#parts.state.takeNewEntries().forEach(this.#onTransition);
     this.#setTimer(nextDeadline);
   }
 

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
-import { Performer } from "./driver.ts";
+import { Driver } from "./driver.ts";
 import { SchedulerState } from "../state/scheduler_state.ts";
 
 /** A clock whose wall-clock time can be set. */
@@ -12,10 +12,10 @@ class SetClock extends ManualClock {
   }
 }
 
-Deno.test("Performer does not count a forward clock jump as elapsed time", () => {
+Deno.test("Driver does not count a forward clock jump as elapsed time", () => {
   const clock = new SetClock();
   const events: unknown[] = [];
-  const driver = new Performer({
+  const driver = new Driver({
     state: new SchedulerState({ idleTimeout: 60 }, []),
     clock,
     peers: { sendToWorker() {}, sendToClient() {} },

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { defaultScheme, listenPlace, type Place } from "../../comm/core/plaintext_policy.ts";
+import { defaultScheme, listenEndpoint, type Place } from "../../comm/core/plaintext_policy.ts";
 import { blockedHandlers } from "../../comm/core/settings.ts";
 import { withConfigured } from "../../comm/core/load_options.ts";
 import { CONFIG, type Config } from "../../runtime/config/config.ts";
@@ -169,7 +169,7 @@ export function schedulerSettings(options: SchedulerOptions, config: Config): Sc
   const hasTls = asksForTls(withConfigured(options.security, config));
   const limits = linkLimits(config, options.limits);
   return {
-    place: listenPlace({ ...options, defaultPort: DEFAULT_PORT }, defaultScheme(hasTls, config), config),
+    place: listenEndpoint({ ...options, defaultPort: DEFAULT_PORT }, defaultScheme(hasTls, config), config),
     limits,
     clientTtl: config.seconds(`${SCHEDULER}.client-ttl`) ?? 0,
     contactAddress: options.contactAddress ?? config.text(`${SCHEDULER}.contact-address`),

@@ -9,7 +9,7 @@ import { CommClosed } from "../../comm/core/errors.ts";
 import { isPython } from "../../comm/core/handshake.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import { CLIENT_REPORTS, type ClientReport } from "../../protocol/messages/streams/scheduler_to_client.ts";
 import type { Address, ClientId } from "../../protocol/messages/types/fields.ts";
 import type { StreamStart } from "../../protocol/messages/requests/membership.ts";
@@ -25,7 +25,7 @@ import type { Backlogs } from "../../comm/rpc/fairness/backlog.ts";
 import { lingerPolicyFor } from "../../comm/rpc/batch_linger.ts";
 import { splitting } from "../../comm/rpc/split_messages.ts";
 import { reportForPython, runtimeOfPeer } from "../python/peer_adapter.ts";
-import { ReportPatience } from "../python/report_batching.ts";
+import { ReportBatching } from "../python/report_batching.ts";
 
 const logger = getLogger("distributed.scheduler");
 
@@ -56,7 +56,7 @@ export interface ClientPeer extends Peer<ClientReport | StreamStart> {
   /** Whether the client may reconnect and resume its session if the connection breaks. */
   readonly mayReconnect: boolean;
   /** Decides which reports are delayed for batching; only for Python clients. */
-  readonly linger: ReportPatience | undefined;
+  readonly linger: ReportBatching | undefined;
 }
 
 /** Creates the record of a client that registers on `comm`. Large reports to it are split. */
@@ -68,7 +68,7 @@ export function clientPeer(
   mayReconnect: boolean,
 ): ClientPeer {
   const replace = splitting<ClientReport | StreamStart>(CLIENT_REPORTS, logLost);
-  const linger = isPython(comm.peerInfo) ? new ReportPatience(clock) : undefined;
+  const linger = isPython(comm.peerInfo) ? new ReportBatching(clock) : undefined;
   const stream = new BatchedSend<ClientReport | StreamStart>(comm, { backlogs, replace, linger });
   return { comm, stream, secret, pulse: undefined, threadHeartbeats: 0, mayReconnect, linger };
 }
@@ -87,7 +87,7 @@ export function workerPeer(
     if (command.op === "compute-task") onLostTask(command, error.message);
     else logLost(command, error);
   });
-  const linger = workerPatience(runtimeOfPeer(comm), clock);
+  const linger = workerLingerPolicy(runtimeOfPeer(comm), clock);
   return { comm, stream: new BatchedSend(comm, { replace, linger }), heartbeats: 0 };
 }
 
@@ -97,12 +97,12 @@ export function workerPeer(
  * can't be scattered again until then. Commands to Python workers lack that field, so they use the default
  * policy.
  */
-export function workerPatience(runtime: Runtime, clock: Clock): LingerPolicy<SchedulerCommand> {
+export function workerLingerPolicy(runtime: Runtime, clock: Clock): LingerPolicy<SchedulerCommand> {
   const usual = lingerPolicyFor<SchedulerCommand>(WORKER_COMMANDS, clock);
   if (runtime === "python") return usual;
   return {
     clock,
-    isPatient: (command) => command.op === "free-keys" ? command.quiet === true : usual.isPatient(command),
+    mayLinger: (command) => command.op === "free-keys" ? command.quiet === true : usual.mayLinger(command),
   };
 }
 
@@ -116,9 +116,9 @@ function logLost({ op }: { readonly op: string }, error: Error): void {
  */
 export class Peers {
   /** Workers by address. */
-  readonly workers: Map<Address, WorkerPeer> = new TextMap();
+  readonly workers: Map<Address, WorkerPeer> = new StringMap();
   /** Clients by name. */
-  readonly clients: Map<ClientId, ClientPeer> = new TextMap();
+  readonly clients: Map<ClientId, ClientPeer> = new StringMap();
 
   /** Sends messages to a worker; ignored if it is not registered. */
   sendToWorker(address: Address, commands: readonly SchedulerCommand[]): void {

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { systemClock } from "../../internal/async/clock.ts";
 import type { ClientId } from "../../protocol/messages/types/fields.ts";
-import { type ClientPeer, Peers, workerPatience } from "./peers.ts";
+import { type ClientPeer, Peers, workerLingerPolicy } from "./peers.ts";
 
 Deno.test("Python clients get no stream-closed message, so that they reconnect to a restarted scheduler", async () => {
   const said: Record<string, string[]> = {};
@@ -21,7 +21,7 @@ Deno.test("Python clients get no stream-closed message, so that they reconnect t
 Deno.test("Only quiet free-keys commands are delayed for batching, unless the worker is a Python worker", () => {
   const order = { op: "free-keys", keys: [], stimulus_id: "free" } as const;
   const waits = (["deno", "python"] as const).map((runtime) =>
-    [order, { ...order, quiet: true } as const].map(workerPatience(runtime, systemClock).isPatient)
+    [order, { ...order, quiet: true } as const].map(workerLingerPolicy(runtime, systemClock).mayLinger)
   );
   assertEquals(waits, [[false, true], [true, true]]);
 });

@@ -8,7 +8,7 @@
 import type { Comm } from "../../comm/core/comm.ts";
 import { CommAuthError } from "../../comm/core/errors.ts";
 import { isPython } from "../../comm/core/handshake.ts";
-import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
 import type { Platform } from "../../comm/core/platform.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { Deadline, timeoutMs } from "../../internal/async/deadline.ts";
@@ -41,7 +41,7 @@ export async function contactFailure(
   address: Address,
   worker: RegisterWorker,
   registering: PeerCertificate | undefined,
-  links: LinkOptions,
+  links: CommOptions,
   { network, clock, ids }: Platform,
   registration: Promise<unknown>,
   signal: AbortSignal,

@@ -8,7 +8,7 @@
 import type { Comm } from "../../comm/core/comm.ts";
 import type { TaskRecord } from "../../protocol/messages/requests/diagnostics.ts";
 import { includes } from "../../protocol/messages/types/grant.ts";
-import { isOfTasks } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import { isTaskOutputTopic } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { ProgressReport } from "../extensions/diagnostics/progress.ts";
 
 /** Whether the peer is a read-only client: one without `submit` access. */
@@ -30,6 +30,6 @@ export function progressFor(comm: Comm, report: ProgressReport): ProgressReport 
 /** Returns the events of one topic, or of all by name. A read-only peer gets none with task output. */
 export function eventsFor(comm: Comm, topic: string | null, events: unknown): unknown {
   if (!mayOnlyLook(comm)) return events;
-  if (topic !== null) return isOfTasks(topic) ? [] : events;
-  return Object.fromEntries(Object.entries(events as object).filter(([name]) => !isOfTasks(name)));
+  if (topic !== null) return isTaskOutputTopic(topic) ? [] : events;
+  return Object.fromEntries(Object.entries(events as object).filter(([name]) => !isTaskOutputTopic(name)));
 }

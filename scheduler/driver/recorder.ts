@@ -10,9 +10,9 @@ import { messageOf } from "../../internal/errors.ts";
 import { VERSION } from "../../internal/versions.ts";
 import {
   encodeEntry,
-  JOURNAL_VERSION,
-  type JournalEntry,
   type RecordedOptions,
+  RECORDING_VERSION,
+  type RecordingEntry,
 } from "../state/views/recording.ts";
 import type { SchedulerSnapshot } from "../state/views/snapshot.ts";
 import type { SchedulerStimulus } from "../state/model/stimulus.ts";
@@ -43,7 +43,7 @@ function withoutBigInts(_name: string, value: unknown): unknown {
 /** Encodes stimuli as lines of text. */
 export class Recorder {
   /** The header line; undefined once it is written. */
-  #header: JournalEntry | undefined;
+  #header: RecordingEntry | undefined;
   readonly #write: (line: string) => void;
   #count = 0;
   #nextDigest = DIGEST_EVERY;
@@ -51,7 +51,7 @@ export class Recorder {
 
   /** @param write Called with each line, without a line break. Not called until the first stimulus. */
   constructor(options: RecordedOptions, write: (line: string) => void) {
-    this.#header = { journal: JOURNAL_VERSION, version: VERSION, options };
+    this.#header = { journal: RECORDING_VERSION, version: VERSION, options };
     this.#write = write;
   }
 
@@ -82,7 +82,7 @@ export class Recorder {
     this.#put({ now, stimuli });
   }
 
-  #put(entry: JournalEntry): void {
+  #put(entry: RecordingEntry): void {
     this.#write(encodeEntry(entry));
   }
 }
@@ -91,7 +91,7 @@ export class Recorder {
  * The file to which a recording is written. Only this user account can read it, because it contains
  * functions, arguments and results of all clients.
  */
-export class JournalFile implements Disposable {
+export class RecordingFile implements Disposable {
   readonly #path: string;
   readonly #encoder = new TextEncoder();
   #file: Deno.FsFile | null;
@@ -116,13 +116,13 @@ export class JournalFile implements Disposable {
    * Opens the file. It is truncated only by the first write, so a scheduler that fails to start leaves an
    * earlier recording intact.
    */
-  static async open(path: string): Promise<JournalFile> {
-    JournalFile.check(path);
+  static async open(path: string): Promise<RecordingFile> {
+    RecordingFile.check(path);
     try {
       const file = await Deno.open(path, { write: true, create: true, mode: 0o600 });
       // An existing file keeps its mode, so other accounts lose access before anything is written.
       if (Deno.build.os !== "windows") await Deno.chmod(path, 0o600);
-      return new JournalFile(path, file);
+      return new RecordingFile(path, file);
     } catch (cause) {
       throw new Error(`Cannot record to "${path}": ${messageOf(cause)}`, { cause });
     }

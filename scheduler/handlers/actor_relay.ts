@@ -4,12 +4,12 @@
  * @module
  */
 
-import { isLinkFailure } from "../../comm/core/errors.ts";
+import { isConnectionFailure } from "../../comm/core/errors.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import {
   type ActorReplies,
-  OUT_OF_REACH,
   type RelayedCalls,
+  WORKER_UNREACHABLE,
 } from "../../protocol/messages/requests/actors.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
@@ -60,8 +60,8 @@ export async function* relayCalls(
       sent = Promise.withResolvers();
     }
   } catch (error) {
-    if (!isLinkFailure(error)) throw error;
-    throw Object.assign(new Error(error.message), { name: OUT_OF_REACH });
+    if (!isConnectionFailure(error)) throw error;
+    throw Object.assign(new Error(error.message), { name: WORKER_UNREACHABLE });
   } finally {
     over.abort();
     await calling;

@@ -15,7 +15,7 @@ export type Source = Address | null;
  * The pool of senders for one broadcast. Each worker that has the values sends to one other at a time, and
  * the scheduler to a few. So the copies spread as a tree, in which fast workers do more.
  */
-export class ScatterSources {
+export class BroadcastTree {
   readonly #free: Source[] = new Array(COPIES_SENT).fill(null);
   readonly #waiting = new Fifo<(source: Source) => void>();
   #hasFailed = false;

@@ -1,12 +1,12 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Address } from "../../protocol/messages/types/fields.ts";
-import { ScatterSources } from "./broadcast_tree.ts";
+import { BroadcastTree } from "./broadcast_tree.ts";
 
 const WORKERS = Array.from({ length: 28 }, (_, i) => `tcp://127.0.0.1:${i + 1}` as Address);
 
-Deno.test("ScatterSources doubles the senders with each round of copies", async () => {
-  const sources = new ScatterSources();
+Deno.test("BroadcastTree doubles the senders with each round of copies", async () => {
+  const sources = new BroadcastTree();
   const sending: (() => void)[] = [];
   let sent = 0;
   const all = WORKERS.map((worker) =>
@@ -24,8 +24,8 @@ Deno.test("ScatterSources doubles the senders with each round of copies", async 
   assertEquals([rounds, sent], [[4, 8, 16], 12]);
 });
 
-Deno.test("ScatterSources never offers a worker that did not store the values, and continues after errors", async () => {
-  const sources = new ScatterSources();
+Deno.test("BroadcastTree never offers a worker that did not store the values, and continues after errors", async () => {
+  const sources = new BroadcastTree();
   const named = new Set<Address | null>();
   await Promise.all(WORKERS.map((worker, i) => {
     const giving = sources.inTurn(worker, (source) => {

@@ -7,14 +7,14 @@
 import { recentLines } from "../../runtime/config/logging.ts";
 import { ownVersions } from "../../internal/versions.ts";
 import type { Address, Key } from "../../protocol/messages/types/fields.ts";
-import type { ByWorker, ERRANDS } from "../../protocol/messages/requests/fan_out.ts";
+import type { ByWorker, FAN_OUT_REQUESTS } from "../../protocol/messages/requests/fan_out.ts";
 import type { Named } from "../../protocol/messages/types/operation_table.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import { Broadcast, type BroadcastHost } from "../driver/broadcast.ts";
 import { writeDump } from "./cluster_dump.ts";
 import { Measurements } from "./worker_profiling.ts";
 import { runtimeOfPeer } from "../python/peer_adapter.ts";
-import { ShippedPlugins } from "../streams/client_plugins.ts";
+import { PluginRegistry } from "../streams/client_plugins.ts";
 import { type RestartHost, restartWorkers } from "./restart.ts";
 
 /** What fan-out requests need from the scheduler. */
@@ -28,16 +28,16 @@ export class FanOutRequests {
   /** Sends requests to workers. */
   readonly broadcast: Broadcast;
   /** Plugins of workers and nannies. */
-  readonly plugins: ShippedPlugins;
+  readonly plugins: PluginRegistry;
   /** Handlers of requests, by operation. */
-  readonly handlers: Handlers<Named<typeof ERRANDS>>;
+  readonly handlers: Handlers<Named<typeof FAN_OUT_REQUESTS>>;
   readonly #host: FanOutHost;
   readonly #measurements: Measurements;
 
   constructor(host: FanOutHost) {
     this.#host = host;
     const broadcast = this.broadcast = new Broadcast(host);
-    this.plugins = new ShippedPlugins(broadcast);
+    this.plugins = new PluginRegistry(broadcast);
     const measurements = this.#measurements = new Measurements({ ...host, broadcast });
     this.handlers = {
       broadcast: ({ msg, workers, hosts, nanny, on_error: onError }, comm, signal) => {

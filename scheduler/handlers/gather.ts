@@ -6,7 +6,7 @@
 
 import { type Platform, systemPlatform } from "../../comm/core/platform.ts";
 import { PeerLog } from "../../comm/core/peer_log.ts";
-import { gatherFromWorkers, type Results, untilFree } from "../../comm/rpc/gather_from_workers.ts";
+import { gatherFromWorkers, getDataWithRetries, type Results } from "../../comm/rpc/gather_from_workers.ts";
 import { gatherFault } from "../../comm/rpc/gather_failure.ts";
 import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
 import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";
@@ -115,7 +115,13 @@ export class Gatherer {
       const dial = this.#unreachable.has(worker) ? RETRY_DIAL : undefined;
       const ask = (some: readonly Key[]) =>
         this.#host.pool.call(worker, WORKER_OPERATIONS.get_data, { ...request, keys: some }, signal, dial);
-      const got = await untilFree(keys, ask, this.#platform, signal, () => this.#unreachable.get(worker));
+      const got = await getDataWithRetries(
+        keys,
+        ask,
+        this.#platform,
+        signal,
+        () => this.#unreachable.get(worker),
+      );
       this.#unreachable.delete(worker);
       return got;
     } catch (error) {

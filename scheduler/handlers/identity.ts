@@ -11,7 +11,7 @@ import type {
   WorkerIdentity,
 } from "../../protocol/messages/types/cluster_info.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
-import type { WorkerFacts } from "../state/model/worker_state.ts";
+import type { WorkerDescription } from "../state/model/worker_state.ts";
 
 /** The parts of a scheduler's identity that its state machine does not hold. */
 export interface SchedulerInfo {
@@ -36,7 +36,7 @@ export function schedulerIdentity(
   nWorkers: number,
 ): SchedulerIdentity {
   const workers: Record<string, WorkerIdentity> = {};
-  for (const worker of state.workerFacts(nWorkers < 0 ? Infinity : nWorkers)) {
+  for (const worker of state.describeWorkers(nWorkers < 0 ? Infinity : nWorkers)) {
     workers[worker.address] = workerIdentity(worker);
   }
   const { stranded } = state;
@@ -57,7 +57,7 @@ export function schedulerIdentity(
 }
 
 /** Returns a worker's entry in the reply to `identity`. */
-export function workerIdentity(worker: WorkerFacts): WorkerIdentity {
+export function workerIdentity(worker: WorkerDescription): WorkerIdentity {
   const { metrics } = worker;
   return {
     type: "Worker",
@@ -79,7 +79,7 @@ export function workerIdentity(worker: WorkerFacts): WorkerIdentity {
 
 /** Returns the workers as `identity` lists them. */
 export function identities(
-  workers: Readonly<Record<Address, WorkerFacts>>,
+  workers: Readonly<Record<Address, WorkerDescription>>,
 ): Record<Address, WorkerIdentity> {
   return Object.fromEntries(
     Object.values(workers).map((worker) => [worker.address, workerIdentity(worker)]),

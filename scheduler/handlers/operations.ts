@@ -41,9 +41,9 @@ import { identities } from "./identity.ts";
 import type { Gatherer } from "./gather.ts";
 import { eventsFor, runsFor } from "../driver/read_only_redaction.ts";
 import type { Observers } from "./observers.ts";
-import type { PeerWatch } from "../streams/peer_liveness.ts";
+import type { PeerLiveness } from "../streams/peer_liveness.ts";
 import type { Peers } from "../driver/peers.ts";
-import type { Performer } from "../driver/driver.ts";
+import type { Driver } from "../driver/driver.ts";
 import type { GraphQueue } from "../python/graph_queue.ts";
 import {
   checkTasks,
@@ -54,20 +54,20 @@ import {
 } from "../python/peer_adapter.ts";
 import { restart } from "./restart.ts";
 import type { ScatterRelay } from "./scatter.ts";
-import type { ShippedPlugins } from "../streams/client_plugins.ts";
+import type { PluginRegistry } from "../streams/client_plugins.ts";
 import { endInputs } from "./shuffle_inputs.ts";
 import type { Streams } from "../streams/streams.ts";
 import { checkRetireOptions } from "../state/handlers/retire.ts";
 import type { RetireOptions } from "../state/model/retirement.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
-import type { WorkerFacts } from "../state/model/worker_state.ts";
+import type { WorkerDescription } from "../state/model/worker_state.ts";
 
 /** What the handlers need from their scheduler. */
 export interface OperationHost {
   /** The state machine; handlers only read it. */
   readonly state: SchedulerState;
   /** Runs the state machine. */
-  readonly driver: Performer;
+  readonly driver: Driver;
   /** Registered peers. */
   readonly peers: Peers;
   /** Connections to nannies and workers. */
@@ -77,7 +77,7 @@ export interface OperationHost {
   /** Serves clients and workers that register. */
   readonly streams: Streams;
   /** Detects peers that vanish without closing their connection. */
-  readonly watch: PeerWatch;
+  readonly watch: PeerLiveness;
   /** Collects results from workers. */
   readonly gatherer: Gatherer;
   /** Stores values on workers. */
@@ -92,7 +92,7 @@ export interface OperationHost {
    * Moves the results of workers to other workers, then removes the workers. Returns info on the workers that
    * were drained.
    */
-  retire(options: RetireOptions, signal: AbortSignal): Promise<Record<Address, WorkerFacts>>;
+  retire(options: RetireOptions, signal: AbortSignal): Promise<Record<Address, WorkerDescription>>;
   /** Describes the scheduler and at most `nWorkers` workers; -1 for all. */
   identity(nWorkers: number): SchedulerIdentity;
   /** Lists the open connections. */
@@ -276,7 +276,7 @@ function speaksFor(host: OperationHost, comm: Comm, op: string, address: Address
  * Registers a nanny. The connection stays open until the nanny's first worker has started, so that a plugin
  * that is registered meanwhile waits for it. The nanny then confirms the start and closes the connection.
  */
-async function serveNanny(comm: Comm, plugins: ShippedPlugins): Promise<void> {
+async function serveNanny(comm: Comm, plugins: PluginRegistry): Promise<void> {
   using _start = plugins.nannyStarts();
   const shipped = plugins.forNanny(runtimeOfPeer(comm));
   await comm.write({ status: "OK", "nanny-plugins": shipped } satisfies RegisterNannyReply);

@@ -11,13 +11,13 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { Deadline, orAborted } from "../../internal/async/deadline.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
-import type { ByWorker, ERRANDS } from "../../protocol/messages/requests/fan_out.ts";
+import type { ByWorker, FAN_OUT_REQUESTS } from "../../protocol/messages/requests/fan_out.ts";
 import type { Restart } from "../../protocol/messages/requests/membership.ts";
 import { NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import type { PeerWatch } from "../streams/peer_liveness.ts";
+import type { PeerLiveness } from "../streams/peer_liveness.ts";
 import type { Peers } from "../driver/peers.ts";
-import type { Performer } from "../driver/driver.ts";
+import type { Driver } from "../driver/driver.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
 const logger = getLogger("distributed.scheduler");
@@ -34,7 +34,7 @@ export interface RestartHost {
   /** The state machine, for reading only. */
   readonly state: SchedulerState;
   /** Runs the state machine. */
-  readonly driver: Performer;
+  readonly driver: Driver;
   /** Registered peers. */
   readonly peers: Pick<Peers, "disconnect">;
   /** Source of time and timers. */
@@ -44,7 +44,7 @@ export interface RestartHost {
 /** What a restart of the whole cluster needs. It removes the workers before it contacts their nannies. */
 export interface ClusterRestartHost extends RestartHost {
   /** Keeps answering the heartbeats of removed workers until their nannies restart them. */
-  readonly watch: Pick<PeerWatch, "leaveToNanny">;
+  readonly watch: Pick<PeerLiveness, "leaveToNanny">;
 }
 
 /** The deadline of a restart. It covers both the requests to nannies and the wait for the new workers. */
@@ -150,7 +150,7 @@ async function restartNanny(
  */
 export async function restartWorkers(
   { workers, timeout, wait_for_workers: isWaiting, on_error: onError }: ReturnType<
-    typeof ERRANDS.restart_workers.request
+    typeof FAN_OUT_REQUESTS.restart_workers.request
   >,
   signal: AbortSignal,
   { pool, state, driver, clock, peers }: RestartHost,

@@ -17,15 +17,15 @@ import { RpcError } from "../../comm/rpc/errors.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import {
   copiesOf,
-  isPassedOn,
+  isRelayedByWorkers,
   SCATTER_DIAL,
+  scatterDeadline,
   scatterToWorkers,
-  timeToTake,
   type Values,
 } from "../../comm/rpc/scatter_to_workers.ts";
 import type { Peers } from "../driver/peers.ts";
-import type { Performer } from "../driver/driver.ts";
-import { ScatterSources, type Source } from "./broadcast_tree.ts";
+import type { Driver } from "../driver/driver.ts";
+import { BroadcastTree, type Source } from "./broadcast_tree.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
 /** Maximum attempts to store values that a worker frees at once because of an earlier release. */
@@ -60,7 +60,7 @@ export interface ScatterHost {
   /** The state machine, for reading only. */
   readonly state: SchedulerState;
   /** Runs the state machine. */
-  readonly driver: Performer;
+  readonly driver: Driver;
   /** Registered workers and clients. */
   readonly peers: Pick<Peers, "hurry" | "isPythonClient">;
 }
@@ -188,11 +188,11 @@ export class ScatterRelay {
   ): Give {
     const values = Object.values(data);
     const isSameForAll = values.length === 1 || copies === running.length;
-    if (!isSameForAll || !isPassedOn(copies, sum(values, ({ nbytes }) => nbytes))) return give;
+    if (!isSameForAll || !isRelayedByWorkers(copies, sum(values, ({ nbytes }) => nbytes))) return give;
     const python = new Set(this.#host.state.members("python").map(({ address }) => address));
-    const sources = new ScatterSources();
+    const sources = new BroadcastTree();
     const fetch = async (worker: Address, source: Source) => {
-      if (source === null || !this.#host.state.takesValues(source)) return false;
+      if (source === null || !this.#host.state.acceptsScatteredValues(source)) return false;
       const hasFetched = await this.#fetch(worker, data, source, atEnd);
       if (!hasFetched) sources.giveUp();
       return hasFetched;
@@ -214,7 +214,7 @@ export class ScatterRelay {
     const { pool, clock, closing, driver } = this.#host;
     const keys = Object.keys(values) as Key[];
     const whoHas = Object.fromEntries(keys.map((key) => [key, [source]]));
-    using limit = timeToTake(worker, values, closing, pool, clock);
+    using limit = scatterDeadline(worker, values, closing, pool, clock);
     const fetching = pool.call(worker, WORKER_OPERATIONS.gather, { who_has: whoHas }, closing);
     try {
       return (await orAborted(fetching, limit.signal)).status === "OK";
@@ -238,7 +238,7 @@ export class ScatterRelay {
     for (const [key, taken] of holders) {
       if (taken.size === 0) continue;
       for (const [worker, frees] of taken) if (state.willFree(worker, key, frees)) taken.delete(worker);
-      isAnyLost ||= !taken.keys().some((worker) => state.takesValues(worker));
+      isAnyLost ||= !taken.keys().some((worker) => state.acceptsScatteredValues(worker));
     }
     return isAnyLost;
   }
@@ -263,11 +263,11 @@ export class ScatterRelay {
     fetch: (() => Promise<boolean>) | undefined,
   ): Promise<boolean> {
     const { pool, state, clock, closing } = this.#host;
-    using limit = hasTimeout ? timeToTake(worker, values, closing, pool, clock) : undefined;
+    using limit = hasTimeout ? scatterDeadline(worker, values, closing, pool, clock) : undefined;
     const [signal, dial] = limit === undefined ? [closing] : [limit.signal ?? closing, SCATTER_DIAL];
     for (let tries = 1; tries <= TRIES; tries++) {
       await this.#awaitPendingFrees(worker, values, tries > 1, signal);
-      if (!state.takesValues(worker)) return false; // dialling a departed worker would take long
+      if (!state.acceptsScatteredValues(worker)) return false; // dialling a departed worker would take long
       const before = state.freesOf(worker);
       const taken = await fetch?.()
         ? undefined
@@ -305,7 +305,11 @@ export class ScatterRelay {
   async #catchUp(worker: Address, signal: AbortSignal): Promise<void> {
     const { pool, state, clock } = this.#host;
     const sentFrees = state.freesOf(worker);
-    for (let pause = PAUSE_MS.first; pause <= PAUSE_MS.last && state.takesValues(worker); pause *= 2) {
+    for (
+      let pause = PAUSE_MS.first;
+      pause <= PAUSE_MS.last && state.acceptsScatteredValues(worker);
+      pause *= 2
+    ) {
       const { frees = sentFrees } = await pool.call(
         worker,
         WORKER_OPERATIONS.update_data,

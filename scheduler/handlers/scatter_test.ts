@@ -27,7 +27,7 @@ async function asked(
     },
     state: {
       hasClient: () => true,
-      takesValues: () => !(leaves && operations.includes("wait")),
+      acceptsScatteredValues: () => !(leaves && operations.includes("wait")),
       freesOf: () => 3,
       isWanted: () => isWanted,
       wasToldToFree: () => wasFreed,
@@ -94,7 +94,7 @@ Deno.test("ScatterRelay resends a value that was freed while another worker was 
     },
     state: {
       hasClient: () => true,
-      takesValues: () => true,
+      acceptsScatteredValues: () => true,
       freesOf: () => 0,
       wasToldToFree: (worker: Address) => worker === WORKER && orders > 0,
       willFree: (worker: Address, _key: Key, frees: number) => worker === WORKER && orders > frees,
@@ -133,7 +133,7 @@ class TwoWorkers {
       },
       state: {
         hasClient: () => true,
-        takesValues: (worker: Address) => !this.gone.has(worker),
+        acceptsScatteredValues: (worker: Address) => !this.gone.has(worker),
         freesOf: () => this.freed.length,
         wasToldToFree: () => false,
         willFree: (worker: Address, key: Key, frees: number) =>
@@ -225,7 +225,7 @@ async function slowBroadcast() {
     state: {
       members: () => workers.map((address) => ({ address })),
       hasClient: () => true,
-      takesValues: () => true,
+      acceptsScatteredValues: () => true,
       freesOf: () => 0,
       wasToldToFree: () => false,
       willFree: () => false,

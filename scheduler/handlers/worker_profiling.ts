@@ -5,7 +5,7 @@
  */
 
 import type { Key } from "../../protocol/messages/types/fields.ts";
-import type { ByWorker, ERRANDS } from "../../protocol/messages/requests/fan_out.ts";
+import type { ByWorker, FAN_OUT_REQUESTS } from "../../protocol/messages/requests/fan_out.ts";
 import { keyedFromWire } from "../../protocol/messages/types/keys.ts";
 import { type Named, untyped } from "../../protocol/messages/types/operation_table.ts";
 import { mergeProfiles, NO_PROFILE, type Profile } from "../../protocol/messages/types/profile.ts";
@@ -35,7 +35,7 @@ export class Measurements {
 
   /** Handlers of requests, by operation. */
   readonly handlers: Pick<
-    Handlers<Named<typeof ERRANDS>>,
+    Handlers<Named<typeof FAN_OUT_REQUESTS>>,
     "call_stack" | "profile" | "benchmark_hardware"
   > = {
     call_stack: ({ keys }, comm, signal) => {
@@ -63,7 +63,7 @@ export class Measurements {
 
   async #profile(
     { workers, merge_workers: isMerged, scheduler, op: _, ...asked }: ReturnType<
-      typeof ERRANDS.profile.request
+      typeof FAN_OUT_REQUESTS.profile.request
     >,
     signal: AbortSignal,
   ): Promise<unknown> {

@@ -11,7 +11,7 @@ import { json, type Route, type Routes } from "../../comm/http/listener.ts";
 import { ttlCached } from "../../internal/async/ttl_cache.ts";
 import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import type { LinkFacts, SchedulerIdentity } from "../../protocol/messages/types/cluster_info.ts";
-import { isOfTasks } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import { isTaskOutputTopic } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { DashboardSnapshots, type SnapshotSource } from "./dashboard_snapshots.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 
@@ -89,7 +89,7 @@ export function dashboardRoutes(scheduler: DashboardHost): Routes {
       access: "observe",
       answer: async (_, signal) => {
         const events = await scheduler.request({ op: "events", topic: null }, signal) as object;
-        const shown = Object.entries(events).filter(([topic]) => !isOfTasks(topic));
+        const shown = Object.entries(events).filter(([topic]) => !isTaskOutputTopic(topic));
         return json(
           Object.fromEntries(shown.map(([topic, list]) => [topic, (list as unknown[]).slice(-LINES)])),
         );

@@ -19,11 +19,11 @@ import type {
   WorkerIdentity,
 } from "../../protocol/messages/types/cluster_info.ts";
 import { type ClientAccess, includes } from "../../protocol/messages/types/grant.ts";
-import { keysWritten, keyText } from "../../protocol/msgpack/canonical_keys.ts";
+import { keysFromUserInput, keyText } from "../../protocol/msgpack/canonical_keys.ts";
 import { decodeError } from "../../protocol/values/errors/remote_error.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
-import type { TaskFacts, TaskRef } from "../state/views/task_info.ts";
+import type { TaskDescription, TaskRef } from "../state/views/task_info.ts";
 import type { TaskFailure } from "../state/model/task_details.ts";
 
 /** Maximum number of rows in a table. */
@@ -39,7 +39,7 @@ export interface InfoScheduler {
   /** The state machine, for reading only. */
   readonly state: Pick<
     SchedulerState,
-    "taskFacts" | "latestFailures" | "processing" | "hasWhat" | "hasWorker"
+    "describeTask" | "latestFailures" | "processing" | "hasWhat" | "hasWorker"
   >;
   /** Answer to `identity`, with at most `nWorkers` workers; -1 for all. */
   identity(nWorkers?: number): SchedulerIdentity;
@@ -90,7 +90,7 @@ export function infoRoutes(scheduler: InfoScheduler): Routes {
     "/info/call-stack/*.html": page("observe", async ({ part }, signal) => {
       return stacksPage(
         `Call stack of ${part}`,
-        await scheduler.callStacks(keysWritten(part) as Key[], signal) as object,
+        await scheduler.callStacks(keysFromUserInput(part) as Key[], signal) as object,
       );
     }),
   };
@@ -177,13 +177,13 @@ async function taskPage(
   { part, access }: RoutedRequest,
   signal: AbortSignal,
 ): Promise<Response> {
-  const keys = keysWritten(part) as Key[];
+  const keys = keysFromUserInput(part) as Key[];
   const story = await scheduler.request(
     { op: "get_story", keys_or_stimuli: keys },
     signal,
   ) as readonly StoryRow[];
-  const key = keys.find((key) => scheduler.state.taskFacts(key) !== undefined) ?? part as Key;
-  const facts = scheduler.state.taskFacts(key);
+  const key = keys.find((key) => scheduler.state.describeTask(key) !== undefined) ?? part as Key;
+  const facts = scheduler.state.describeTask(key);
   if (facts === undefined && story.length === 0) return missing(`task ${part}`);
   const [why] = await scheduler.request({ op: "explain", keys: [key] }, signal) as readonly TaskExplanation[];
   const times = story.slice(-ROWS).map(([, from, to, , cause, time]) => {
@@ -205,7 +205,7 @@ ${table(["Time", "From", "To", "Stimulus"], times)}`,
   );
 }
 
-function factsTable(facts: TaskFacts, why: TaskExplanation | undefined): Content {
+function factsTable(facts: TaskDescription, why: TaskExplanation | undefined): Content {
   const rows: (readonly [string, Content])[] = [
     ["State", facts.state],
     ["Reason", why?.reason],

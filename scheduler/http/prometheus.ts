@@ -14,7 +14,7 @@ import type { SchedulerEvent } from "../state/model/effects.ts";
 import type { ExtensionRequest } from "../state/model/extension_requests.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 import { COST_MULTIPLIERS, type MoveTotals } from "../state/model/stealing_costs.ts";
-import type { SchedulerTally } from "../state/views/monitoring_counts.ts";
+import type { MonitoringCounts } from "../state/views/monitoring_counts.ts";
 
 /** What collecting metrics needs from the scheduler. */
 export interface MetricsHost {
@@ -69,7 +69,7 @@ export interface Measured {
   /** Answer to `identity`, with all workers. */
   readonly identity: SchedulerIdentity;
   /** Counts of tasks and workers. */
-  readonly tally: SchedulerTally;
+  readonly tally: MonitoringCounts;
   /** Number of tasks in each state, by task prefix. */
   readonly prefixStates: Readonly<Record<string, Readonly<Record<string, number>>>>;
   /** Total run times and run counts, by task prefix. */

@@ -14,7 +14,7 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { orAborted } from "../../internal/async/deadline.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
-import { TextSet } from "../../internal/collections/string_map.ts";
+import { StringSet } from "../../internal/collections/string_map.ts";
 import { pickleError } from "../../protocol/values/errors/remote_error.ts";
 import { NoWorkerError } from "../state/model/errors.ts";
 import type { ClientMessage } from "../state/model/stimulus.ts";
@@ -140,7 +140,7 @@ export class GraphQueue {
   dropReleasesOf(client: ClientId, keys: readonly Key[]): void {
     const mailbox = this.#mailboxes.get(client);
     if (mailbox === undefined) return;
-    const kept = new TextSet(keys);
+    const kept = new StringSet(keys);
     const without = (message: ClientStreamMessage) =>
       message.op === "client-releases-keys"
         ? { ...message, keys: message.keys.filter((key) => !kept.has(key)) }

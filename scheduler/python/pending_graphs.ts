@@ -5,7 +5,7 @@
  * @module
  */
 
-import { TextMap, TextSet } from "../../internal/collections/string_map.ts";
+import { StringMap, StringSet } from "../../internal/collections/string_map.ts";
 import type { ClientId, Key } from "../../protocol/messages/types/fields.ts";
 import type { PickledGraph, PythonGraph } from "../../protocol/messages/types/python_graph.ts";
 
@@ -20,7 +20,7 @@ interface PendingGraph {
 export class PendingGraphs {
   readonly #graphs = new Map<PickledGraph, PendingGraph>();
   /** For each output key, the first pending graph that has it. */
-  readonly #byKey = new TextMap<Key, PendingGraph>();
+  readonly #byKey = new StringMap<Key, PendingGraph>();
   #count = 0;
 
   /** Adds a graph that has arrived. */
@@ -47,11 +47,11 @@ export class PendingGraphs {
     const own = this.#graphs.get(graph);
     if (own === undefined || this.#graphs.size === 1) return [];
     const needed = new Set<PendingGraph>();
-    let defined: TextSet<Key> | undefined;
+    let defined: StringSet<Key> | undefined;
     const check = (key: Key) => {
       const other = this.#byKey.get(key);
       if (other === undefined || other.client === own.client || other.number > own.number) return;
-      if (!(defined ??= new TextSet(made.rows.map(({ key }) => key))).has(key)) needed.add(other);
+      if (!(defined ??= new StringSet(made.rows.map(({ key }) => key))).has(key)) needed.add(other);
     };
     made.keys.forEach(check);
     for (const { dependencies } of made.rows) dependencies.forEach(check);

@@ -15,7 +15,7 @@ import { LINGER_MS, type LingerPolicy } from "../../comm/rpc/batched.ts";
 export const PROMPT_BATCHES = 64;
 
 /** Delays `key-in-memory` reports during a long burst, as long as the client submits nothing new. */
-export class ReportPatience implements LingerPolicy<{ readonly op: string }> {
+export class ReportBatching implements LingerPolicy<{ readonly op: string }> {
   /** See {@linkcode LingerPolicy.clock}. */
   readonly clock: Clock;
   /** Number of batches in the current burst that were sent without delay. */
@@ -26,8 +26,8 @@ export class ReportPatience implements LingerPolicy<{ readonly op: string }> {
     this.clock = clock;
   }
 
-  /** Counts a report; see {@linkcode LingerPolicy.isPatient}. */
-  isPatient({ op }: { readonly op: string }): boolean { // hot: per message
+  /** Counts a report; see {@linkcode LingerPolicy.mayLinger}. */
+  mayLinger({ op }: { readonly op: string }): boolean { // hot: per message
     if (op !== "key-in-memory") return false;
     const now = this.clock.now();
     if (now - this.#lastReport > LINGER_MS) this.#batches = 0;

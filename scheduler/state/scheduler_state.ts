@@ -7,7 +7,7 @@
 
 import { assert } from "../../internal/assert.ts";
 import type { StoryEntry } from "../../internal/machine/story.ts";
-import { TextMap, TextSet } from "../../internal/collections/string_map.ts";
+import { StringMap, StringSet } from "../../internal/collections/string_map.ts";
 import type { Address, ClientId, Key } from "../../protocol/messages/types/fields.ts";
 import type { Versions } from "../../protocol/messages/types/cluster_info.ts";
 import type { WaitingFacts } from "../../protocol/messages/types/cluster_info.ts";
@@ -34,18 +34,18 @@ import { removeSilent, silenceDeadline, silentWorkers } from "./handlers/worker_
 import { type SchedulerSnapshot, snapshot } from "./views/snapshot.ts";
 import { recallForFreedThreads } from "./placement/spreading.ts";
 import { stealTasks } from "./stealing/stealing.ts";
-import { strandedGroups, warnOfUnrunnable } from "./model/unrunnable_tasks.ts";
+import { unrunnableByReason, warnOfUnrunnable } from "./model/unrunnable_tasks.ts";
 import { causeOf, handleClient, handleStimulus } from "./handlers/stimuli.ts";
 import type { SchedulerStimulus } from "./model/stimulus.ts";
-import { type SchedulerTally, tallyOf } from "./views/monitoring_counts.ts";
+import { type MonitoringCounts, tallyOf } from "./views/monitoring_counts.ts";
 import type { TaskFailure } from "./model/task_details.ts";
-import { type TaskFacts, taskFacts } from "./views/task_info.ts";
+import { describeTask, type TaskDescription } from "./views/task_info.ts";
 import { State, type StateName } from "./model/task_state.ts";
 import { fillSlots, runTransitions } from "./transitions/transitions.ts";
 import { validateMachine } from "./transitions/validate.ts";
 import { answerWaits, waitDeadline } from "./handlers/wait_requests.ts";
 import { handleWorker, isLate } from "./handlers/worker_stimuli.ts";
-import { factsOf, type WorkerFacts, type WorkerState } from "./model/worker_state.ts";
+import { factsOf, type WorkerDescription, type WorkerState } from "./model/worker_state.ts";
 
 /** Returns the internal state of a {@linkcode SchedulerState}, for tests and invariant checks. */
 export let machineOf: (state: SchedulerState) => SchedulerMachine;
@@ -75,9 +75,9 @@ export class SchedulerState {
     noteTime(m, now);
     // hot: per batch
     for (let i = 0; i < stimuli.length; i++) this.#handleOne(stimuli[i] as SchedulerStimulus, now);
-    if (m.hasReplicaNews) m.extensions.copiesChanged(m);
+    if (m.replicasChanged) m.extensions.copiesChanged(m);
     for (const ws of silentWorkers(m, now)) this.#settle(removeSilent(m, ws, now));
-    if (m.retirements.size === 0) m.hasReplicaNews = false;
+    if (m.retirements.size === 0) m.replicasChanged = false;
     else for (const retired of drainedWorkers(m, now)) this.#settle(finishRetirement(m, retired));
     for (const cs of expiredClients(m, now)) this.#settle(expireClient(m, cs, now));
     if (now >= m.pauses.deadline) this.#settle(startDueRetries(m, now));
@@ -241,7 +241,7 @@ export class SchedulerState {
   }
 
   /** Whether values may be scattered to a worker: it is registered, and has not been drained. */
-  takesValues(worker: Address): boolean {
+  acceptsScatteredValues(worker: Address): boolean {
     const ws = this.#machine.workers.get(worker);
     return ws !== undefined && !isDrained(this.#machine, ws);
   }
@@ -307,7 +307,7 @@ export class SchedulerState {
 
   /** Numbers of tasks and graphs that no worker can run, by reason. */
   get stranded(): WaitingFacts[] {
-    return strandedGroups(this.#machine);
+    return unrunnableByReason(this.#machine);
   }
 
   /** Returns the software versions that the workers of a runtime reported, ordered by worker address. */
@@ -322,7 +322,7 @@ export class SchedulerState {
   runningFor(keys: readonly Key[] | null): Map<Address, Key[] | null> {
     const { workers, tasks } = this.#machine;
     if (keys === null) return new Map(Array.from(workers.keys(), (address) => [address, null]));
-    const found = new TextMap<Address, Key[]>();
+    const found = new StringMap<Address, Key[]>();
     const seen = new Set(keys.flatMap((key) => tasks.get(key) ?? []));
     for (const ts of seen) { // also visits tasks added during the loop
       if (ts.state === State.WAITING) { for (const dts of ts.dependencies) seen.add(dts); }
@@ -348,7 +348,7 @@ export class SchedulerState {
   }
 
   /** Yields information about the first `most` workers, in the order of their registration. */
-  *workerFacts(most = Infinity): IterableIterator<WorkerFacts> {
+  *describeWorkers(most = Infinity): IterableIterator<WorkerDescription> {
     let yielded = 0;
     for (const ws of this.#machine.workers.values()) {
       if (yielded++ >= most) return;
@@ -365,7 +365,7 @@ export class SchedulerState {
 
   /** Returns the threads of each worker: of all, or of those with one of these addresses or names. */
   ncores(names?: readonly string[] | null): Map<Address, number> {
-    const found = new TextMap<Address, number>();
+    const found = new StringMap<Address, number>();
     for (const [address, ws] of this.#workers(names)) if (ws !== undefined) found.set(address, ws.nthreads);
     return found;
   }
@@ -375,7 +375,7 @@ export class SchedulerState {
    * results.
    */
   whoHas(keys?: readonly Key[] | null): Map<Key, readonly Address[]> {
-    const found = new TextMap<Key, readonly Address[]>();
+    const found = new StringMap<Key, readonly Address[]>();
     for (const key of keys ?? this.#machine.tasks.keys()) {
       if (!found.has(key)) found.set(key, this.holdersOf(key)); // a peer can name a key many times
     }
@@ -417,7 +417,7 @@ export class SchedulerState {
    * names: all workers.
    */
   hasWhat(names?: readonly string[] | null): Map<Address, Key[]> {
-    const found = new TextMap<Address, Key[]>();
+    const found = new StringMap<Address, Key[]>();
     for (const [address, ws] of this.#workers(names)) {
       found.set(address, Array.from(ws?.hasWhat ?? [], (ts) => ts.key));
     }
@@ -429,7 +429,7 @@ export class SchedulerState {
    * addresses or names: all workers.
    */
   processing(names?: readonly string[] | null): Map<Address, Key[]> {
-    const found = new TextMap<Address, Key[]>();
+    const found = new StringMap<Address, Key[]>();
     for (const [address, ws] of this.#workers(names)) {
       found.set(address, Array.from(ws?.processing ?? [], (ts) => ts.key));
     }
@@ -445,7 +445,7 @@ export class SchedulerState {
     const { workers, workersByName } = this.#machine;
     if (names === null) return yield* workers;
     const yielded = new Set<WorkerState>();
-    for (const name of new TextSet(names)) {
+    for (const name of new StringSet(names)) {
       const exact = workers.get(name as Address);
       const found = exact === undefined ? workersByName.get(name) : [exact];
       if (found === undefined) yield [name as Address, undefined];
@@ -458,13 +458,13 @@ export class SchedulerState {
   }
 
   /** Returns the counts of workers and tasks for monitoring. */
-  tally(): SchedulerTally {
+  tally(): MonitoringCounts {
     return tallyOf(this.#machine);
   }
 
   /** Returns information about a task; undefined if it is not known. */
-  taskFacts(key: Key): TaskFacts | undefined {
-    return taskFacts(this.#machine, key);
+  describeTask(key: Key): TaskDescription | undefined {
+    return describeTask(this.#machine, key);
   }
 
   /**
@@ -501,9 +501,9 @@ export class SchedulerState {
     return this.#machine.story.of(keyOrStimulus);
   }
 
-  /** Returns the transitions since the last call; see `Story.takeNews`. */
-  takeNews(): readonly StoryEntry<StateName>[] {
-    return this.#machine.story.takeNews();
+  /** Returns the transitions since the last call; see `Story.takeNewEntries`. */
+  takeNewEntries(): readonly StoryEntry<StateName>[] {
+    return this.#machine.story.takeNewEntries();
   }
 
   /** Returns a copy of the whole state as plain data. Its order depends only on the stimuli. */

@@ -8,7 +8,7 @@
 import { isWildcard, parseAddress } from "../../comm/core/address.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { checkLink, type LinkOptions } from "../../comm/core/connection_options.ts";
+import { checkEncryption, type CommOptions } from "../../comm/core/connection_options.ts";
 import { PeerLog } from "../../comm/core/peer_log.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { hostOf } from "../../protocol/messages/types/address.ts";
@@ -28,7 +28,7 @@ export function contactRefusal(
   address: Address,
   comm: Comm,
   own: Address,
-  links: LinkOptions,
+  links: CommOptions,
 ): string | undefined {
   const parsed = parseAddress(address);
   if (address === own) return `"${address}" is the scheduler's own address`;
@@ -40,7 +40,7 @@ export function contactRefusal(
   }
   if (parsed.scheme !== "tcp") return undefined;
   try {
-    checkLink("connect to", address, parsed, links);
+    checkEncryption("connect to", address, parsed, links);
     return undefined;
   } catch (error) {
     return messageOf(error);

@@ -7,7 +7,7 @@
 
 import { orAborted } from "../../internal/async/deadline.ts";
 import type { RawMessage } from "../../protocol/messages/types/fields.ts";
-import type { ByWorker, ERRANDS } from "../../protocol/messages/requests/fan_out.ts";
+import type { ByWorker, FAN_OUT_REQUESTS } from "../../protocol/messages/requests/fan_out.ts";
 import type { Named } from "../../protocol/messages/types/operation_table.ts";
 import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
@@ -57,7 +57,7 @@ class PluginStore {
 type Stores = Readonly<Record<Runtime, PluginStore>>;
 
 /** The plugins that clients have registered for workers and nannies. */
-export class ShippedPlugins {
+export class PluginRegistry {
   readonly #broadcast: Broadcast;
   readonly #workers: Stores = {
     python: new PluginStore({ shuffle: SHUFFLE_PLUGIN }),
@@ -97,7 +97,7 @@ export class ShippedPlugins {
   }
 
   /** Handlers of requests, by operation. */
-  readonly handlers: Pick<Handlers<Named<typeof ERRANDS>>, PluginOperation> = {
+  readonly handlers: Pick<Handlers<Named<typeof FAN_OUT_REQUESTS>>, PluginOperation> = {
     register_worker_plugin: async ({ plugin, name, idempotent, runtime }, _comm, signal) => {
       const store = this.#workers[runtime];
       if (store.has(name) && idempotent) return {};

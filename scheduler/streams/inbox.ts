@@ -16,12 +16,12 @@ import {
 } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import type { Address, ClientId, MessageError, RawMessage } from "../../protocol/messages/types/fields.ts";
 import { mayUse, whyDenied } from "../../protocol/messages/types/operation_table.ts";
-import { isOfTasks } from "../../protocol/messages/streams/scheduler_to_worker.ts";
+import { isTaskOutputTopic } from "../../protocol/messages/streams/scheduler_to_worker.ts";
 import { parseWorkerStreamMessage } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { type OnMessages, parseBatch } from "../../comm/rpc/stream.ts";
 import { checkFunctions } from "../driver/function_hashes.ts";
 import type { ClientPeer, Peers, WorkerPeer } from "../driver/peers.ts";
-import type { Performer } from "../driver/driver.ts";
+import type { Driver } from "../driver/driver.ts";
 import type { GraphQueue } from "../python/graph_queue.ts";
 import { extraFieldsFor, isAutomaticSubscription } from "../python/peer_adapter.ts";
 import { unsupportedOpLogger } from "./stream_log.ts";
@@ -40,7 +40,7 @@ export interface InboxHost {
   /** Receives clients' messages. */
   readonly graphs: GraphQueue;
   /** Receives workers' messages. */
-  readonly driver: Performer;
+  readonly driver: Driver;
   /** Provides the clock. */
   readonly platform: Pick<Platform, "clock">;
 }
@@ -144,7 +144,7 @@ function ruleFor(message: ClientStreamMessage): keyof typeof CLIENT_STREAM {
     case "fire-and-forget":
       return "client-desires-keys";
     case "subscribe-topic": // task output needs the same access as results
-      return isOfTasks(message.topic) ? "client-desires-keys" : message.op;
+      return isTaskOutputTopic(message.topic) ? "client-desires-keys" : message.op;
     default:
       return message.op;
   }

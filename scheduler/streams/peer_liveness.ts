@@ -30,7 +30,7 @@ const LOST_MAX = 1000;
 const REPLACED_INTERVAL = 1;
 
 /** Watches the peers of a scheduler. */
-export class PeerWatch {
+export class PeerLiveness {
   readonly #liveness: LivenessMonitor;
   readonly #peers: Peers;
   /** Workers that were declared lost, oldest first. */

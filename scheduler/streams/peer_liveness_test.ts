@@ -5,14 +5,14 @@ import type { Address, ClientId } from "../../protocol/messages/types/fields.ts"
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../../comm/rpc/call.ts";
 import { RpcError } from "../../comm/rpc/errors.ts";
-import type { LivenessMonitor, WatchedLink } from "../../comm/rpc/liveness.ts";
+import type { LivenessMonitor, WatchedConnection } from "../../comm/rpc/liveness.ts";
 import { LinkPair } from "../../tests/support/links.ts";
 import { LogWatch } from "../../tests/support/logs.ts";
-import { PeerWatch } from "./peer_liveness.ts";
+import { PeerLiveness } from "./peer_liveness.ts";
 import { type ClientPeer, Peers, type WorkerPeer } from "../driver/peers.ts";
 import { Scheduler } from "../scheduler.ts";
 
-Deno.test("PeerWatch accepts a client's heartbeats only with the client's secret", async () => {
+Deno.test("PeerLiveness accepts a client's heartbeats only with the client's secret", async () => {
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
   await using stream = await connect(scheduler.address);
   await using other = await connect(scheduler.address);
@@ -28,14 +28,14 @@ Deno.test("PeerWatch accepts a client's heartbeats only with the client's secret
   assertEquals(await call(other, row, { client, secret, ends: false }), null);
 });
 
-Deno.test("PeerWatch tells a returning worker that it was declared lost, until it has registered again", async () => {
+Deno.test("PeerLiveness tells a returning worker that it was declared lost, until it has registered again", async () => {
   using _log = new LogWatch();
   await using pair = await LinkPair.make("tcp");
-  const links: WatchedLink[] = [];
-  const liveness = { watch: (link: WatchedLink) => void links.push(link) };
-  const watch = new PeerWatch(liveness as unknown as LivenessMonitor, new Peers());
+  const links: WatchedConnection[] = [];
+  const liveness = { watch: (link: WatchedConnection) => void links.push(link) };
+  const watch = new PeerLiveness(liveness as unknown as LivenessMonitor, new Peers());
   const address = "tcp://10.0.0.1:1" as Address;
-  const peer = { comm: pair.server } as Parameters<PeerWatch["addWorker"]>[1];
+  const peer = { comm: pair.server } as Parameters<PeerLiveness["addWorker"]>[1];
   watch.addWorker(address, peer, true);
   assertEquals(watch.heartbeat(address, { status: "OK" }, 0), { status: "OK" });
   links[0]?.onGone?.(new CommClosed(address, "silent"), true);
@@ -45,22 +45,22 @@ Deno.test("PeerWatch tells a returning worker that it was declared lost, until i
   assertEquals(watch.heartbeat(address, { status: "OK" }, 0), { status: "OK" });
 });
 
-Deno.test("PeerWatch tells a removed worker that it was not lost, as long as it has its stream", () => {
+Deno.test("PeerLiveness tells a removed worker that it was not lost, as long as it has its stream", () => {
   const peers = new Peers();
-  const watch = new PeerWatch({} as LivenessMonitor, peers);
+  const watch = new PeerLiveness({} as LivenessMonitor, peers);
   const address = "tcp://10.0.0.1:1" as Address;
   assertEquals(watch.heartbeat(address, { status: "missing" }, 0), { status: "missing" });
   peers.workers.set(address, { heartbeats: 0 } as WorkerPeer);
   assertEquals(watch.heartbeat(address, { status: "missing" }, 0), { status: "missing", lost: false });
 });
 
-Deno.test("PeerWatch watches a multiplexed connection once for all its clients, which are removed with it", async () => {
+Deno.test("PeerLiveness watches a multiplexed connection once for all its clients, which are removed with it", async () => {
   using log = new LogWatch();
   await using pair = await LinkPair.make("tcp");
-  const links: WatchedLink[] = [];
-  const liveness = { watch: (link: WatchedLink) => void links.push(link) };
-  const watch = new PeerWatch(liveness as unknown as LivenessMonitor, new Peers());
-  const channels = pair.client.becomeCarrier?.();
+  const links: WatchedConnection[] = [];
+  const liveness = { watch: (link: WatchedConnection) => void links.push(link) };
+  const watch = new PeerLiveness(liveness as unknown as LivenessMonitor, new Peers());
+  const channels = pair.client.startMultiplexing?.();
   const comms = [channels?.open(), channels?.open()];
   for (const [i, comm] of comms.entries()) {
     assertEquals(watch.addClient(`Client-${i}` as ClientId, { comm } as ClientPeer), {}, "it gets no pulse");

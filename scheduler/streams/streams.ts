@@ -9,7 +9,7 @@ import { addressHost } from "../../comm/core/address.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { hostGroup } from "../../comm/core/limits/rate_limit.ts";
 import { resolveAddress } from "../../comm/core/host.ts";
-import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
 import type { Platform } from "../../comm/core/platform.ts";
 import { clientStreamParts } from "../../protocol/messages/streams/client_to_scheduler.ts";
 import { type Address, type ClientId, MessageError } from "../../protocol/messages/types/fields.ts";
@@ -24,14 +24,14 @@ import { PART_SIZE } from "../../protocol/messages/types/message_parts.ts";
 import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { workerStreamParts } from "../../protocol/messages/streams/worker_to_scheduler.ts";
-import { isBreak } from "../../comm/rpc/disconnect_reason.ts";
+import { isConnectionLoss } from "../../comm/rpc/disconnect_reason.ts";
 import type { Backlogs } from "../../comm/rpc/fairness/backlog.ts";
 import { handleStream } from "../../comm/rpc/stream.ts";
 import { contactRefusal } from "./access.ts";
 import { contactFailure } from "../driver/reachability_check.ts";
 import { clientInbox, type InboxHost, workerInbox } from "./inbox.ts";
 import { mayOnlyLook } from "../driver/read_only_redaction.ts";
-import type { PeerWatch } from "./peer_liveness.ts";
+import type { PeerLiveness } from "./peer_liveness.ts";
 import { type ClientPeer, clientPeer, type WorkerPeer, workerPeer } from "../driver/peers.ts";
 import { extraFieldsFor, runtimeOfPeer } from "../python/peer_adapter.ts";
 import { mismatchedVersions, tooOld } from "../python/versions.ts";
@@ -44,13 +44,13 @@ export interface StreamsHost extends InboxHost {
   /** The state machine, for reading only. */
   readonly state: SchedulerState;
   /** Detects peers that vanish without closing their connection. */
-  readonly watch: PeerWatch;
+  readonly watch: PeerLiveness;
   /** Tracks the bytes that are queued for slow clients. */
   readonly backlogs: Backlogs;
   /** Clock, id source and network. */
   readonly platform: Platform;
   /** Options for connections to workers. */
-  readonly links: LinkOptions;
+  readonly links: CommOptions;
   /** Whether to refuse workers that are unreachable at their contact address. */
   readonly verifiesContact: boolean;
   /** Id of the scheduler: `Scheduler-<uuid>`. */
@@ -107,7 +107,7 @@ export class Streams {
       isRegistered = true;
       const inbox = clientInbox(client, peer, this.#host, () => this.#removeClient(client, comm, true));
       const end = await handleStream(comm, inbox, clientStreamParts);
-      isBroken = isBreak(end.error);
+      isBroken = isConnectionLoss(end.error);
       logInvalidMessage(log, end, comm, `client ${client}`);
     } finally {
       if (peers.clients.get(client) === peer) {

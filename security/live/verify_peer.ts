@@ -14,7 +14,7 @@ import { grantText } from "../../protocol/messages/types/grant.ts";
 import type { TlsContext } from "./context.ts";
 import { diagnose } from "../x509/diagnosis.ts";
 import type { Purpose } from "../x509/path_validation.ts";
-import { peerChain, type ShownCertificates, withDoubt } from "../x509/peer_chain.ts";
+import { peerChain, type PresentedCertificates, withIntermediatesHint } from "../x509/peer_chain.ts";
 import { derFault } from "../x509/strict_der.ts";
 import { policyRefusal, type TlsPeer } from "../tls_errors.ts";
 import { isReadable } from "../x509/webpki.ts";
@@ -36,7 +36,7 @@ export interface AdmittedPeer {
  */
 export function admit(
   tls: TlsInfo,
-  shown: ShownCertificates,
+  shown: PresentedCertificates,
   context: TlsContext,
   peer: TlsPeer,
   expect: "scheduler" | "worker" | undefined,
@@ -49,9 +49,13 @@ export function admit(
   const verdict = context.trust.admit(chain, { now, purpose });
   if ("kind" in verdict) {
     const why = verdict.kind === "handshake" ? diagnose(chain, cas, now, purpose) : undefined;
-    throw policyRefusal(peer, why === undefined ? verdict.reason : `its ${withDoubt(why, shown)}`, {
-      kind: verdict.kind,
-    });
+    throw policyRefusal(
+      peer,
+      why === undefined ? verdict.reason : `its ${withIntermediatesHint(why, shown)}`,
+      {
+        kind: verdict.kind,
+      },
+    );
   }
   const { grant } = verdict;
   if (grant === undefined) return { tls, chain };
@@ -101,7 +105,7 @@ function checkEncoding(chain: readonly Certificate[], context: TlsContext, peer:
   );
 }
 
-function readChain(shown: ShownCertificates, peer: TlsPeer): Certificate[] {
+function readChain(shown: PresentedCertificates, peer: TlsPeer): Certificate[] {
   try {
     return peerChain(shown);
   } catch (cause) {

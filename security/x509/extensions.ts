@@ -104,8 +104,8 @@ export function readExtensions(rest: DerReader): Extensions {
   const signsCertificates = (keyUsage & KEY_CERT_SIGN) !== 0;
   const signsCrls = (keyUsage & CRL_SIGN) !== 0;
   return {
-    uris: textsOf(names, URI),
-    dnsNames: textsOf(names, DNS_NAME),
+    uris: stringsOf(names, URI),
+    dnsNames: stringsOf(names, DNS_NAME),
     names,
     isCa,
     pathLength,
@@ -118,7 +118,7 @@ export function readExtensions(rest: DerReader): Extensions {
   };
 }
 
-function textsOf(names: readonly GeneralName[], kind: number): string[] {
+function stringsOf(names: readonly GeneralName[], kind: number): string[] {
   return names.filter(({ tag }) => tag === kind).map(({ content }) => ascii.decode(content));
 }
 

@@ -10,7 +10,7 @@ import { type Certificate, isSame, parseCertificate } from "./certificate.ts";
 const LONGEST_CHAIN = 10;
 
 /** A peer's certificates, as the TLS layer provides them. */
-export interface ShownCertificates {
+export interface PresentedCertificates {
   /** All certificates that the peer sent, DER, leaf first; undefined if the TLS layer has no such list. */
   readonly sent: readonly Uint8Array[] | undefined;
   /**
@@ -26,14 +26,14 @@ export interface ShownCertificates {
  * Appends a hint to a refusal for a missing intermediate, if this runtime cannot see the peer's
  * intermediates.
  */
-export function withDoubt(why: string, { isGuess = false }: ShownCertificates): string {
+export function withIntermediatesHint(why: string, { isGuess = false }: PresentedCertificates): string {
   if (!isGuess || !why.includes("not sent along")) return why;
   return `${why} (this runtime does not expose the peer's intermediate CAs: they must be in the file ` +
     "of your own certificate)";
 }
 
 /** Returns the number of bytes of a peer's certificates; 0 if the TLS layer has no list of them. */
-export function shownBytes({ sent = [] }: ShownCertificates): number {
+export function presentedBytes({ sent = [] }: PresentedCertificates): number {
   return sent.reduce((sum, { length }) => sum + length, 0);
 }
 
@@ -42,7 +42,7 @@ export function shownBytes({ sent = [] }: ShownCertificates): number {
  *
  * @throws {SyntaxError} If a certificate is malformed, or there are too many.
  */
-export function peerChain({ sent, linked }: ShownCertificates): Certificate[] {
+export function peerChain({ sent, linked }: PresentedCertificates): Certificate[] {
   const chain: Certificate[] = [];
   for (const raw of sent ?? linkedCertificates(linked)) {
     const certificate = parseCertificate(raw);

@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { OddCa } from "../../tests/support/pki/odd_certificates.ts";
-import { peerChain, shownBytes, withDoubt } from "./peer_chain.ts";
+import { peerChain, presentedBytes, withIntermediatesHint } from "./peer_chain.ts";
 
 const ca = await OddCa.make("ca");
 const certificates = await Promise.all(
@@ -43,18 +43,18 @@ Deno.test("peerChain follows issuers where the TLS layer has no list of what was
   }
 });
 
-Deno.test("shownBytes counts all certificates that were sent", () => {
+Deno.test("presentedBytes counts all certificates that were sent", () => {
   const sent = [new Uint8Array(3), new Uint8Array(4)];
-  assertEquals(shownBytes({ sent, linked: undefined }), 7);
-  assertEquals(shownBytes({ sent: undefined, linked: linked(sent) }), 0);
+  assertEquals(presentedBytes({ sent, linked: undefined }), 7);
+  assertEquals(presentedBytes({ sent: undefined, linked: linked(sent) }), 0);
 });
 
-Deno.test("withDoubt adds its hint only to a missing intermediate in a guessed chain", () => {
+Deno.test("withIntermediatesHint adds its hint only to a missing intermediate in a guessed chain", () => {
   const [missing, expired] = ["its CA was not sent along", "it has expired"];
   const shown = { sent: undefined, linked: undefined };
-  assertEquals(withDoubt(missing, shown), missing);
-  assertEquals(withDoubt(expired, { ...shown, isGuess: true }), expired);
-  const doubted = withDoubt(missing, { ...shown, isGuess: true });
+  assertEquals(withIntermediatesHint(missing, shown), missing);
+  assertEquals(withIntermediatesHint(expired, { ...shown, isGuess: true }), expired);
+  const doubted = withIntermediatesHint(missing, { ...shown, isGuess: true });
   assertEquals(
     doubted.startsWith(`${missing} (this runtime does not expose the peer's intermediate CAs`),
     true,

@@ -18,7 +18,7 @@ import { derExtension, makeKeys } from "./issue_certificate.ts";
 import { certificatesOf, readPems } from "../material/pem.ts";
 import { Security } from "../security.ts";
 import { derFault } from "./strict_der.ts";
-import { webpkiSays } from "./webpki.ts";
+import { webpkiError } from "./webpki.ts";
 
 /** The webpki errors after which Deno's client skips the proof of key possession. */
 const UNREADABLE = /BadEncoding|UnsupportedCertVersion/;
@@ -95,7 +95,7 @@ Deno.test("derFault passes nothing that webpki can't read", async () => {
     await ca.sign({ extensions: leafExtensions() }, ca.keys),
     ...(await realCertificates()).values(),
   ];
-  const broken = webpkiSays({ raw: new Uint8Array([...rich, 5, 0]) });
+  const broken = webpkiError({ raw: new Uint8Array([...rich, 5, 0]) });
   assertMatch(broken, UNREADABLE, "webpki has other words now, so that nothing would be found");
   let passed = 0;
   for (let i = 0; i < 20_000; i++) {
@@ -103,7 +103,7 @@ Deno.test("derFault passes nothing that webpki can't read", async () => {
     const cert = random.chance(0.3) ? mutateBytes(good, random) : damageTree(good, random);
     if (derFault(cert) !== undefined) continue;
     passed++;
-    const said = webpkiSays({ raw: new Uint8Array(cert) });
+    const said = webpkiError({ raw: new Uint8Array(cert) });
     if (UNREADABLE.test(said)) {
       throw new Error(`seed ${seed}, round ${i}: ${said}\n${cert.toHex()}`);
     }

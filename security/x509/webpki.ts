@@ -33,8 +33,8 @@ const read = new PassedChecks();
  */
 export function isReadable(certificate: Readable, good: Readable): boolean {
   if (runtime.name !== "Deno") return true;
-  expected ??= webpkiSays(good);
-  return read.passes([certificate.raw], () => webpkiSays(certificate) === expected);
+  expected ??= webpkiError(good);
+  return read.passes([certificate.raw], () => webpkiError(certificate) === expected);
 }
 
 /**
@@ -43,13 +43,13 @@ export function isReadable(certificate: Readable, good: Readable): boolean {
  */
 export function canAsk(good: Readable): boolean {
   if (runtime.name !== "Deno") return true;
-  return webpkiSays(good) !== webpkiSays({ raw: Uint8Array.from([...good.raw, 0]) });
+  return webpkiError(good) !== webpkiError({ raw: Uint8Array.from([...good.raw, 0]) });
 }
 
 /**
  * Returns Deno's error message for a client with this certificate. The wording depends on the Deno version.
  */
-export function webpkiSays({ raw }: Readable): string {
+export function webpkiError({ raw }: Readable): string {
   unrelatedKey ??= generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey
     .export({ type: "pkcs8", format: "pem" }).toString();
   try {

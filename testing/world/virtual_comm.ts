@@ -9,7 +9,7 @@ import type { Comm, HandshakeInfo } from "../../comm/core/comm.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { handshakeInfo, WIRE_VERSION } from "../../comm/core/handshake.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
-import { SHORT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
+import { COMPACT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
 import { decodeLimits, decodeMessage, encodeMessage } from "../../protocol/framing/message.ts";
 import { UNLIMITED } from "../../protocol/framing/message_limits.ts";
 import { isBatch } from "./record.ts";
@@ -30,7 +30,7 @@ const KERNEL_SECONDS_MOST = 20;
  */
 const PROBES = 10;
 
-const LIMITS = decodeLimits({ forms: SHORT_FORMS });
+const LIMITS = decodeLimits({ forms: COMPACT_FORMS });
 
 /** Decides how the network delays, blocks or alters messages. */
 export interface Traffic {
@@ -195,7 +195,7 @@ export class VirtualComm implements Comm {
     const altered = said === undefined ? undefined : this.#traffic.alter(this, said);
     if (altered === undefined) return () => Promise.resolve();
     const isOurs = this.role.speech === undefined && this.peerRole.speech === undefined;
-    const forms = isOurs && this.#writesStream ? SHORT_FORMS : undefined;
+    const forms = isOurs && this.#writesStream ? COMPACT_FORMS : undefined;
     const frames = encodeMessage(altered, { compression: null, forms }).map((frame) => frame.slice());
     return () => this.#ended === undefined ? this.#send(frames) : Promise.reject(this.#ended);
   }
@@ -281,7 +281,7 @@ export class VirtualComm implements Comm {
   }
 
   /** Simulates one keep-alive probe. Closes the connection after `PROBES` unanswered ones. */
-  askMachine(): void {
+  sendKeepAliveProbe(): void {
     const isSilent = this.#isMute || this.#traffic.isCut(this.role, this.peerRole);
     if (isSilent && ++this.#probes === PROBES) this.#fail("timed out");
   }

@@ -61,7 +61,7 @@ export class VirtualNetwork {
       connect: (address, options) => this.#connect(role, address, options),
       listen: (address, options) => this.#listen(role, address, options),
       probePort: (address, signal) => this.#askUntil(role, signal, () => this.#listeners.get(address)?.role),
-      findMachine: (address, signal) =>
+      probeMachine: (address, signal) =>
         this.#askUntil(role, signal, () => this.#machines.get(parseAddress(address).host)),
     };
   }

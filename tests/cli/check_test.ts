@@ -32,7 +32,7 @@ async function check(...args: string[]): Promise<{ code: number; stdout: string;
   });
 }
 
-Deno.test("checkLink names the certificate that a server shows without having its key", async () => {
+Deno.test("checkEncryption names the certificate that a server shows without having its key", async () => {
   const ca = await OddCa.make("our-ca");
   await using server = new RawServer(claim([(await ca.issue()).cert]), "1.2");
   const address = formatAddress("tls", "127.0.0.1", server.port);

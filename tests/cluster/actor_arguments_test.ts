@@ -1,7 +1,7 @@
 /** Actors as arguments: in threads, in processes, and in a `TestCluster`. */
 
 import { assert, assertEquals, assertNotEquals, assertRejects, assertThrows } from "@std/assert";
-import { collectAtOnce } from "../../internal/v8/garbage_collection.ts";
+import { collectGarbageSync } from "../../internal/v8/garbage_collection.ts";
 import {
   type Actor,
   ActorLostError,
@@ -177,7 +177,9 @@ Deno.test("An actor that was passed stays when its program no longer refers to i
     return on(client, "w1").submit(addOne, await client.actor(Notes));
   };
   const task = await begin();
-  do collectAtOnce(); while (Object.values(await client.hasWhat()).flat().some((key) => key === "unused"));
+  do collectGarbageSync(); while (
+    Object.values(await client.hasWhat()).flat().some((key) => key === "unused")
+  );
   await cluster.addWorker();
   assertEquals(await task.result(), 1);
 });

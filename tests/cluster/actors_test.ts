@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertInstanceOf, assertRejects, assertThrows } from "@std/assert";
-import { collectAtOnce } from "../../internal/v8/garbage_collection.ts";
+import { collectGarbageSync } from "../../internal/v8/garbage_collection.ts";
 import {
   ActorLostError,
   CancelledError,
@@ -172,7 +172,7 @@ Deno.test("An actor's answer is not kept while later calls of its batch are open
   actor.hang().catch(() => {});
   const answer = await first;
   await cluster.client.nthreads(); // a `WeakRef` holds its value until the turn ends
-  collectAtOnce();
+  collectGarbageSync();
   assertEquals(answer.deref(), undefined);
 });
 

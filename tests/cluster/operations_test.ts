@@ -4,7 +4,11 @@ import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/
 import { connect } from "../../comm/core/connect.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { isRecord } from "../../protocol/messages/types/fields.ts";
-import { isLacking, type OperationTable, untyped } from "../../protocol/messages/types/operation_table.ts";
+import {
+  isUnimplemented,
+  type OperationTable,
+  untyped,
+} from "../../protocol/messages/types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import { call } from "../../comm/rpc/call.ts";
@@ -31,9 +35,9 @@ async function answerOf(address: string, op: string): Promise<unknown> {
 async function checkServed(address: string, table: OperationTable): Promise<void> {
   const rows = Object.values(table);
   for (const row of rows) {
-    if (row.op === ENDS_ROLE || (row.op === SILENT && !isLacking(row))) continue;
+    if (row.op === ENDS_ROLE || (row.op === SILENT && !isUnimplemented(row))) continue;
     const isRefused = String(await answerOf(address, row.op)).includes("does not have Dask's operation");
-    assertEquals(isRefused, isLacking(row), row.op);
+    assertEquals(isRefused, isUnimplemented(row), row.op);
   }
   assertEquals(await answerOf(address, ENDS_ROLE), "OK");
 }
@@ -60,7 +64,7 @@ Deno.test("Roles raise an exception at Python's peers for what they lack", async
   ) {
     using peer = await RawPeer.greet(address);
     for (const row of Object.values<OperationTable[string]>(table)) {
-      if (!isLacking(row)) continue;
+      if (!isUnimplemented(row)) continue;
       await peer.write({ op: row.op });
       const answer = await peer.read();
       assert(isRecord(answer), row.op);

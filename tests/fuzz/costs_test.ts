@@ -15,7 +15,7 @@ Deno.test("Messages that are larger than they look cost no more than others", ()
   fuzzCosts(SEEDS, 3, INPUTS);
 });
 
-const isText = (value: unknown) => typeof value === "string";
+const isString = (value: unknown) => typeof value === "string";
 
 /** Bugs that were there, and what is found of them. */
 const PLANTED: readonly (readonly [bug: string, code: Partial<Measured>, found: string])[] = [
@@ -29,7 +29,7 @@ const PLANTED: readonly (readonly [bug: string, code: Partial<Measured>, found: 
   }, "values where 4000 are allowed"],
   ["registrations that are kept as they came", { parse: (message) => message }, " kept of"],
   ["names without a limit", {
-    parse: ({ op, name, client, address }) => ({ op, names: [name, client, address].filter(isText) }),
+    parse: ({ op, name, client, address }) => ({ op, names: [name, client, address].filter(isString) }),
   }, "characters is kept of"],
   ["metrics that are kept as they came", { parse: ({ metrics }) => ({ metrics }) }, "deep, are kept of"],
   ["arrays that have memory for their length", {

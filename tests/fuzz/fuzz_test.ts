@@ -3,7 +3,7 @@ import { CLIENT_STREAM } from "../../protocol/messages/streams/client_to_schedul
 import { CLIENT_REPORTS } from "../../protocol/messages/streams/scheduler_to_client.ts";
 import { isRecord } from "../../protocol/messages/types/fields.ts";
 import {
-  isLacking,
+  isUnimplemented,
   type OperationTable,
   type StreamTable,
 } from "../../protocol/messages/types/operation_table.ts";
@@ -14,9 +14,9 @@ import { WORKER_COMMANDS } from "../../protocol/messages/streams/scheduler_to_wo
 import { WORKER_STREAM } from "../../protocol/messages/streams/worker_to_scheduler.ts";
 import { encodeFrames } from "../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../protocol/framing/message.ts";
-import { TEXT_NUMBER } from "../../protocol/msgpack/string_table.ts";
-import { SHORT_FORM } from "../../protocol/msgpack/compact_forms.ts";
-import { SHORT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
+import { TABLE_REFERENCE } from "../../protocol/msgpack/string_table.ts";
+import { COMPACT_FORM } from "../../protocol/msgpack/compact_forms.ts";
+import { COMPACT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
 import { corpus, flat } from "../support/fuzz/corpus.ts";
 import { describeCoverage, parseLcov } from "../support/fuzz/coverage.ts";
 import { describeReport, fuzz, FuzzFinding, inputOf, pastFraming } from "../support/fuzz/fuzz.ts";
@@ -64,10 +64,10 @@ Deno.test("The fuzzer's inputs are the same each time", () => {
 Deno.test("The corpus has each short form, and a repeated text", () => {
   const has = (first: number, second: number) =>
     SEEDS.own.some(({ frames: [body] }) => body?.some((byte, i) => byte === first && body[i + 1] === second));
-  for (let form = 0; SHORT_FORMS.at(form) !== undefined; form++) {
-    assert(has(SHORT_FORM, form), `form ${form}`);
+  for (let form = 0; COMPACT_FORMS.at(form) !== undefined; form++) {
+    assert(has(COMPACT_FORM, form), `form ${form}`);
   }
-  assert(has(TEXT_NUMBER, 0));
+  assert(has(TABLE_REFERENCE, 0));
 });
 
 Deno.test("The corpus has a message for each row of the tables that is not lacking", () => {
@@ -85,7 +85,7 @@ Deno.test("The corpus has a message for each row of the tables that is not lacki
     WORKER_COMMANDS,
   ];
   const rows = tables.flatMap((table) => Object.values<OperationTable[string] | StreamTable[string]>(table));
-  assertEquals(rows.filter((row) => !isLacking(row) && !ops.has(row.op)).map(({ op }) => op), []);
+  assertEquals(rows.filter((row) => !isUnimplemented(row) && !ops.has(row.op)).map(({ op }) => op), []);
 });
 
 Deno.test("The corpus is handled when it is not damaged", () => {

@@ -24,7 +24,7 @@ import {
   workerClient,
 } from "../../mod.ts";
 import { fetchExplanation } from "../../cli/explain.ts";
-import { linkOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/load_options.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { LogWatch } from "../support/logs.ts";
@@ -121,7 +121,7 @@ Deno.test("client explain says that Dask's own scheduler can't, and what can", a
   await using _ = scheduler;
   const asked = {
     address: address as Address,
-    links: await linkOptions(undefined, "client"),
+    links: await commOptions(undefined, "client"),
     timeoutMs: 60_000,
   };
   await assertRejects(

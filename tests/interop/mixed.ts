@@ -282,12 +282,12 @@ Deno.test("workers of Python pass a large broadcast on, and are sent it if they 
   const program = new URL("broadcast.py", import.meta.url).pathname;
   const { code, stdout, stderr } = await runToEnd({ command: [pythonProgram(), program, scheduler.address] });
   assertEquals(code, 0, stderr);
-  const all = { holders: 12, right: true, isPassedOn: true };
+  const all = { holders: 12, right: true, isRelayedByWorkers: true };
   assertEquals(JSON.parse(stdout), {
     one: all,
     again: all,
     some: { ...all, holders: 10 },
     named: all,
-    refused: { ...all, isPassedOn: false },
+    refused: { ...all, isRelayedByWorkers: false },
   });
 });

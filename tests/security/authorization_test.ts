@@ -5,7 +5,7 @@ import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_opera
 import { connect } from "../../comm/core/connect.ts";
 import type { Comm } from "../../comm/core/comm.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { linkOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/load_options.ts";
 import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import {
   type Authorization,
@@ -56,7 +56,7 @@ async function ruledCluster(): Promise<Ruled> {
 /** A pool that asks whomever it is told to. */
 async function poolOf(security: Security): Promise<ConnectionPool> {
   return new ConnectionPool(
-    await linkOptions(security, "client"),
+    await commOptions(security, "client"),
   );
 }
 
@@ -133,7 +133,7 @@ Deno.test("authorization leaves what is not in the tables, and what ends roles, 
 /** A link to the scheduler with a certificate of `unit`, whatever the rules say about that. */
 async function linkAs(cluster: Ruled, unit: string): Promise<Comm> {
   const security = await cluster.pki.lenient(unit);
-  return await connect(cluster.scheduler.address, await linkOptions(security, "client"));
+  return await connect(cluster.scheduler.address, await commOptions(security, "client"));
 }
 
 Deno.test("authorization refuses a worker's certificate that registers as a client or submits", async () => {
@@ -184,7 +184,7 @@ Deno.test("authorization keeps a client's certificate from acting as a worker, a
   for (
     const [unit, role] of [["schedulers", "scheduler"], ["workers", "worker"], ["users", "client"]] as const
   ) {
-    const links = await linkOptions(await pki.security(unit), role);
+    const links = await commOptions(await pki.security(unit), role);
     await using pool = new ConnectionPool({ ...links, expect: "worker" });
     await assertRejects(
       () => pool.call(fake.address, WORKER_OPERATIONS.get_data, { keys: [], who: null }),
@@ -444,7 +444,7 @@ Deno.test("authorization lets no client come back that was made an observer whil
   const pki = await RuledPki.make();
   const security = await pki.security("schedulers");
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
-  const links = await linkOptions(await pki.lenient("users"), "client");
+  const links = await commOptions(await pki.lenient("users"), "client");
   const register = async (more: object = {}) => {
     using log = new LogWatch();
     const comm = await connect(scheduler.address, links);

@@ -9,7 +9,7 @@ import {
   type Security,
   Worker,
 } from "../../mod.ts";
-import { linkOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/load_options.ts";
 import { loadConfig } from "../../runtime/config/load.ts";
 import { Credentials } from "../../security/live/credentials.ts";
 import { pem } from "../../security/x509/pem.ts";
@@ -19,7 +19,7 @@ import { connect as dial } from "../../comm/core/connect.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../../comm/rpc/call.ts";
-import { SharedLinks } from "../../comm/rpc/shared_connections.ts";
+import { SharedConnections } from "../../comm/rpc/shared_connections.ts";
 import { LogWatch } from "../support/logs.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { TestCa, type TestPair } from "../support/pki/pki.ts";
@@ -245,7 +245,7 @@ Deno.test("A fingerprint that is added to tls.revoked in the configuration count
   const yaml = (revoked: string[]) => JSON.stringify({ distributed: { comm: { tls: { revoked } } } });
   await Deno.writeTextFile(path, yaml([]));
   const security = { tlsCaFile: ca.pem, tlsSchedulerCert: own.cert, tlsSchedulerKey: own.key };
-  const { context } = await linkOptions(security, "scheduler", loadConfig({ path, env: {} }));
+  const { context } = await commOptions(security, "scheduler", loadConfig({ path, env: {} }));
   await using credentials = new Credentials(context);
   const [leaf] = [parseCertificate(victim.cert)];
   assertEquals("kind" in (context?.trust.keep([leaf]) ?? {}), false);
@@ -310,7 +310,7 @@ Deno.test("Worker.reloadSecurity counts also while the worker looks for a schedu
   await using client = await Client.connect(first.address, { security });
   await client.submit(() => 1).result();
   const own = { tlsCaFile: ca.pem, tlsClientCert: mallory.cert, tlsClientKey: mallory.key };
-  const links = await linkOptions(own, "client");
+  const links = await commOptions(own, "client");
   await assertRejects(async () => (await dial(worker.address, links)).abort(), CommAuthError);
 });
 
@@ -335,8 +335,8 @@ Deno.test("Client.reloadSecurity ends its links if the scheduler is not trusted 
 Deno.test("A revocation ends all channels of a link, and no new one is opened", async () => {
   await using cluster = await revocable();
   const bad = await cluster.ca.issue("bad");
-  const options = await linkOptions(cluster.clientSecurity(bad), "client", await loadConfig());
-  const shared = new SharedLinks({ connect: dial }, new ManualClock());
+  const options = await commOptions(cluster.clientSecurity(bad), "client", await loadConfig());
+  const shared = new SharedConnections({ connect: dial }, new ManualClock());
   const open = () => shared.connect(cluster.scheduler.address, options);
   const channels = [await open(), await open()];
   for (const channel of channels) await call(channel, SCHEDULER_OPERATIONS.ncores, { workers: null });

@@ -6,9 +6,9 @@
 
 import type { Comm, Listener } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
-import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { listen } from "../../comm/core/listen.ts";
-import { linkOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/load_options.ts";
 import { type Address, isRecord, type RawMessage } from "../../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { CONFIRMATION } from "../../protocol/messages/types/operation_table.ts";
@@ -65,7 +65,7 @@ export class FalseWorker implements AsyncDisposable {
 
   /** Registers one with the scheduler at `address`, and says that it runs. */
   static async start(address: string, security: Security, options: FalseWorkerOptions): Promise<FalseWorker> {
-    const links: LinkOptions = await linkOptions(security, "worker");
+    const links: CommOptions = await commOptions(security, "worker");
     const self: { worker?: FalseWorker } = {};
     const accepted = new Set<Comm>();
     const listener = await listen("tls://127.0.0.1:0", {

@@ -7,7 +7,7 @@
 import { parseAddress } from "../../comm/core/address.ts";
 import type { Comm, Listener } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
-import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { listen } from "../../comm/core/listen.ts";
 import { decodeMessage, encodeMessage } from "../../protocol/framing/message.ts";
 import { encodeFrames, FrameReader } from "../../protocol/framing/frames.ts";
@@ -27,9 +27,9 @@ export const SCHEMES: Readonly<Record<"tcp" | "tls" | "inproc", string>> = {
 /** Options of the dialling and of the listening side. */
 export interface LinkSides {
   /** Who dials. */
-  readonly client: LinkOptions;
+  readonly client: CommOptions;
   /** Who listens. */
-  readonly server: LinkOptions;
+  readonly server: CommOptions;
 }
 
 let shared: Promise<LinkSides> | undefined;
@@ -67,7 +67,7 @@ export class LinkPair implements AsyncDisposable {
   }
 
   /** Makes a link. */
-  static async make(scheme: keyof typeof SCHEMES, options: LinkOptions = {}): Promise<LinkPair> {
+  static async make(scheme: keyof typeof SCHEMES, options: CommOptions = {}): Promise<LinkPair> {
     const sides = await sidesOf(scheme);
     const accepted = Promise.withResolvers<Comm>();
     const listener = await listen(SCHEMES[scheme], { ...sides.server, ...options, onComm: accepted.resolve });

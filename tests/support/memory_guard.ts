@@ -1,20 +1,20 @@
 /**
- * Makes a `MemoryGuard` of only the parts that a test is about.
+ * Makes a `MemoryMonitor` of only the parts that a test is about.
  *
  * @module
  */
 
 import { makeRoom } from "../../internal/v8/shared_memory.ts";
-import { MemoryGuard, type MemoryGuardParts } from "../../worker/memory/memory_monitor.ts";
+import { MemoryMonitor, type MemoryMonitorParts } from "../../worker/memory/memory_monitor.ts";
 
 /** Dask's defaults. */
 export const THRESHOLDS = { target: 0.6, spill: 0.7, pause: 0.8, terminate: 0.95 };
 
 /** Returns the guard of a busy worker with 1,000 bytes and without results, unless `parts` say otherwise. */
 export function guardWith(
-  parts: Pick<MemoryGuardParts, "clock" | "used"> & Partial<MemoryGuardParts>,
-): MemoryGuard {
-  return new MemoryGuard({
+  parts: Pick<MemoryMonitorParts, "clock" | "used"> & Partial<MemoryMonitorParts>,
+): MemoryMonitor {
+  return new MemoryMonitor({
     limit: 1000,
     thresholds: THRESHOLDS,
     intervalMs: 100,
@@ -23,7 +23,7 @@ export function guardWith(
     evict: () => {},
     isBusy: () => true,
     results: () => ({ nbytes: 0, mayLeave: false }),
-    onScarce: () => {},
+    onLowMemory: () => {},
     trim: () => {},
     onPause: () => {},
     ...parts,

@@ -7,7 +7,7 @@
 import type { Comm, Listener } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
 import { listen } from "../../comm/core/listen.ts";
-import { linkOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/load_options.ts";
 import type { Security } from "../../security/security.ts";
 import type { TlsRole } from "../../security/roles.ts";
 
@@ -15,7 +15,7 @@ export type { Comm } from "../../comm/core/comm.ts";
 
 /** A link to `address` as `role`. */
 export async function linkTo(address: string, security: Security, role: TlsRole): Promise<Comm> {
-  return await connect(address, await linkOptions(security, role));
+  return await connect(address, await commOptions(security, role));
 }
 
 /** Listens as a scheduler, and hands out who comes by the first thing that it asks. */
@@ -34,7 +34,7 @@ export class Peer implements AsyncDisposable {
     const comms: Comm[] = [];
     const self: { peer?: Peer } = {};
     const listener = await listen("tls://127.0.0.1:0", {
-      ...await linkOptions(security, "scheduler"),
+      ...await commOptions(security, "scheduler"),
       onComm: (comm) => {
         comms.push(comm);
         const { peer } = self;

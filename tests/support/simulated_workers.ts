@@ -7,7 +7,7 @@
 
 import type { Comm } from "../../comm/core/comm.ts";
 import { connect } from "../../comm/core/connect.ts";
-import { linkOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/load_options.ts";
 import { type Address, isRecord, type Key, type RawMessage } from "../../protocol/messages/types/fields.ts";
 import type { WorkerMetrics } from "../../protocol/messages/types/cluster_info.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
@@ -99,7 +99,7 @@ class SimulatedWorker implements AsyncDisposable {
     number: number,
     options: SimulatedWorkersOptions,
   ): Promise<SimulatedWorker> {
-    const links = await linkOptions(options.security, "worker");
+    const links = await commOptions(options.security, "worker");
     const comm = await connect(scheduler, links);
     const address = comm.localAddress as Address; // nobody dials it
     const worker = new SimulatedWorker(comm, await connect(scheduler, links), address, options);

@@ -7,7 +7,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { linkOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/load_options.ts";
 import {
   asCompleted,
   CancelledError,
@@ -205,7 +205,7 @@ Deno.test("Over TLS with rules a scheduler fetches results of workers for those 
   const { client, scheduler, pki } = cluster;
   const future = client.submit((n: number) => new Uint8Array(n).fill(7), 5000);
   await client.gather([future]);
-  await using pool = new ConnectionPool(await linkOptions(await pki.security("users"), "client"));
+  await using pool = new ConnectionPool(await commOptions(await pki.security("users"), "client"));
   const reply = await pool.call(scheduler.address, SCHEDULER_OPERATIONS.gather, { keys: [future.key] });
   assertEquals(reply.status, "OK");
   const dialled = scheduler.links().filter((link) => link.dialled);

@@ -6,7 +6,7 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Config } from "../../runtime/config/config.ts";
-import { linkOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/load_options.ts";
 import { loadTlsContext, TlsContext } from "../../security/live/context.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import type { Security } from "../../security/security.ts";
@@ -105,7 +105,7 @@ Deno.test("Links are made with PEM that Deno itself does not read, from files, c
     client: { cert: at("cert"), key: odd(good("key")) },
   };
   const config = new Config([{ source: "test", settings: { distributed: { comm: { tls: settings } } } }]);
-  const { context } = await linkOptions(undefined, "client", config);
+  const { context } = await commOptions(undefined, "client", config);
   assert(context !== undefined);
   const material = () => [
     TlsContext.material(context),

@@ -6,8 +6,8 @@ import type { Comm } from "../../comm/core/comm.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { handshakeInfo } from "../../comm/core/handshake.ts";
 import { listen } from "../../comm/core/listen.ts";
-import { collectAtOnce } from "../../internal/v8/garbage_collection.ts";
-import { lookAtSockets } from "../../internal/async/event_loop_yield.ts";
+import { collectGarbageSync } from "../../internal/v8/garbage_collection.ts";
+import { afterSocketPoll } from "../../internal/async/event_loop_yield.ts";
 import { encodeFrames } from "../../protocol/framing/frames.ts";
 import { encodeMessage } from "../../protocol/framing/message.ts";
 import { Client, CommAuthError } from "../../mod.ts";
@@ -308,8 +308,8 @@ for (const how of ["refused", "given up"]) {
     const signals = await Promise.all(Array.from({ length: 20 }, dial));
     const areKept = () => signals.filter((signal) => signal.deref() !== undefined).length > 2;
     for (let turn = 0; turn < 100 && areKept(); turn++) {
-      await new Promise<void>((resolve) => lookAtSockets(resolve));
-      collectAtOnce();
+      await new Promise<void>((resolve) => afterSocketPoll(resolve));
+      collectGarbageSync();
     }
     assert(!areKept());
   });

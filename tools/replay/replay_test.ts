@@ -18,7 +18,7 @@ import { Client, Scheduler, Worker } from "../../mod.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { WorkerMetrics } from "../../protocol/messages/types/cluster_info.ts";
 import { EnumMember, Float, Pickled, Serialized } from "../../protocol/msgpack/serialized.ts";
-import { DIGEST_EVERY, JournalFile, Recorder } from "../../scheduler/driver/recorder.ts";
+import { DIGEST_EVERY, Recorder, RecordingFile } from "../../scheduler/driver/recorder.ts";
 import type { SchedulerSnapshot } from "../../scheduler/state/views/snapshot.ts";
 import { standardArguments, standardState } from "../../scheduler/driver/standard_state.ts";
 import { replay, ReplayError } from "./replay.ts";
@@ -196,11 +196,11 @@ Deno.test("replay reproduces the whole scheduler state of simulated clusters", a
   assert(compared >= 16, `Only ${compared} dumps were compared`);
 });
 
-Deno.test("JournalFile stops the recording, not the scheduler, if a write fails", async () => {
+Deno.test("RecordingFile stops the recording, not the scheduler, if a write fails", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-record-" });
   try {
     const path = `${folder}/run.jsonl`;
-    using journal = await JournalFile.open(path);
+    using journal = await RecordingFile.open(path);
     journal.write("first");
     const { writeSync } = Deno.FsFile.prototype;
     Deno.FsFile.prototype.writeSync = () => {

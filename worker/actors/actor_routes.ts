@@ -5,11 +5,11 @@
  * @module
  */
 
-import { CommAuthError, isLinkFailure } from "../../comm/core/errors.ts";
-import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import { CommAuthError, isConnectionFailure } from "../../comm/core/errors.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
 import type { Platform } from "../../comm/core/platform.ts";
 import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
-import { NONE_BEGUN } from "../../protocol/messages/requests/actor_handles.ts";
+import { NONE_STARTED } from "../../protocol/messages/requests/actor_handles.ts";
 import type { ActorReplies, ActorReply } from "../../protocol/messages/requests/actors.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
@@ -20,7 +20,7 @@ import { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { LocalCaller } from "../../security/live/local_caller.ts";
 import type { Actors } from "./actors.ts";
 import type { CallActor, TaskCalls } from "../executor/executor.ts";
-import type { ClientLinks } from "./task_credentials.ts";
+import type { TaskCredentials } from "./task_credentials.ts";
 import { checkNet } from "./task_connection_proxy.ts";
 
 const { actor_execute: EXECUTE } = WORKER_OPERATIONS;
@@ -44,9 +44,9 @@ export interface ActorRoutesParts {
   /** Names of the operations that this worker rejects. */
   readonly blockedHandlers: readonly string[];
   /** Options for the worker's own connections. */
-  readonly links: LinkOptions;
+  readonly links: CommOptions;
   /** Provides the certificate that tasks use. */
-  readonly taskLinks: Pick<ClientLinks, "options">;
+  readonly taskLinks: Pick<TaskCredentials, "options">;
   /** Address of the scheduler. */
   readonly scheduler: Address;
   /** The worker's own connection pool, for requests to the scheduler. */
@@ -59,7 +59,7 @@ type OnPart = (part: ActorReplies) => void;
 export class ActorRoutes {
   readonly #parts: ActorRoutesParts;
   /** One pool per TLS context, because a reload can change the tasks' certificate while calls are running. */
-  readonly #taskPools = new Map<LinkOptions["context"], ConnectionPool>();
+  readonly #taskPools = new Map<CommOptions["context"], ConnectionPool>();
   /** Workers that the scheduler has confirmed, and that have not left or failed since. */
   readonly #members = new Set<Address>();
   /** Authorizes local calls as the worker's server would. Undefined without TLS. */
@@ -94,7 +94,7 @@ export class ActorRoutes {
       for await (const part of answer) pass(part);
     } catch (error) {
       if (signal.aborted) return;
-      const isLost = isLinkFailure(error) && !(error instanceof CommAuthError);
+      const isLost = isConnectionFailure(error) && !(error instanceof CommAuthError);
       if (isLost) this.#members.delete(request.worker);
       const reply: ActorReply = { status: isLost ? "lost" : "error", exception: encodeError(error) };
       onPart({ replies: Array.from({ length: open }, () => reply), hasMore: false });
@@ -124,7 +124,7 @@ export class ActorRoutes {
     if (!this.#members.has(worker)) { // ask first, or each task would wait on a dial to a dead host
       const { pool, scheduler } = this.#parts;
       const holders = await pool.call(scheduler, SCHEDULER_OPERATIONS.who_has, { keys: [actor] }, signal);
-      if (!Object.values(holders).flat().includes(worker)) return onPart(NONE_BEGUN);
+      if (!Object.values(holders).flat().includes(worker)) return onPart(NONE_STARTED);
       this.#members.add(worker);
     }
     this.#parts.scope.signal.throwIfAborted(); // a pool created after closing would leak
@@ -132,7 +132,7 @@ export class ActorRoutes {
     onPart(await this.#poolWith(context).call(worker, EXECUTE, request, signal, undefined, onPart));
   }
 
-  #poolWith(context: LinkOptions["context"]): ConnectionPool {
+  #poolWith(context: CommOptions["context"]): ConnectionPool {
     let pool = this.#taskPools.get(context);
     if (pool === undefined) {
       const { links, platform } = this.#parts;

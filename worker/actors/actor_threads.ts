@@ -9,11 +9,11 @@ import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
-import { TextMap, TextSet } from "../../internal/collections/string_map.ts";
+import { StringMap, StringSet } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, ExecutorOptions } from "../executor/executor.ts";
 import { SLOTS } from "../executor/channel/slots.ts";
-import { threadsThatFit } from "../memory/thread_limit.ts";
+import { extraThreadLimit } from "../memory/thread_limit.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -33,9 +33,9 @@ const IDLE_MS = 1000;
  * Returns the default number of actors that get a dedicated thread, given the worker's task executor.
  * `memoryLimit` is in bytes; 0 for no limit.
  */
-export function ownThreadsBeside({ nthreads, isSandbox }: Executor, memoryLimit = 0): number {
+export function defaultActorThreads({ nthreads, isSandbox }: Executor, memoryLimit = 0): number {
   if (isSandbox === true) return Infinity; // the process executor is chosen for isolation
-  return Math.max(nthreads, Math.min(threadsThatFit(memoryLimit), OWN_THREADS_MAX));
+  return Math.max(nthreads, Math.min(extraThreadLimit(memoryLimit), OWN_THREADS_MAX));
 }
 
 /** Dependencies of {@linkcode ActorThreads}. */
@@ -68,10 +68,10 @@ export class ActorThread {
   #actors = 0;
   /** Number of dropped actors whose calls may still be blocking the thread. */
   #orphaning = 0;
-  readonly #handlers = new TextMap<Key, OutcomeHandler>();
+  readonly #handlers = new StringMap<Key, OutcomeHandler>();
   /** Actor constructions that are running (`#making`) and queued (`#toMake`). */
-  readonly #making = new TextSet<Key>();
-  readonly #toMake = new TextMap<Key, readonly [ExecutionRequest, OutcomeHandler]>();
+  readonly #making = new StringSet<Key>();
+  readonly #toMake = new StringMap<Key, readonly [ExecutionRequest, OutcomeHandler]>();
   #count = 0;
 
   constructor({ start, onSecede }: ActorThreadsParts, isShared: boolean) {

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Key } from "../../protocol/messages/types/fields.ts";
 import { captureLog } from "../../tests/support/logs.ts";
 import { ManualClock } from "../../tests/support/manual_clock.ts";
-import { ACTORS_PER_THREAD, ActorThreads, ownThreadsBeside } from "./actor_threads.ts";
+import { ACTORS_PER_THREAD, ActorThreads, defaultActorThreads } from "./actor_threads.ts";
 import type { ExecutionRequest, Executor } from "../executor/executor.ts";
 
 /** Fake threads that run nothing. `counts.open` is the number that are not closed. */
@@ -83,8 +83,8 @@ Deno.test("ActorThreads retries after a thread failed to start, and leaks nothin
   assertEquals([counts.open, clock.timers.size], [0, 0]);
 });
 
-Deno.test("ownThreadsBeside allows at least nthreads dedicated threads, and any number with processes", () => {
+Deno.test("defaultActorThreads allows at least nthreads dedicated threads, and any number with processes", () => {
   const executors = [{ nthreads: 1 }, { nthreads: 40 }, { nthreads: 1, isSandbox: true }] as Executor[];
-  assertEquals(executors.map((executor) => ownThreadsBeside(executor)), [16, 40, Infinity]);
-  assertEquals(executors.map((executor) => ownThreadsBeside(executor, 2 ** 30)), [5, 40, Infinity]);
+  assertEquals(executors.map((executor) => defaultActorThreads(executor)), [16, 40, Infinity]);
+  assertEquals(executors.map((executor) => defaultActorThreads(executor, 2 ** 30)), [5, 40, Infinity]);
 });

@@ -7,7 +7,7 @@
 
 import { orAborted } from "../../internal/async/deadline.ts";
 import { noteDropped } from "../../internal/v8/shared_memory.ts";
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import { sizeOf } from "../../protocol/messages/requests/actor_handles.ts";
 import type { ActorReplies, ActorReply } from "../../protocol/messages/requests/actors.ts";
@@ -52,7 +52,7 @@ export interface ActorsParts extends ActorThreadsParts {
 /** The actors of one worker. */
 export class Actors implements AsyncDisposable {
   readonly #parts: ActorsParts;
-  readonly #actors = new TextMap<Key, Actor>();
+  readonly #actors = new StringMap<Key, Actor>();
   readonly #threads: ActorThreads;
   /** Number of actors created so far, for unique IDs. */
   #count = 0;
@@ -270,7 +270,7 @@ class Actor {
    * ID of the function that calls the actor. The thread identifies the actor by it, as keys can be reused.
    */
   readonly #caller: FunctionHash;
-  readonly #calls = new TextMap<Key, Call>();
+  readonly #calls = new StringMap<Key, Call>();
   readonly #onMade: (outcome: ExecutionOutcome) => void;
   #isClosed = false;
 

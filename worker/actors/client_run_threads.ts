@@ -14,7 +14,7 @@ import { type FunctionHash, isRecord, type Key, MessageError } from "../../proto
 import type { Run, RunReply } from "../../protocol/messages/requests/worker_operations.ts";
 import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import type { ExecutionOutcome, Executor, StartExecutor } from "../executor/executor.ts";
-import { threadsThatFit } from "../memory/thread_limit.ts";
+import { extraThreadLimit } from "../memory/thread_limit.ts";
 
 /** The key that labels the function's console output in the worker's log. */
 const KEY = "run" as Key;
@@ -68,7 +68,7 @@ export class RunThreads {
   constructor(startExecutor: StartExecutor, clock: Pick<Clock, "now" | "timer">, memoryLimit = 0) {
     this.#startExecutor = startExecutor;
     this.#clock = clock;
-    this.#maxThreads = threadsThatFit(memoryLimit);
+    this.#maxThreads = extraThreadLimit(memoryLimit);
   }
 
   /**

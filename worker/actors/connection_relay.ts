@@ -14,7 +14,7 @@ const WAITING_BYTES = 512 * 1024;
  * Relays one stream. Chunks that arrive while an acknowledgement is pending are coalesced: a socket delivers
  * about 50 kB at a time, and one message per chunk would cost more than the copy.
  */
-export class LinkRelay {
+export class ConnectionRelay {
   readonly #send: (bytes: ArrayBuffer) => void;
   readonly #receipts = new Receipts();
   #memory = new Uint8Array(0);
@@ -24,7 +24,10 @@ export class LinkRelay {
   #taken: PromiseWithResolvers<void> | undefined = undefined;
   #isStopped = false;
 
-  /** @param send Sends a chunk to the task, which acknowledges some through {@linkcode LinkRelay.onTaken}. */
+  /**
+   * @param send Sends a chunk to the task, which acknowledges some through
+   * {@linkcode ConnectionRelay.onTaken}.
+   */
   constructor(send: (bytes: ArrayBuffer) => void) {
     this.#send = send;
   }

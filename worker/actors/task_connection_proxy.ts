@@ -8,13 +8,13 @@
 import { addressHostPort, formatHostPort } from "../../comm/core/address.ts";
 import { dialBytes } from "../../comm/core/dial.ts";
 import { probePort } from "../../comm/core/tcp_probe.ts";
-import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { messageOf } from "../../internal/errors.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
 import { excessOf, type Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { ByteStream } from "../../comm/transport/byte_stream.ts";
-import { freePiece, type LinkMessage, type LinkServer, Receipts } from "../executor/connection_proxy.ts";
-import { LinkRelay } from "./connection_relay.ts";
+import { freeChunk, type ProxyMessage, type ProxyServer, Receipts } from "../executor/connection_proxy.ts";
+import { ConnectionRelay } from "./connection_relay.ts";
 
 /** Connect timeout, in milliseconds. */
 const DIAL_MS = 10_000;
@@ -26,15 +26,15 @@ interface ProxiedConnection {
   stream?: ByteStream;
   /** Resolved when the connection is established. */
   readonly dialled: PromiseWithResolvers<void>;
-  readonly relay: LinkRelay;
+  readonly relay: ConnectionRelay;
   /** Counts the bytes that the task sends, to decide when to acknowledge them. */
   readonly receipts: Receipts;
 }
 
 /** Proxies the connections of the tasks in one thread or process. */
-export class TaskLinkServer implements LinkServer {
-  readonly #links: () => Promise<LinkOptions>;
-  readonly #answer: (message: LinkMessage) => void;
+export class TaskConnectionProxy implements ProxyServer {
+  readonly #links: () => Promise<CommOptions>;
+  readonly #answer: (message: ProxyMessage) => void;
   readonly #permissions: Permissions;
   readonly #connections = new Map<number, ProxiedConnection>();
 
@@ -44,8 +44,8 @@ export class TaskLinkServer implements LinkServer {
    * @param permissions The tasks' permissions. Default: whatever the worker may reach.
    */
   constructor(
-    links: () => Promise<LinkOptions>,
-    answer: (message: LinkMessage) => void,
+    links: () => Promise<CommOptions>,
+    answer: (message: ProxyMessage) => void,
     permissions: Permissions = { net: true },
   ) {
     this.#links = links;
@@ -53,8 +53,8 @@ export class TaskLinkServer implements LinkServer {
     this.#permissions = permissions;
   }
 
-  /** See {@linkcode LinkServer.handle}. */
-  handle(message: LinkMessage): void {
+  /** See {@linkcode ProxyServer.handle}. */
+  handle(message: ProxyMessage): void {
     const { id } = message;
     if (message.kind === "open") {
       const before = this.#connections.get(id); // a task can forge an `open` with an ID in use
@@ -62,7 +62,7 @@ export class TaskLinkServer implements LinkServer {
       const connection: ProxiedConnection = {
         closed: new AbortController(),
         dialled: Promise.withResolvers(),
-        relay: new LinkRelay((bytes) => this.#answer({ kind: "bytes", id, bytes })),
+        relay: new ConnectionRelay((bytes) => this.#answer({ kind: "bytes", id, bytes })),
         receipts: new Receipts(),
       };
       this.#connections.set(id, connection);
@@ -76,12 +76,15 @@ export class TaskLinkServer implements LinkServer {
     else if (message.kind === "end") this.#end(id, connection, message.error === null);
   }
 
-  /** See {@linkcode LinkServer.close}. */
+  /** See {@linkcode ProxyServer.close}. */
   close(): void {
     for (const [id, connection] of this.#connections) this.#end(id, connection, false);
   }
 
-  async #open(message: Extract<LinkMessage, { kind: "open" }>, connection: ProxiedConnection): Promise<void> {
+  async #open(
+    message: Extract<ProxyMessage, { kind: "open" }>,
+    connection: ProxiedConnection,
+  ): Promise<void> {
     const { id, address, expect } = message;
     try {
       checkNet(address, this.#permissions);
@@ -112,7 +115,7 @@ export class TaskLinkServer implements LinkServer {
       // Await only if necessary, because the task may close the connection in this same event-loop turn.
       if (connection.stream === undefined) await connection.dialled.promise;
       await connection.stream?.write([new Uint8Array(bytes)]);
-      freePiece(bytes);
+      freeChunk(bytes);
       if (getsReceipt) this.#answer({ kind: "taken", id });
     } catch {
       // The read loop in `#open` reports the error.

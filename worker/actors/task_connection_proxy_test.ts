@@ -1,34 +1,34 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import type { LinkOptions } from "../../comm/core/connection_options.ts";
-import { linkOptions } from "../../comm/core/load_options.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
+import { commOptions } from "../../comm/core/load_options.ts";
 import { Config } from "../../runtime/config/config.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { HangingFile } from "../../tests/support/hanging_file.ts";
 import { tlsSides } from "../../tests/support/links.ts";
 import { TestCa } from "../../tests/support/pki/pki.ts";
 import { RuledPki } from "../../tests/support/pki/rules.ts";
-import type { LinkMessage } from "../executor/connection_proxy.ts";
-import { TaskLinks } from "../executor/guest/proxied_connections.ts";
+import type { ProxyMessage } from "../executor/connection_proxy.ts";
+import { TaskConnections } from "../executor/guest/proxied_connections.ts";
 import { loadConfig } from "../../runtime/config/load.ts";
 import { type Permissions, permissionsFrom } from "../../protocol/messages/types/permissions.ts";
-import { ClientLinks } from "./task_credentials.ts";
-import { TaskLinkServer } from "./task_connection_proxy.ts";
+import { TaskCredentials } from "./task_credentials.ts";
+import { TaskConnectionProxy } from "./task_connection_proxy.ts";
 
 /** A task's side and the worker's side of the proxy, joined by an asynchronous, ordered channel. */
 function joined(
   permissions?: Permissions,
-  options: LinkOptions = {},
-): { readonly links: TaskLinks; readonly server: TaskLinkServer } {
-  const soon = (take: (message: LinkMessage) => void) => (message: LinkMessage) => {
+  options: CommOptions = {},
+): { readonly links: TaskConnections; readonly server: TaskConnectionProxy } {
+  const soon = (take: (message: ProxyMessage) => void) => (message: ProxyMessage) => {
     const moved = structuredClone(message, { transfer: message.kind === "bytes" ? [message.bytes] : [] });
     queueMicrotask(() => take(moved));
   };
-  const server = new TaskLinkServer(
+  const server = new TaskConnectionProxy(
     () => Promise.resolve(options),
     soon((message) => links.handle(message)),
     permissions,
   );
-  const links = new TaskLinks(soon((message) => server.handle(message)));
+  const links = new TaskConnections(soon((message) => server.handle(message)));
   return { links, server };
 }
 
@@ -46,7 +46,7 @@ function listen(serve: (conn: Deno.Conn) => Promise<void>): AsyncDisposable & { 
   return { address: `tcp://127.0.0.1:${listener.addr.port}`, [Symbol.asyncDispose]: dispose };
 }
 
-Deno.test("TaskLinks carries bytes both ways in order, and sees the peer close", async () => {
+Deno.test("TaskConnections carries bytes both ways in order, and sees the peer close", async () => {
   await using echo = listen(async (conn) => {
     const buffer = new Uint8Array(65_536);
     for (let left = 3_000_000; left > 0;) {
@@ -80,15 +80,15 @@ async function untilGone(conn: Deno.Conn): Promise<void> {
 
 /** A task's connection, for which the test plays the worker. */
 async function played() {
-  const posted: LinkMessage["kind"][] = [];
-  const links = new TaskLinks(({ kind }) => posted.push(kind));
+  const posted: ProxyMessage["kind"][] = [];
+  const links = new TaskConnections(({ kind }) => posted.push(kind));
   const opening = links.open("tcp://peer:1", "worker");
   const place = { hostname: "peer", port: 1 };
   links.handle({ kind: "opened", id: 1, local: place, remote: place });
   return { links, posted, link: await opening };
 }
 
-Deno.test("TaskLinks batches acknowledgements of small chunks, and reads all data before an error", async () => {
+Deno.test("TaskConnections batches acknowledgements of small chunks, and reads all data before an error", async () => {
   const { links, posted, link } = await played();
   for (let i = 0; i < 16; i++) links.handle({ kind: "bytes", id: 1, bytes: Uint8Array.of(i).buffer });
   links.handle({ kind: "end", id: 1, error: "reset" });
@@ -97,7 +97,7 @@ Deno.test("TaskLinks batches acknowledgements of small chunks, and reads all dat
   assertEquals(posted, ["open", "taken"]);
 });
 
-Deno.test("TaskLinks waits for an acknowledgement after many chunks or many bytes", async () => {
+Deno.test("TaskConnections waits for an acknowledgement after many chunks or many bytes", async () => {
   for (const [bytes, ahead] of [[1, 15], [20_000, 1]] as const) {
     const { links, link } = await played();
     const writes = Array.from({ length: ahead + 1 }, () => link.write([new Uint8Array(bytes)]));
@@ -106,7 +106,7 @@ Deno.test("TaskLinks waits for an acknowledgement after many chunks or many byte
   }
 });
 
-Deno.test("TaskLinkServer sends bytes that arrive in the same event-loop turn as the close", async () => {
+Deno.test("TaskConnectionProxy sends bytes that arrive in the same event-loop turn as the close", async () => {
   const got = new Uint8Array(1);
   {
     await using peer = listen(async (conn) => void await conn.read(got));
@@ -118,13 +118,13 @@ Deno.test("TaskLinkServer sends bytes that arrive in the same event-loop turn as
   assertEquals(got, Uint8Array.of(7));
 });
 
-Deno.test("TaskLinks reports why a connection failed", async () => {
+Deno.test("TaskConnections reports why a connection failed", async () => {
   const { links } = joined();
   await assertRejects(() => links.open("tls://127.0.0.1:1", "scheduler"), Error, "TLS needs certificates");
   await assertRejects(() => links.open("inproc://127.0.0.1/1/2", "scheduler"), Error, "use tls://");
 });
 
-Deno.test("TaskLinks probes a host without TLS, which would look like a rejected handshake", async () => {
+Deno.test("TaskConnections probes a host without TLS, which would look like a rejected handshake", async () => {
   const { links } = joined(undefined, (await tlsSides()).client);
   let heard: number | null | undefined;
   {
@@ -160,8 +160,8 @@ Deno.test("A task's connections are limited by its net permission", async () => 
 });
 
 Deno.test("Connections that a task opens twice under one ID are all closed", async () => {
-  const answers: LinkMessage[] = [];
-  const server = new TaskLinkServer(() => Promise.resolve({}), (message) => void answers.push(message));
+  const answers: ProxyMessage[] = [];
+  const server = new TaskConnectionProxy(() => Promise.resolve({}), (message) => void answers.push(message));
   await using first = listen(untilGone);
   await using second = listen(untilGone);
   for (const { address } of [first, second]) {
@@ -172,33 +172,33 @@ Deno.test("Connections that a task opens twice under one ID are all closed", asy
   server.close(); // the test hangs unless the peers see the close
 });
 
-Deno.test("ClientLinks presents the latest client certificate, and never one with the worker role", async () => {
+Deno.test("TaskCredentials presents the latest client certificate, and never one with the worker role", async () => {
   const pki = await RuledPki.make();
   const config = new Config();
   const { tlsClientCert: _, tlsClientKey: __, ...own } = await pki.security("workers");
-  const ownLinks = await linkOptions(own, "worker", config);
-  await using without = new ClientLinks(own, config, ownLinks);
+  const ownLinks = await commOptions(own, "worker", config);
+  await using without = new TaskCredentials(own, config, ownLinks);
   await assertRejects(() => without.options(), SecurityError, "is a worker");
   const record = async (name: string) => {
     const { cert, key } = await pki.pair("users", name);
     return { ...own, tlsClientCert: cert, tlsClientKey: key };
   };
-  await using links = new ClientLinks(await record("ann"), config, ownLinks);
+  await using links = new TaskCredentials(await record("ann"), config, ownLinks);
   const shown = async () => (await links.options()).context?.certificate.subject.at(-1)?.[1];
   assertEquals(await shown(), "ann");
   await links.reload(await record("bob"));
   assertEquals(await shown(), "bob");
 });
 
-Deno.test("ClientLinks takes a certificate that was added to a file of the worker's configuration", async () => {
+Deno.test("TaskCredentials takes a certificate that was added to a file of the worker's configuration", async () => {
   const pki = await RuledPki.make();
   const file = await Deno.makeTempFile({ suffix: ".json" });
   await using _file = { [Symbol.asyncDispose]: () => Deno.remove(file) };
   await Deno.writeTextFile(file, "{}");
   const config = loadConfig({ path: file, env: {} });
   const { tlsClientCert: _, tlsClientKey: __, ...own } = await pki.security("workers");
-  const ownLinks = await linkOptions(own, "worker", config);
-  await using links = new ClientLinks(own, config, ownLinks);
+  const ownLinks = await commOptions(own, "worker", config);
+  await using links = new TaskCredentials(own, config, ownLinks);
   await assertRejects(() => links.options(), SecurityError, "is a worker");
   const { cert, key } = await pki.pair("users");
   await Deno.writeTextFile(
@@ -210,7 +210,7 @@ Deno.test("ClientLinks takes a certificate that was added to a file of the worke
 });
 
 Deno.test({
-  name: "ClientLinks closes although the first read of its certificate hangs",
+  name: "TaskCredentials closes although the first read of its certificate hangs",
   ignore: Deno.build.os === "windows",
 }, async () => {
   const ca = await TestCa.make();
@@ -218,8 +218,8 @@ Deno.test({
   await using file = new HangingFile(cert + key);
   const own = { tlsCaFile: ca.pem, tlsWorkerCert: cert + key };
   const config = new Config();
-  const ownLinks = await linkOptions(own, "worker", config);
-  const links = new ClientLinks({ ...own, tlsClientCert: file.path }, config, ownLinks);
+  const ownLinks = await commOptions(own, "worker", config);
+  const links = new TaskCredentials({ ...own, tlsClientCert: file.path }, config, ownLinks);
   // No timer that watches the file may be left.
   await file.hang(() => links.options(), () => links[Symbol.asyncDispose]());
 });

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { LinkOptions } from "../../comm/core/connection_options.ts";
-import { linkOptions, withConfigured } from "../../comm/core/load_options.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
+import { commOptions, withConfigured } from "../../comm/core/load_options.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { freshConfig } from "../../runtime/config/load.ts";
 import { grantText } from "../../protocol/messages/types/grant.ts";
@@ -18,18 +18,18 @@ import { certificateName } from "../../security/x509/certificate.ts";
  * Provides the options for connections that tasks open: with the client certificate if one is configured,
  * else with the worker's own. Certificates are refreshed in the same way as the worker's.
  */
-export class ClientLinks implements AsyncDisposable {
+export class TaskCredentials implements AsyncDisposable {
   #config: Config;
-  readonly #own: LinkOptions;
+  readonly #own: CommOptions;
   #security: Security | undefined;
   /** The options in use; undefined until a task needs them. */
-  #chosen: LinkOptions | undefined;
+  #chosen: CommOptions | undefined;
   #credentials: Credentials | undefined;
   #closed = false;
   #loading: Promise<unknown> = Promise.resolve();
 
   /** @param own Options for the worker's own connections. */
-  constructor(security: Security | undefined, config: Config, own: LinkOptions) {
+  constructor(security: Security | undefined, config: Config, own: CommOptions) {
     this.#security = security;
     this.#config = config;
     this.#own = own;
@@ -42,7 +42,7 @@ export class ClientLinks implements AsyncDisposable {
    * @throws {SecurityError} If a file is unusable, or the authorization rules do not give the certificate the
    * client role, so that tasks would act as the worker.
    */
-  async options(): Promise<LinkOptions> {
+  async options(): Promise<CommOptions> {
     const links = this.#chosen ?? await this.#loadSerially(); // hot: per request to an actor
     const { trust, certificate } = links.context ?? {};
     const grant = certificate && trust?.rules?.grant(certificate);
@@ -63,19 +63,19 @@ export class ClientLinks implements AsyncDisposable {
     if (this.#chosen === this.#own) this.#chosen = undefined;
   }
 
-  #loadSerially(): Promise<LinkOptions> {
+  #loadSerially(): Promise<CommOptions> {
     const loaded = this.#loading.then(() => this.#load());
     this.#loading = loaded.catch(() => {}); // the caller gets the error from `loaded`
     return loaded;
   }
 
-  async #load(): Promise<LinkOptions> {
+  async #load(): Promise<CommOptions> {
     if (this.#chosen !== undefined) return this.#chosen;
     if (this.#own.context === undefined) return this.#chosen = this.#own;
     this.#config = freshConfig(this.#config); // it may have changed since start-up
     if (!this.#hasClient) return this.#chosen = this.#own;
     const { schedulerSni, route } = this.#own;
-    const own = await linkOptions(this.#security, "client", this.#config);
+    const own = await commOptions(this.#security, "client", this.#config);
     const links = this.#chosen = { ...own, schedulerSni, route };
     if (!this.#closed) this.#credentials = new Credentials(links.context);
     return links;

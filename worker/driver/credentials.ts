@@ -5,25 +5,25 @@
  * @module
  */
 
-import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { SchedulerRoute } from "../../comm/core/scheduler_route.ts";
-import { linkOptions } from "../../comm/core/load_options.ts";
+import { commOptions } from "../../comm/core/load_options.ts";
 import { currentConfig } from "../../runtime/config/load.ts";
 import { Credentials } from "../../security/live/credentials.ts";
 import type { Security } from "../../security/security.ts";
 import type { WorkerOptions } from "./options.ts";
-import { ClientLinks } from "../actors/task_credentials.ts";
+import { TaskCredentials } from "../actors/task_credentials.ts";
 
 /** The credentials for a worker's own connections, and for connections that its tasks open. */
 export class WorkerCredentials implements AsyncDisposable {
   /** Options for the worker's own connections. */
-  readonly links: LinkOptions;
+  readonly links: CommOptions;
   /** Keeps the worker's own certificates up to date. */
   readonly own: Credentials;
   /** Options for connections that tasks open. */
-  readonly ofTasks: ClientLinks;
+  readonly ofTasks: TaskCredentials;
 
-  private constructor(links: LinkOptions, ofTasks: ClientLinks) {
+  private constructor(links: CommOptions, ofTasks: TaskCredentials) {
     this.links = links;
     this.own = new Credentials(links.context);
     this.ofTasks = ofTasks;
@@ -37,11 +37,11 @@ export class WorkerCredentials implements AsyncDisposable {
   static async load(options: WorkerOptions): Promise<WorkerCredentials> {
     const { security, schedulerSni, config = currentConfig() } = options;
     const links = {
-      ...await linkOptions(security, "worker", config),
+      ...await commOptions(security, "worker", config),
       schedulerSni,
       route: new SchedulerRoute(),
     };
-    return new WorkerCredentials(links, new ClientLinks(security, config, links));
+    return new WorkerCredentials(links, new TaskCredentials(security, config, links));
   }
 
   /** As {@linkcode Credentials.reload}. */

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import { describeFunction, logFailure } from "./failure_log.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
@@ -32,11 +32,11 @@ import { TaskPermissionError } from "../executor/processes/permission_error.ts";
 import { RECYCLED_BYTES_MIN } from "../../internal/v8/shared_memory.ts";
 import { withoutFrames } from "../../internal/v8/stack_filter.ts";
 import { FineMetrics } from "./fine_metrics.ts";
-import { GivenValues, type ScatterSender } from "./scattered_values.ts";
+import { ScatteredValues, type ScatterSender } from "./scattered_values.ts";
 import type { Execute, GatherDep, Instruction, SchedulerMessage } from "../state/instruction.ts";
 import type { Stimulus } from "../state/stimulus.ts";
 import type { WorkerState } from "../state/worker_state.ts";
-import { keepable } from "../memory/detached_copy.ts";
+import { detachedCopy } from "../memory/detached_copy.ts";
 import type { Recycler } from "../memory/buffer_recycler.ts";
 import type { Store } from "../memory/store.ts";
 import { TaskInputs, type Values } from "./task_inputs.ts";
@@ -98,7 +98,7 @@ export class WorkerDriver {
   readonly #packedFunctions = new WeakMap<object, NativeSpec[0]>();
   readonly #inputs: TaskInputs;
   readonly #recycler: Recycler | undefined;
-  readonly #scattered: GivenValues;
+  readonly #scattered: ScatteredValues;
   /**
    * The Unix time, in seconds, at which the monotonic clock read 0. Adding the two gives the state machine an
    * epoch time that never goes backwards.
@@ -125,7 +125,7 @@ export class WorkerDriver {
     this.bandwidth = parts.settings.bandwidth;
     this.#inputs = new TaskInputs(parts.store, parts.scope);
     this.#recycler = parts.executor.takesSpares === true ? parts.store.recycler : undefined;
-    this.#scattered = new GivenValues({
+    this.#scattered = new ScatteredValues({
       clock: parts.clock,
       store: parts.store,
       check: (keys) =>
@@ -158,12 +158,12 @@ export class WorkerDriver {
 
   /** Calls `onTransition`, which must not throw, with each transition from now on. */
   watchTransitions(onTransition: (entry: StoryEntry<string>) => void): void {
-    if (this.#onTransition === undefined) this.#parts.state.takeNews(); // the first call enables collection
+    if (this.#onTransition === undefined) this.#parts.state.takeNewEntries(); // the first call enables collection
     this.#onTransition = onTransition;
   }
 
   #emitTransitions(listener: (entry: StoryEntry<string>) => void): void {
-    for (const entry of this.#parts.state.takeNews()) if (entry.event === TRANSITION) listener(entry);
+    for (const entry of this.#parts.state.takeNewEntries()) if (entry.event === TRANSITION) listener(entry);
   }
 
   /** Maps each running task that is not cancelled to the seconds since it was sent to the executor. */
@@ -243,7 +243,7 @@ export class WorkerDriver {
           // `task-finished` may be delayed for batching if the worker has another task to run.
           this.#parts.stream.send(
             instruction,
-            instruction.op === "task-finished" && state.goesOnAfter(instruction.key),
+            instruction.op === "task-finished" && state.staysBusyAfter(instruction.key),
           );
       }
     }
@@ -341,10 +341,10 @@ export class WorkerDriver {
   ): { nbytes: Record<string, number>; frees: number } {
     const { store, stream } = this.#parts;
     stream.hurry(); // a delayed "freed" report for the same key must reach the scheduler first
-    const sizes = new TextMap<Key, number>();
+    const sizes = new StringMap<Key, number>();
     for (const [key, value] of data) {
       sizes.set(key, value.nbytes);
-      store.set(key, keepable(value));
+      store.set(key, detachedCopy(value));
     }
     this.handle([{ op: "update-data", data: sizes, stimulus_id: this.stimulusId("update-data") }]);
     const taken: Record<string, number> = Object.create(null);
@@ -358,7 +358,7 @@ export class WorkerDriver {
 
   /** Stores results that the scheduler sent, and reports for each one whether it was accepted. */
   keepResults({ results, stimulus_id }: KeepResults): void {
-    const { nbytes } = this.takeData(new TextMap(results.map(([key, frame]) => [key, fromInline(frame)])));
+    const { nbytes } = this.takeData(new StringMap(results.map(([key, frame]) => [key, fromInline(frame)])));
     const keys: Key[] = [];
     for (const [key] of results) {
       if (key in nbytes) keys.push(key);
@@ -521,10 +521,10 @@ export class WorkerDriver {
 
   /** Stores results that a peer sent. Returns their sizes. */
   #storeResults(results: Results): Map<Key, number> {
-    const kept = new TextMap<Key, number>();
+    const kept = new StringMap<Key, number>();
     for (const [key, value] of results) {
       // A client may have scattered the same key in the meantime.
-      if (!this.#parts.store.has(key)) this.#parts.store.set(key, keepable(value));
+      if (!this.#parts.store.has(key)) this.#parts.store.set(key, detachedCopy(value));
       kept.set(key, value.nbytes);
     }
     return kept;

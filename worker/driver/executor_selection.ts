@@ -50,7 +50,7 @@ export const EXECUTOR_OPTIONS: Validators<ExecutorChoice> = {
 };
 
 /** Picks the {@linkcode ExecutorChoice} fields out of a larger options object. */
-export function executorWishes(
+export function pickExecutorOptions(
   { executor, taskPermissions, tasksPerProcess }: ExecutorChoice,
 ): ExecutorChoice {
   return {

@@ -1,6 +1,6 @@
 import { assertStringIncludes } from "@std/assert";
 import type { FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
-import type { CarriedInputs } from "../../protocol/messages/types/run_spec.ts";
+import type { InlinedInputs } from "../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { serializeValue } from "../../protocol/values/values.ts";
 import { captureLog } from "../../tests/support/logs.ts";
@@ -9,7 +9,7 @@ import { logFailure } from "./failure_log.ts";
 
 const broken = Uint8Array.of(0xdf, 1);
 
-function logOf(args: Uint8Array | Serialized, ...carried: [] | [CarriedInputs]): string {
+function logOf(args: Uint8Array | Serialized, ...carried: [] | [InlinedInputs]): string {
   const failure: ExecutionFailure = {
     kind: "failure",
     key: "x" as Key,

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
 import { keySplit } from "../../protocol/messages/types/key_split.ts";
 import type { Digests } from "../../protocol/messages/types/performance.ts";
@@ -32,9 +32,9 @@ interface Tally {
 
 /** Accumulates the metrics between two heartbeats. */
 export class FineMetrics {
-  readonly #tallies = new TextMap<string, Tally>();
+  readonly #tallies = new StringMap<string, Tally>();
   /** Caches tallies by key, or by the common start of similar keys, because computing a prefix is slow. */
-  readonly #byKey = new TextMap<string, Tally>();
+  readonly #byKey = new StringMap<string, Tally>();
   /** The most recently used entry of `#byKey`. Comparing a new string is much faster than hashing it. */
   #last: { readonly head: string; readonly tally: Tally } | undefined = undefined;
   #gathered = { seconds: 0, nbytes: 0 };

@@ -39,7 +39,7 @@ import type { WorkerStateOptions } from "../state/worker_state.ts";
  * Milliseconds allowed for moving results to other workers when something is waiting for the exit, such as
  * the sender of a signal. Dask gives its nannies the same time (`distributed/cli/dask_worker.py`).
  */
-export const MOVING_MS = 10_000;
+export const RETIRE_TIMEOUT_MS = 10_000;
 
 /** Validator for `nthreads`. */
 export const THREADS: Validator = whole(1, NTHREADS_MAX);

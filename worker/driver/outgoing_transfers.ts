@@ -6,7 +6,7 @@
 
 import type { Clock } from "../../internal/async/clock.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
-import { SLOWEST_RATE } from "../../comm/rpc/min_rate.ts";
+import { MIN_TRANSFER_RATE } from "../../comm/rpc/min_rate.ts";
 
 /** Milliseconds within which a peer has to confirm a small transfer. */
 const TRANSFER_MS = 10_000;
@@ -57,7 +57,7 @@ export class Transfers {
     this.#openBytes += nbytes;
     this.#totalCount++;
     this.#totalBytes += nbytes;
-    return this.#expiringHandle(TRANSFER_MS + nbytes / SLOWEST_RATE, () => {
+    return this.#expiringHandle(TRANSFER_MS + nbytes / MIN_TRANSFER_RATE, () => {
       this.#count--;
       this.#openBytes -= nbytes;
     });

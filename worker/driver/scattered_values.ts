@@ -8,14 +8,14 @@
 
 import type { Comm } from "../../comm/core/comm.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { Store } from "../memory/store.ts";
 
 /** Milliseconds between scans. A disconnected client has at least this long to report its values. */
 const SCAN_MS = 60_000;
 
-/** Dependencies of {@linkcode GivenValues}. */
+/** Dependencies of {@linkcode ScatteredValues}. */
 export interface ScatteredValuesParts {
   readonly clock: Pick<Clock, "every">;
   /** The store that holds the values. */
@@ -28,10 +28,10 @@ export interface ScatteredValuesParts {
 export type ScatterSender = Pick<Comm, "closed">;
 
 /** Tracks scattered values until their connections close, then has the scheduler check them. */
-export class GivenValues {
+export class ScatteredValues {
   readonly #parts: ScatteredValuesParts;
   /** The connection of each value; null if it was already closed at the last scan. */
-  readonly #senders = new TextMap<Key, ScatterSender | null>();
+  readonly #senders = new StringMap<Key, ScatterSender | null>();
   #stopScans: (() => void) | undefined = undefined;
 
   constructor(parts: ScatteredValuesParts) {

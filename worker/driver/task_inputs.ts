@@ -8,7 +8,7 @@
 import { assert } from "../../internal/assert.ts";
 import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { KeyTable } from "../../internal/collections/key_table.ts";
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { Held, Store } from "../memory/store.ts";
 import type { Execute } from "../state/instruction.ts";
@@ -24,7 +24,7 @@ export class TaskInputs {
   readonly #scope: AsyncTaskGroup;
   readonly #held = new KeyTable<Key, Held>();
   /** Tasks whose inputs are being read from disk. */
-  readonly #awaited = new TextMap<Key, Execute>();
+  readonly #awaited = new StringMap<Key, Execute>();
 
   /** Takes inputs from `store`. Disk reads run in `scope`, which receives their errors. */
   constructor(store: Store, scope: AsyncTaskGroup) {

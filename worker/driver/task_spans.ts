@@ -6,7 +6,7 @@
  */
 
 import type { Clock } from "../../internal/async/clock.ts";
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import { keySplit } from "../../protocol/messages/types/key_split.ts";
 import { keyText } from "../../protocol/msgpack/canonical_keys.ts";
@@ -24,7 +24,7 @@ export class TaskSpans {
   readonly #worker: Address;
   readonly #runs = Durations.open("dask_worker_task_run_seconds", "Run time of task functions");
   /** Open spans of the tasks that are in the executor. */
-  readonly #open = new TextMap<Key, OpenSpan>();
+  readonly #open = new StringMap<Key, OpenSpan>();
 
   private constructor(tracing: Tracing, clock: Clock, worker: Address) {
     this.#tracing = tracing;

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { CarriedInputs, PlaceRun } from "../../protocol/messages/types/run_spec.ts";
+import type { InlinedInputs, PositionRun } from "../../protocol/messages/types/run_spec.ts";
 import { deserializeFrame } from "../../protocol/values/values.ts";
 
 /**
@@ -18,7 +18,7 @@ const keysByMap = new WeakMap<object, readonly unknown[]>();
  *
  * @throws {RangeError} If the numbers of values and paths differ, or a path does not exist in the arguments.
  */
-export function placeCarried(args: unknown[], [frame, places]: CarriedInputs): void {
+export function placeCarried(args: unknown[], [frame, places]: InlinedInputs): void {
   const values = deserializeFrame(frame);
   if (!Array.isArray(values) || values.length !== places.reduce((sum, [count]) => sum + count, 0)) {
     throw new RangeError(
@@ -36,7 +36,7 @@ export function placeCarried(args: unknown[], [frame, places]: CarriedInputs): v
  */
 export function fillPlaces(
   args: unknown[],
-  places: readonly PlaceRun[],
+  places: readonly PositionRun[],
   valueAt: (index: number) => unknown,
 ): void {
   let next = 0;

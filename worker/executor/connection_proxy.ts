@@ -10,7 +10,7 @@ import type { ExpectedPeer } from "../../internal/task_services.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 
 /** A message about one proxied connection, in either direction. */
-export type LinkMessage =
+export type ProxyMessage =
   | {
     /** Task → worker: open a connection. */
     readonly kind: "open";
@@ -55,9 +55,9 @@ export type LinkMessage =
   };
 
 /** The worker's side of the proxied connections of one thread or process. */
-export interface LinkServer {
+export interface ProxyServer {
   /** Handles a message from the thread or process. */
-  handle(message: LinkMessage): void;
+  handle(message: ProxyMessage): void;
   /** Closes all connections, because the thread or process has exited. */
   close(): void;
 }
@@ -66,15 +66,15 @@ export interface LinkServer {
  * Creates the worker's side of the proxy. `answer` sends messages back to the tasks. `permissions` are the
  * tasks'; default: the worker's.
  */
-export type ServeLinks = (answer: (message: LinkMessage) => void, permissions?: Permissions) => LinkServer;
+export type StartProxy = (answer: (message: ProxyMessage) => void, permissions?: Permissions) => ProxyServer;
 
 /** The error with which an executor that has no proxy refuses to open a connection. */
-export const NO_LINKS = "only tasks can open connections through the worker";
+export const NO_PROXY_ERROR = "only tasks can open connections through the worker";
 
 /**
  * Frees a large chunk at once. Left as garbage, the chunks of large values would trigger full collections.
  */
-export function freePiece(bytes: ArrayBuffer): void {
+export function freeChunk(bytes: ArrayBuffer): void {
   if (bytes.byteLength >= 16 * 1024) bytes.transfer(0);
 }
 

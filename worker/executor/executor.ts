@@ -12,9 +12,9 @@ import type { ActorReplies, RelayedCalls } from "../../protocol/messages/request
 import type { Address, FunctionHash, Key } from "../../protocol/messages/types/fields.ts";
 import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
-import type { CarriedInputs, Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
+import type { InlinedInputs, Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
-import type { ServeLinks } from "./connection_proxy.ts";
+import type { StartProxy } from "./connection_proxy.ts";
 
 /** Calls of one actor by tasks. */
 export type TaskCalls = Pick<RelayedCalls, "worker" | "actor" | "calls">;
@@ -50,7 +50,7 @@ export interface ExecutionRequest {
   /** The result of every key that `references` names. */
   readonly dependencies: readonly (readonly [Key, Serialized])[];
   /** Inputs that were inlined in the task, with their paths in the arguments. Default: none. */
-  readonly carried?: CarriedInputs | undefined;
+  readonly carried?: InlinedInputs | undefined;
   /** Permissions that restrict this task further than others. Requires {@linkcode Executor.isSandbox}. */
   readonly permissions?: Permissions | undefined;
   /** W3C trace context of the parent of the task's span. Default: none. */
@@ -284,7 +284,7 @@ export interface ExecutorOptions {
   /** Address of the scheduler, for clients created in tasks. Default: none. */
   readonly scheduler?: Address;
   /** Proxies connections for clients created in tasks. Default: tasks can't have clients. */
-  readonly serveLinks?: ServeLinks;
+  readonly startProxy?: StartProxy;
   /** Calls the actors that tasks get as arguments. Default: all actors count as lost. */
   readonly callActor?: CallActor;
   /** Called when a task writes to its console. The output is logged in any case. */

@@ -1,7 +1,7 @@
 /** Tests of tasks that secede, and then keep their thread or process busy. */
 
 import { assert, assertEquals } from "@std/assert";
-import type { TaskPlace } from "../../internal/task_services.ts";
+import type { TaskServices } from "../../internal/task_services.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
 import { EndlessTasks } from "../../tests/support/endless_tasks.ts";
 import { Harness, success, waitForFile } from "../../tests/support/executor_harness.ts";
@@ -11,7 +11,7 @@ import { SLOTS } from "./channel/slots.ts";
 
 /** Secedes, writes a file, and computes until that is removed. */
 const computes = async (path: string) => {
-  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).noteClient()
+  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskServices).noteClient()
     .secede();
   await new Promise((resolve) => setTimeout(resolve, 0));
   Deno.writeTextFileSync(path, "begun");
@@ -88,7 +88,7 @@ for (const [name, start] of [["Thread", Harness.start], ["Process", Harness.star
 /** Secedes, and runs out of memory as soon as {@linkcode disturbs} begins beside it. */
 const fillsHeap = async () => {
   const disturbed = (globalThis as Disturbable).disturbed ??= Promise.withResolvers();
-  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).noteClient()
+  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskServices).noteClient()
     .secede();
   await disturbed.promise;
   const kept: unknown[] = [];
@@ -137,7 +137,7 @@ Deno.test("ProcessExecutor gives a process no more tasks than it has room for be
   const task = async (part: string, path: string) => {
     const shared = globalThis as { go?: PromiseWithResolvers<void> };
     const go = shared.go ??= Promise.withResolvers();
-    const place: TaskPlace = Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace"));
+    const place: TaskServices = Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace"));
     if (part === "late") go.resolve();
     else if (part === "busy") Deno.writeTextFileSync(path, "begun");
     else place.noteClient().secede();

@@ -1,7 +1,7 @@
 /** Tests that a stop request reaches the loops of its own task, and no others. */
 
 import { assertEquals } from "@std/assert";
-import type { TaskPlace } from "../../internal/task_services.ts";
+import type { TaskServices } from "../../internal/task_services.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
 import { EndlessTasks } from "../../tests/support/endless_tasks.ts";
 import { Harness, success, waitForFile } from "../../tests/support/executor_harness.ts";
@@ -21,7 +21,7 @@ const counts = (count: number) => {
 
 /** Secedes, and goes on to count as soon as another task has ended its wait. */
 const waits = async () => {
-  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).noteClient()
+  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskServices).noteClient()
     .secede();
   await new Promise((goOn) => Object.assign(globalThis, { goOn }));
   for (let i = 0; i < 1000; i++);

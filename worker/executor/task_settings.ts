@@ -29,7 +29,7 @@ export interface GivenPermissions {
 }
 
 /** Settings for running tasks. They are the same in all threads of a worker. */
-export interface TaskRules {
+export interface TaskSettings {
   /** Address of the worker, for `currentTask().worker`. */
   readonly worker: Address;
   /** Address of the scheduler, for clients created in tasks. */
@@ -61,7 +61,7 @@ export interface TaskRules {
 }
 
 /** Derives the task settings from an executor's options, and fills in defaults. */
-export function settingsOf(options: ExecutorOptions): TaskRules {
+export function settingsOf(options: ExecutorOptions): TaskSettings {
   const { memoryBytes = 0, nthreads } = options;
   return {
     worker: options.address ?? "" as Address,

@@ -20,7 +20,7 @@ const BLOCK_BYTES = 1024;
 const slab = new Slab(BLOCK_BYTES);
 
 /** Returns a received result that no longer references its message, with shards joined for use by threads. */
-export function keepable(received: Serialized): Serialized { // hot: per result
+export function detachedCopy(received: Serialized): Serialized { // hot: per result
   const payload = withOwnBuffers(rejoined(received));
   const { header, frames } = payload;
   const isConstant = Object.isFrozen(header); // a shared constant, not decoded from a message

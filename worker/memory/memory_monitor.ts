@@ -9,8 +9,8 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { onCollected } from "../../internal/v8/garbage_collection.ts";
 import { addToProcessLimit, processMemoryLimit } from "../../internal/process_memory_limit.ts";
 import { bytesText } from "../../internal/units.ts";
-import { type MemoryThresholds, reliefFor } from "./memory_pressure.ts";
-import { ReadGate } from "./read_throttle.ts";
+import { type MemoryThresholds, pressureResponse } from "./memory_pressure.ts";
+import { ReadThrottle } from "./read_throttle.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
@@ -37,8 +37,8 @@ export interface ResultsInMemory {
   readonly mayLeave: boolean;
 }
 
-/** Dependencies and settings of a {@linkcode MemoryGuard}. */
-export interface MemoryGuardParts {
+/** Dependencies and settings of a {@linkcode MemoryMonitor}. */
+export interface MemoryMonitorParts {
   readonly clock: Clock;
   /** The worker's memory limit, in bytes. */
   readonly limit: number;
@@ -62,7 +62,7 @@ export interface MemoryGuardParts {
   /** Describes the results currently in memory. */
   readonly results: () => ResultsInMemory;
   /** Called when memory is low, to free memory in other threads. */
-  readonly onScarce: () => void;
+  readonly onLowMemory: () => void;
   /** Returns free heap memory to the OS. The process may grow by `room` bytes while doing so. */
   readonly trim: (room: number) => void;
   /** Called to pause or resume the worker. */
@@ -70,10 +70,10 @@ export interface MemoryGuardParts {
 }
 
 /** Checks memory usage periodically until it is disposed of. */
-export class MemoryGuard implements Disposable {
+export class MemoryMonitor implements Disposable {
   /** Holds back disk reads while memory usage is at the pause threshold. */
-  readonly reads: ReadGate;
-  readonly #parts: MemoryGuardParts;
+  readonly reads: ReadThrottle;
+  readonly #parts: MemoryMonitorParts;
   readonly #stops: readonly (() => void)[];
   /** Headroom in bytes before the nanny kills the process; undefined if no trimming is needed. */
   #trimRoom: number | undefined = undefined;
@@ -95,9 +95,9 @@ export class MemoryGuard implements Disposable {
   #unseen = 0;
 
   /** Starts the periodic checks. */
-  constructor(parts: MemoryGuardParts) {
+  constructor(parts: MemoryMonitorParts) {
     this.#parts = parts;
-    this.reads = new ReadGate((reading) => !this.#wouldPauseWith(reading), parts.intervalMs);
+    this.reads = new ReadThrottle((reading) => !this.#wouldPauseWith(reading), parts.intervalMs);
     this.#stops = [
       addToProcessLimit(parts.limit),
       parts.clock.every(parts.intervalMs, () => this.#check()),
@@ -115,7 +115,7 @@ export class MemoryGuard implements Disposable {
 
   #wouldPauseWith(moreBytes: number): boolean {
     const { limit, thresholds } = this.#parts;
-    return reliefFor(this.#share() + moreBytes, limit, thresholds, this.#stuck).isPaused;
+    return pressureResponse(this.#share() + moreBytes, limit, thresholds, this.#stuck).isPaused;
   }
 
   /** Returns this worker's share of `nbytes`, in proportion to the limits of all workers in the process. */
@@ -124,12 +124,12 @@ export class MemoryGuard implements Disposable {
   }
 
   #check(): void {
-    const { limit, thresholds, evict, dropped, onScarce, onPause } = this.#parts;
+    const { limit, thresholds, evict, dropped, onLowMemory, onPause } = this.#parts;
     const share = this.#share();
     const isHigh = share > limit * thresholds.pause;
     if (isHigh) this.#countIdleCheck(share);
     else this.#stuck = Math.min(this.#stuck, share); // not 0, or a brief dip would cause another pause
-    const relief = reliefFor(share, limit, thresholds, this.#stuck, this.#growthTo(share));
+    const relief = pressureResponse(share, limit, thresholds, this.#stuck, this.#growthTo(share));
     // Dropped results are freed by the next collection, so spill that much less, unless the worker is
     // pausing.
     const excess = relief.isPaused ? relief.evict : relief.evict - Math.floor(this.#share(dropped()));
@@ -139,7 +139,7 @@ export class MemoryGuard implements Disposable {
     if (!isLow) this.#quiet.checks = 0;
     else if (this.#countLowMemoryCheck(share)) {
       if (relief.evict === 0 || !this.#mayDelayCollection(share)) this.#collect(relief.isPaused);
-      onScarce();
+      onLowMemory();
     }
     const mayTrim = isLow && this.#quiet.checks <= QUIET_CHECKS;
     this.#trimRoom = mayTrim ? limit * thresholds.terminate - share : undefined;

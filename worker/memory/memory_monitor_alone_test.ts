@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { systemClock } from "../../internal/async/clock.ts";
 import { guardWith } from "../../tests/support/memory_guard.ts";
 
-Deno.test("MemoryGuard resumes after results are freed, even if nothing else triggers a garbage collection", async () => {
+Deno.test("MemoryMonitor resumes after results are freed, even if nothing else triggers a garbage collection", async () => {
   const used = () => Deno.memoryUsage().rss;
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   let results: Uint8Array[] = [];

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { collectGarbage, onCollected } from "../../internal/v8/garbage_collection.ts";
 import { guardWith, THRESHOLDS } from "../../tests/support/memory_guard.ts";
-import type { MemoryGuardParts } from "./memory_monitor.ts";
+import type { MemoryMonitorParts } from "./memory_monitor.ts";
 
 /** A clock that the test advances. */
 class Ticks {
@@ -20,7 +20,7 @@ class Ticks {
   }
 }
 
-Deno.test("MemoryGuard spills, pauses and resumes based on the sum of all limits in the process", () => {
+Deno.test("MemoryMonitor spills, pauses and resumes based on the sum of all limits in the process", () => {
   const ticks = new Ticks();
   let used = 0;
   const seen: string[] = [];
@@ -48,7 +48,7 @@ Deno.test("MemoryGuard spills, pauses and resumes based on the sum of all limits
   assertEquals(look(10_000), []);
 });
 
-Deno.test("MemoryGuard does not spill for memory that is only garbage, unless the worker pauses", () => {
+Deno.test("MemoryMonitor does not spill for memory that is only garbage, unless the worker pauses", () => {
   const look = (used: number, dropped: number): (number | "collect")[] => {
     const ticks = new Ticks();
     const seen: (number | "collect")[] = [];
@@ -68,7 +68,7 @@ Deno.test("MemoryGuard does not spill for memory that is only garbage, unless th
   assertEquals(look(850, 400), [250, "collect"]);
 });
 
-Deno.test("MemoryGuard counts only its worker's share of the garbage in a process with several workers", () => {
+Deno.test("MemoryMonitor counts only its worker's share of the garbage in a process with several workers", () => {
   const ticks = new Ticks();
   const evicted: number[] = [];
   const parts = {
@@ -83,7 +83,7 @@ Deno.test("MemoryGuard counts only its worker's share of the garbage in a proces
   assertEquals(evicted, [50, 50]); // 1500 - 200 - 100 is 60 % of both limits
 });
 
-Deno.test("MemoryGuard pauses early if memory grows so fast that a nanny would kill the worker", () => {
+Deno.test("MemoryMonitor pauses early if memory grows so fast that a nanny would kill the worker", () => {
   /** Returns the memory sizes at which the guard pauses or resumes. */
   const changes = (sizes: readonly number[], terminate = 0.95): number[] => {
     const ticks = new Ticks();
@@ -105,7 +105,7 @@ Deno.test("MemoryGuard pauses early if memory grows so fast that a nanny would k
   assertEquals(changes([400, 400, 780, 780]), [], "a single jump");
 });
 
-Deno.test("MemoryGuard resumes if there is nothing left to free, and pauses again if memory keeps growing", () => {
+Deno.test("MemoryMonitor resumes if there is nothing left to free, and pauses again if memory keeps growing", () => {
   const ticks = new Ticks();
   let [used, isBusy] = [850, true];
   const seen: boolean[] = [];
@@ -135,7 +135,7 @@ Deno.test("MemoryGuard resumes if there is nothing left to free, and pauses agai
   assertEquals(look(), [true]);
 });
 
-Deno.test("MemoryGuard remembers the unfreeable memory across a small dip in usage", () => {
+Deno.test("MemoryMonitor remembers the unfreeable memory across a small dip in usage", () => {
   const ticks = new Ticks();
   let used = 810;
   const seen: boolean[] = [];
@@ -150,7 +150,7 @@ Deno.test("MemoryGuard remembers the unfreeable memory across a small dip in usa
   assertEquals(seen, [true, false]);
 });
 
-Deno.test("MemoryGuard rarely collects garbage while the worker is idle", () => {
+Deno.test("MemoryMonitor rarely collects garbage while the worker is idle", () => {
   const ticks = new Ticks();
   let [used, nbytes, isBusy, collections] = [750, 100, false, 0];
   using _guard = guardWith({
@@ -159,7 +159,7 @@ Deno.test("MemoryGuard rarely collects garbage while the worker is idle", () => 
     evict: undefined,
     isBusy: () => isBusy,
     results: () => ({ nbytes, mayLeave: true }),
-    onScarce: () => collections++,
+    onLowMemory: () => collections++,
   });
   const within = (looks: number): number => {
     collections = 0;
@@ -176,9 +176,9 @@ Deno.test("MemoryGuard rarely collects garbage while the worker is idle", () => 
   assertEquals(within(200), 200);
 });
 
-Deno.test("MemoryGuard briefly defers garbage collection while spilling, if there is headroom", () => {
+Deno.test("MemoryMonitor briefly defers garbage collection while spilling, if there is headroom", () => {
   /** Returns the checks that collect garbage, if the given number of bytes is dropped at each check. */
-  const collecting = (used: number, garbage: readonly number[], parts: Partial<MemoryGuardParts> = {}) => {
+  const collecting = (used: number, garbage: readonly number[], parts: Partial<MemoryMonitorParts> = {}) => {
     const ticks = new Ticks();
     const looks: number[] = [];
     let [look, elsewhere] = [0, 0];
@@ -188,7 +188,7 @@ Deno.test("MemoryGuard briefly defers garbage collection while spilling, if ther
       dropped: () => garbage[look] ?? 0,
       results: () => ({ nbytes: 100, mayLeave: true }),
       collect: () => looks.push(look),
-      onScarce: () => elsewhere++,
+      onLowMemory: () => elsewhere++,
       ...parts,
     });
     for (; look < garbage.length; look++) ticks.tick();
@@ -203,7 +203,7 @@ Deno.test("MemoryGuard briefly defers garbage collection while spilling, if ther
   assertEquals(collecting(710, [0, 1, 2], { results: () => ({ nbytes: 9, mayLeave: false }) }), [0, 1, 2]);
 });
 
-Deno.test("MemoryGuard resumes even above the limit if there is no nanny", () => {
+Deno.test("MemoryMonitor resumes even above the limit if there is no nanny", () => {
   const ticks = new Ticks();
   const seen: boolean[] = [];
   using _guard = guardWith({
@@ -217,7 +217,7 @@ Deno.test("MemoryGuard resumes even above the limit if there is no nanny", () =>
   assertEquals(seen, [true, false]);
 });
 
-Deno.test("MemoryGuard trims after a garbage collection, but only while memory is low and changing", async () => {
+Deno.test("MemoryMonitor trims after a garbage collection, but only while memory is low and changing", async () => {
   const ticks = new Ticks();
   let used = 100;
   const rooms: number[] = [];
@@ -248,7 +248,7 @@ Deno.test("MemoryGuard trims after a garbage collection, but only while memory i
   assertEquals(await trimsOfCollection(), []);
 });
 
-Deno.test("MemoryGuard delays reads by at most two seconds, regardless of the check interval", async () => {
+Deno.test("MemoryMonitor delays reads by at most two seconds, regardless of the check interval", async () => {
   for (const [intervalMs, patience] of [[100, 20], [1000, 2], [60_000, 0]] as const) {
     const looks: (() => void)[] = [];
     const clock: Clock = { ...systemClock, every: (_, look) => (looks.push(look), () => {}) };
@@ -261,7 +261,7 @@ Deno.test("MemoryGuard delays reads by at most two seconds, regardless of the ch
   }
 });
 
-Deno.test("MemoryGuard.noteResults pauses before the next check, and reads memory usage only after many bytes", () => {
+Deno.test("MemoryMonitor.noteResults pauses before the next check, and reads memory usage only after many bytes", () => {
   let used = 750;
   const seen: (boolean | "evict")[] = [];
   using guard = guardWith({

@@ -49,7 +49,7 @@ const HARD_LIMIT = 2;
  * @param stuck Bytes that were still in use when nothing was left to free; 0 if unknown.
  * @param growth Expected growth in bytes until the next check.
  */
-export function reliefFor(
+export function pressureResponse(
   used: number,
   limit: number,
   thresholds: MemoryThresholds,

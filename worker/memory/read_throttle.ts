@@ -16,7 +16,7 @@ const WAIT_MS_MAX = 2000;
 const BYTES_PER_CHECK = 2 ** 20;
 
 /** Admits disk reads in FIFO order while there is enough memory. */
-export class ReadGate implements Disposable {
+export class ReadThrottle implements Disposable {
   readonly #hasRoom: (reading: number) => boolean;
   readonly #maxChecks: number;
   readonly #waiting = new Fifo<{ readonly nbytes: number; readonly begin: () => void }>();

@@ -1,10 +1,10 @@
 import { assertEquals } from "@std/assert";
-import { ReadGate } from "./read_throttle.ts";
+import { ReadThrottle } from "./read_throttle.ts";
 
 /** Reads of 30 MB each, in a process with a limit of 100 MB. */
 class Reads {
   used = 0;
-  readonly gate: ReadGate = new ReadGate((reading) => this.used + reading / 1e6 <= 100, 100);
+  readonly gate: ReadThrottle = new ReadThrottle((reading) => this.used + reading / 1e6 <= 100, 100);
   readonly #ends: (() => void)[] = [];
 
   add(count: number): void {
@@ -23,7 +23,7 @@ class Reads {
   }
 }
 
-Deno.test("ReadGate admits as many reads as fit in memory", async () => {
+Deno.test("ReadThrottle admits as many reads as fit in memory", async () => {
   const reads = new Reads();
   reads.used = 50;
   reads.add(10);
@@ -35,7 +35,7 @@ Deno.test("ReadGate admits as many reads as fit in memory", async () => {
   assertEquals(await reads.end(), 5);
 });
 
-Deno.test("ReadGate waits only once for memory that never frees up", async () => {
+Deno.test("ReadThrottle waits only once for memory that never frees up", async () => {
   const reads = new Reads();
   reads.used = 110;
   reads.add(2);
@@ -51,9 +51,9 @@ Deno.test("ReadGate waits only once for memory that never frees up", async () =>
   assertEquals([await reads.end(), await reads.end()], [1, 0], "there was room in between");
 });
 
-Deno.test("ReadGate checks memory once for many small reads", async () => {
+Deno.test("ReadThrottle checks memory once for many small reads", async () => {
   let questions = 0;
-  const gate = new ReadGate(() => ++questions > 0, 100);
+  const gate = new ReadThrottle(() => ++questions > 0, 100);
   for (let i = 0; i < 64; i++) await gate.pass(32 * 1024, (room) => room);
   assertEquals(questions, 2);
 });

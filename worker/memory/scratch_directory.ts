@@ -51,7 +51,7 @@ export async function makeParent(parent: string): Promise<void> {
 }
 
 /** Deletes the directories that killed workers left in `parent`, recognized by their unheld locks. */
-export async function removeLeftOvers(parent: string): Promise<void> {
+export async function removeStaleDirectories(parent: string): Promise<void> {
   const shared = await sharedToClean(parent);
   if (shared === undefined) return;
   for (const name of await namesIn(shared)) {

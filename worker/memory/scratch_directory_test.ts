@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { makeWorkFolder, removeLeftOvers } from "./scratch_directory.ts";
+import { makeWorkFolder, removeStaleDirectories } from "./scratch_directory.ts";
 
 /** A temporary directory that is deleted on disposal. */
 class Fixture extends AsyncDisposableStack {
@@ -30,7 +30,7 @@ Deno.test({
     await using folder = await makeWorkFolder(fixture.parent);
     assert(folder.path.startsWith(`${own}/`), folder.path);
     await Deno.writeTextFile(`${own}/worker-dead.lock`, "");
-    await removeLeftOvers(fixture.parent);
+    await removeStaleDirectories(fixture.parent);
     assertEquals([...Deno.readDirSync(own)].length, 2);
   },
 });
@@ -64,7 +64,7 @@ Deno.test("makeWorkFolder works on a file system without locks, and its director
   Deno.FsFile.prototype.lock = () => Promise.reject(new Error("Function not implemented (os error 38)"));
   fixture.defer(() => void (Deno.FsFile.prototype.lock = lock));
   await using folder = await makeWorkFolder(fixture.parent);
-  await removeLeftOvers(fixture.parent); // as from a machine that has locks
+  await removeStaleDirectories(fixture.parent); // as from a machine that has locks
   assert((await Deno.stat(folder.path)).isDirectory);
 });
 
@@ -77,7 +77,7 @@ Deno.test({
       await Deno.mkdir(`${fixture.parent}/${name}`, { recursive: true });
       await Deno.chown(`${fixture.parent}/${name}`, 12345, null);
     };
-    await removeLeftOvers(fixture.parent); // as an earlier worker does at start-up
+    await removeStaleDirectories(fixture.parent); // as an earlier worker does at start-up
     await plant("dask-scratch-space");
     await using folder = await makeWorkFolder(fixture.parent);
     assert(folder.path.startsWith(`${fixture.parent}/dask-scratch-space-0/`), folder.path);
@@ -85,7 +85,7 @@ Deno.test({
     await assertRejects(() => makeWorkFolder(fixture.parent), Error, "belongs to another user");
     const bait = `${fixture.parent}/dask-scratch-space-0/worker-bait.lock`;
     await Deno.writeTextFile(bait, "");
-    await removeLeftOvers(fixture.parent);
+    await removeStaleDirectories(fixture.parent);
     assert((await Deno.stat(bait)).isFile);
   },
 });
@@ -109,7 +109,7 @@ Deno.test({
   },
 });
 
-Deno.test("removeLeftOvers opens nothing in a directory whose owner deletes the probe file", async () => {
+Deno.test("removeStaleDirectories opens nothing in a directory whose owner deletes the probe file", async () => {
   await using fixture = new Fixture();
   const shared = `${fixture.parent}/dask-scratch-space`;
   await Deno.mkdir(shared);
@@ -120,7 +120,7 @@ Deno.test("removeLeftOvers opens nothing in a directory whose owner deletes the 
     if (`${path}`.startsWith(`${shared}/probe-`)) await remove(path);
     await remove(path, options);
   };
-  await removeLeftOvers(fixture.parent);
+  await removeStaleDirectories(fixture.parent);
   assert((await Deno.stat(`${shared}/worker-bait.lock`)).isFile);
 });
 

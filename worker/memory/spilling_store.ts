@@ -10,13 +10,13 @@ import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import type { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { KeyTable } from "../../internal/collections/key_table.ts";
-import { TextMap } from "../../internal/collections/string_map.ts";
+import { StringMap } from "../../internal/collections/string_map.ts";
 import { bytesText } from "../../internal/units.ts";
 import { noteDropped } from "../../internal/v8/shared_memory.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { HeldInMemory } from "./memory_store.ts";
-import type { ReadGate } from "./read_throttle.ts";
+import type { ReadThrottle } from "./read_throttle.ts";
 import { ReadRetries } from "./read_retries.ts";
 import type { Recycler } from "./buffer_recycler.ts";
 import type { Spilled, SpillFolder } from "./spill_folder.ts";
@@ -50,7 +50,7 @@ export interface SpillingStoreParts {
   /** Maximum number of bytes on disk. */
   readonly maxSpill: number;
   /** Returns the gate that throttles disk reads, if there is one. */
-  readonly gate?: () => ReadGate | undefined;
+  readonly gate?: () => ReadThrottle | undefined;
   /** See {@linkcode Store.recycler}. */
   readonly recycler?: Recycler;
   /** Runs the background writes, and aborts them on close. */
@@ -83,7 +83,7 @@ export class SpillingStore implements Store {
   /** Results that are both on disk and in memory. */
   readonly #readBack = new KeyTable<Key, Serialized>();
   /** Disk reads in progress. */
-  readonly #reading = new TextMap<Key, Reading>();
+  readonly #reading = new StringMap<Key, Reading>();
   /** See {@linkcode Store.traffic}. */
   readonly traffic: { readonly written: Traffic; readonly read: Traffic } = {
     written: { bytes: 0, count: 0, seconds: 0 },

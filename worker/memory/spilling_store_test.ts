@@ -8,7 +8,7 @@ import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { HastyClock, ManualClock } from "../../tests/support/manual_clock.ts";
 import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
-import { removeLeftOvers } from "./scratch_directory.ts";
+import { removeStaleDirectories } from "./scratch_directory.ts";
 
 /** A store with a target of 10 kB, and its own spill directory. */
 class Fixture extends AsyncDisposableStack {
@@ -133,7 +133,7 @@ Deno.test("SpillingStore recreates its directory if it was deleted", async () =>
   await Deno.remove(`${fixture.parent}/dask-scratch-space`, { recursive: true });
   store.set(key("b"), valueOf(11_000, 2));
   await scope.idle();
-  await removeLeftOvers(fixture.parent); // the new directory is locked
+  await removeStaleDirectories(fixture.parent); // the new directory is locked
   assertEquals([store.nbytes.memory, fixture.files().length], [0, 1]);
   using held = await store.take([key("a"), key("b")]);
   assertEquals([held.values, fixture.lost], [[[key("b"), valueOf(11_000, 2)]], ["a"]]);
@@ -255,20 +255,20 @@ Deno.test("SpillFolder does not retain the results that it has read", async () =
   assertEquals(frame.deref(), undefined);
 });
 
-Deno.test("removeLeftOvers removes only the directories of dead workers", async () => {
+Deno.test("removeStaleDirectories removes only the directories of dead workers", async () => {
   await using fixture = new Fixture();
   const living = await SpillFolder.create(fixture.parent);
   const shared = `${fixture.parent}/dask-scratch-space`;
   await Deno.mkdir(`${shared}/worker-dead`);
   await Deno.writeTextFile(`${shared}/worker-dead/0`, "left");
   await Deno.writeTextFile(`${shared}/worker-dead.lock`, "");
-  await removeLeftOvers(fixture.parent);
+  await removeStaleDirectories(fixture.parent);
   const [one] = await living.write([valueOf(10, 1)]);
   assertEquals(await one?.read(), valueOf(10, 1));
   assertEquals([...Deno.readDirSync(shared)].length, 2);
   await living[Symbol.asyncDispose]();
   assertEquals([...Deno.readDirSync(shared)], []);
-  await removeLeftOvers(`${fixture.parent}/none`);
+  await removeStaleDirectories(`${fixture.parent}/none`);
 });
 
 Deno.test("SpillFolder reads a large frame into memory that threads share", async () => {

@@ -10,7 +10,7 @@ const BYTES_PER_THREAD = 200 * 2 ** 20;
 const [THREADS_MIN, THREADS_MAX] = [4, 64];
 
 /** Returns the maximum number of extra threads of one kind. `memoryLimit` is in bytes; 0 for no limit. */
-export function threadsThatFit(memoryLimit: number): number {
+export function extraThreadLimit(memoryLimit: number): number {
   const fitting = Math.floor((memoryLimit || Infinity) / BYTES_PER_THREAD);
   return Math.min(Math.max(fitting, THREADS_MIN), THREADS_MAX);
 }

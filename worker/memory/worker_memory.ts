@@ -11,7 +11,7 @@ import { AsyncTaskGroup } from "../../internal/async/async_task_group.ts";
 import { droppedBytes, freeAtEnd, makeRoom } from "../../internal/v8/shared_memory.ts";
 import { bytesText } from "../../internal/units.ts";
 import type { Key } from "../../protocol/messages/types/fields.ts";
-import { MemoryGuard, type MemoryGuardParts } from "./memory_monitor.ts";
+import { MemoryMonitor, type MemoryMonitorParts } from "./memory_monitor.ts";
 import { machineMemory, parseMemoryLimit } from "./memory_limit.ts";
 import { type MemoryThresholds, TRANSFER_SHARE } from "./memory_pressure.ts";
 import { MemoryStore } from "./memory_store.ts";
@@ -21,7 +21,7 @@ import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 import type { Store } from "./store.ts";
 import { Trimmer } from "./malloc_trim.ts";
-import { makeParent, removeLeftOvers } from "./scratch_directory.ts";
+import { makeParent, removeStaleDirectories } from "./scratch_directory.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
@@ -59,7 +59,7 @@ export class WorkerMemory implements AsyncDisposable {
   readonly #clock: Clock;
   readonly #scope: AsyncTaskGroup | undefined;
   readonly #trimmer: Trimmer;
-  #guard: MemoryGuard | undefined;
+  #guard: MemoryMonitor | undefined;
   #closing: Promise<void> | undefined;
 
   private constructor(
@@ -120,7 +120,7 @@ export class WorkerMemory implements AsyncDisposable {
     const canSpill = limit > 0 && Math.min(settings.target, settings.spill) < Infinity;
     const directory = canSpill ? await folderFor(settings) : "";
     if (directory !== "") {
-      await removeLeftOvers(directory).catch((error) =>
+      await removeStaleDirectories(directory).catch((error) =>
         logger.warning(`Cannot clean up leftovers of other workers in "${directory}": ${messageOf(error)}`)
       );
       if (settings.directory !== undefined) await makeParent(directory); // last: leftovers may fill the disk
@@ -135,7 +135,7 @@ export class WorkerMemory implements AsyncDisposable {
 
   /** Starts monitoring the process's memory usage, if there is a limit. */
   watch(
-    { hasNanny, ...callbacks }: Pick<MemoryGuardParts, "used" | "isBusy" | "onScarce" | "onPause"> & {
+    { hasNanny, ...callbacks }: Pick<MemoryMonitorParts, "used" | "isBusy" | "onLowMemory" | "onPause"> & {
       readonly hasNanny: boolean;
     },
   ): void {
@@ -143,7 +143,7 @@ export class WorkerMemory implements AsyncDisposable {
     const terminate = hasNanny ? this.#settings.terminate : Infinity;
     if (limit === 0) return;
     const spilling = store instanceof SpillingStore ? store : undefined;
-    this.#guard = new MemoryGuard({
+    this.#guard = new MemoryMonitor({
       clock: this.#clock,
       limit,
       thresholds: { ...this.#settings, terminate },
@@ -163,7 +163,7 @@ export class WorkerMemory implements AsyncDisposable {
     });
   }
 
-  /** See {@linkcode MemoryGuard.noteResults}. */
+  /** See {@linkcode MemoryMonitor.noteResults}. */
   noteResults(nbytes: number): void { // hot: per batch
     if (this.#closing === undefined) this.#guard?.noteResults(nbytes);
   }

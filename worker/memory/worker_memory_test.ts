@@ -76,7 +76,7 @@ async function pauses(used: number, hasNanny: boolean, terminate = SETTINGS.term
     await using memory = await WorkerMemory.open({ ...SETTINGS, terminate, directory }, 1, clock);
     memory.store.set("a" as Key, new Serialized({}, [new Uint8Array(8)]));
     const onPause = (isPaused: boolean) => seen.push(isPaused);
-    memory.watch({ hasNanny, used: () => used, isBusy: () => false, onScarce() {}, onPause });
+    memory.watch({ hasNanny, used: () => used, isBusy: () => false, onLowMemory() {}, onPause });
     for (let i = 0; i < 100; i++) for (const look of looks) look();
   }
   await Deno.remove(directory, { recursive: true });
@@ -111,7 +111,7 @@ Deno.test("WorkerMemory reads spilled results once there is room, even if they w
       hasNanny: true,
       used: () => used,
       isBusy: () => true,
-      onScarce() {},
+      onLowMemory() {},
       onPause() {},
     });
     const [first, second] = [store.take([early]), store.take([late])];

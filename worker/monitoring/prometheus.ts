@@ -15,7 +15,7 @@ import type { WorkerState } from "../state/worker_state.ts";
 import type { Transfers } from "../driver/outgoing_transfers.ts";
 
 /** The read-only data sources of the metrics. */
-export interface WorkerNumbers {
+export interface WorkerMetricSources {
   /** The state machine. */
   readonly state: Pick<
     WorkerState,
@@ -44,7 +44,7 @@ export interface MeasuredWorker {
   /** Maps each cancelled task that still occupies a thread to the seconds since its cancellation. */
   heldThreads(): Record<string, number> | undefined;
   /** The other data sources. */
-  readonly numbers: WorkerNumbers;
+  readonly numbers: WorkerMetricSources;
 }
 
 /**

@@ -5,12 +5,14 @@
  */
 
 import type { ConfigRecipe } from "../../runtime/config/load.ts";
-import { isNumber, isRecord, isText } from "../../protocol/messages/types/fields.ts";
+import { isNumber, isRecord, isString } from "../../protocol/messages/types/fields.ts";
 import type { Address } from "../../protocol/messages/types/fields.ts";
 import type { Security } from "../../security/security.ts";
 import type { WorkerOptions } from "../driver/options.ts";
 
-/** Warm-up parameters that a process receives when it is spawned, before its {@linkcode WorkerTask}. */
+/**
+ * Warm-up parameters that a process receives when it is spawned, before its {@linkcode WorkerStartMessage}.
+ */
 export interface Preparation {
   /** Whether the worker will need TLS. */
   readonly speaksTls: boolean;
@@ -21,7 +23,7 @@ export interface Preparation {
 }
 
 /** The start message, which describes the worker to run. It may contain private keys. */
-export interface WorkerTask {
+export interface WorkerStartMessage {
   /** Address of the scheduler, as it was given. */
   readonly scheduler: string | undefined;
   /** Options of the worker. */
@@ -71,10 +73,10 @@ export type FromWorker =
 export function fromWorker(message: unknown): FromWorker | undefined {
   if (!isRecord(message)) return undefined;
   const { op, address, name, memoryLimit, scheduler, memory, message: text } = message;
-  if (op === "up" && isText(address) && isText(name) && isNumber(memoryLimit) && isText(scheduler)) {
+  if (op === "up" && isString(address) && isString(name) && isNumber(memoryLimit) && isString(scheduler)) {
     return { op, address: address as Address, name, memoryLimit, scheduler: scheduler as Address };
   }
   if (op === "alive" && isNumber(memory)) return { op, memory };
   if (op === "leaving" || op === "signalled") return { op };
-  return op === "failed" && isText(text) ? { op, message: text } : undefined;
+  return op === "failed" && isString(text) ? { op, message: text } : undefined;
 }

@@ -17,9 +17,15 @@ import { ownFlags } from "../../runtime/processes/flags.ts";
 import { hasAuthority } from "../../security/live/tls_warm_up.ts";
 import { executorFlags } from "../driver/executor_selection.ts";
 import { threadHeapOf } from "../driver/options.ts";
-import { environmentOf, knownNeeds, mayStartThreads, type NannyOptions, nannyPreloads } from "./options.ts";
+import {
+  environmentOf,
+  mayStartThreads,
+  type NannyOptions,
+  nannyPreloads,
+  optionalPermissions,
+} from "./options.ts";
 import type {} from "./worker_process.ts"; // for `deno install`: see `internal/modules/package_files.ts`
-import type { Preparation, WorkerTask } from "./ipc_messages.ts";
+import type { Preparation, WorkerStartMessage } from "./ipc_messages.ts";
 
 /** The spawn parameters shared by all worker processes of a nanny. */
 export interface Launch {
@@ -47,7 +53,7 @@ export async function launchOf(options: NannyOptions, config: Config): Promise<L
   const flags = await ownFlags({
     needed: ["net", "read"],
     withheld: ["run"],
-    known: knownNeeds(options, config),
+    known: optionalPermissions(options, config),
     // Omitted with `--allow-all`: with a restricted `--allow-run`, Deno spawns nothing if LD_LIBRARY_PATH is
     // set.
     unlessAll: await executorFlags(options, config),
@@ -132,7 +138,7 @@ export class WaitingProcess implements AsyncDisposable {
   }
 
   /** Sends the start message. From then on, the caller owns the process. */
-  begin(task: WorkerTask, listener: ProcessListener): Child {
+  begin(task: WorkerStartMessage, listener: ProcessListener): Child {
     this.#isWaiting = false;
     this.#listener = listener;
     this.#child.send(task);

@@ -3,7 +3,7 @@ import { Config } from "../../runtime/config/config.ts";
 import { currentConfig, recipeOf } from "../../runtime/config/load.ts";
 import { launchOf, WaitingProcess } from "./launch.ts";
 import { ExitCode } from "./state/supervisor.ts";
-import type { WorkerTask } from "./ipc_messages.ts";
+import type { WorkerStartMessage } from "./ipc_messages.ts";
 
 Deno.test("No process is spawned early for a nanny with plugins or preloads, which may change its user", async () => {
   const config = currentConfig();
@@ -42,7 +42,7 @@ for (const [what, [fields, file]] of Object.entries(UNREADABLE)) {
     ignore: Deno.build.os !== "linux",
     async fn() {
       const launch = await launchOf({ nthreads: 1, denoFlags: ["--allow-all"] }, currentConfig());
-      const task = { ...fields, isReplacement: true } as WorkerTask;
+      const task = { ...fields, isReplacement: true } as WorkerStartMessage;
       const lines: string[] = [];
       const listener = { onMessage() {}, onLine: ({ text }: { text: string }) => void lines.push(text) };
       await using child = new WaitingProcess(launch, undefined, undefined).begin(task, listener);

@@ -12,7 +12,7 @@ import {
   BOOLEAN,
   listOf,
   PORTS,
-  textsByName,
+  stringsByName,
   TIMEOUT,
   type Validator,
 } from "../../internal/options/validators.ts";
@@ -69,7 +69,7 @@ const FLAG: Validator = {
 export const NANNY_OPTIONS: Validators<NannyOptions> = {
   ...WORKER_OPTIONS,
   nannyPort: PORTS,
-  env: textsByName("a record of strings"),
+  env: stringsByName("a record of strings"),
   lifetimeRestart: BOOLEAN,
   hangTimeout: TIMEOUT,
   preloadNanny: MODULES,
@@ -160,7 +160,7 @@ export function mayStartThreads(options: Omit<WorkerOptions, "plugins">, config:
 }
 
 /** Returns the permissions that a worker uses in addition to the mandatory net and read access. */
-export function knownNeeds({ localDirectory }: NannyOptions, config: Config): KnownNeed[] {
+export function optionalPermissions({ localDirectory }: NannyOptions, config: Config): KnownNeed[] {
   const folder = localDirectory ?? config.text("temporary-directory");
   return [
     ...folder === undefined ? [] : [{ name: "write", path: folder } as const],

@@ -8,11 +8,11 @@
 import { withoutPort } from "../../comm/core/address.ts";
 import type { Comm, Listener } from "../../comm/core/comm.ts";
 import { linkLimits } from "../../comm/core/limits/limits.ts";
-import type { LinkOptions } from "../../comm/core/connection_options.ts";
+import type { CommOptions } from "../../comm/core/connection_options.ts";
 import { type Platform, systemPlatform } from "../../comm/core/platform.ts";
 import { SchedulerSearch } from "../../comm/core/scheduler_search.ts";
-import { linkOptions } from "../../comm/core/load_options.ts";
-import { startSteadily } from "../../comm/core/startup_retry.ts";
+import { commOptions } from "../../comm/core/load_options.ts";
+import { startWithRetries } from "../../comm/core/startup_retry.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { currentConfig, recipeOf } from "../../runtime/config/load.ts";
 import { getLogger, relayedLine } from "../../runtime/config/logging.ts";
@@ -31,18 +31,18 @@ import { PluginSet } from "../../runtime/plugins/plugin_set.ts";
 import type { NannyPlugin, PluginNanny } from "../../runtime/plugins/plugins.ts";
 import { preloadPlugins } from "../../runtime/plugins/preload.ts";
 import { call } from "../../comm/rpc/call.ts";
-import { sayGoodbye } from "../../comm/rpc/graceful_close.ts";
+import { sendClosingMessage } from "../../comm/rpc/graceful_close.ts";
 import { accessGuard } from "../../comm/rpc/access_guard.ts";
 import { serve } from "../../comm/rpc/handlers.ts";
-import { linksOf } from "../../comm/rpc/connection_info.ts";
+import { describeConnections } from "../../comm/rpc/connection_info.ts";
 import { Server } from "../../comm/rpc/server.ts";
 import { Credentials } from "../../security/live/credentials.ts";
 import type { Security } from "../../security/security.ts";
 import { pluginRefusal } from "../driver/executor_selection.ts";
 import { checkAddresses, listenForPeers } from "../registration/addresses.ts";
-import { MOVING_MS } from "../driver/options.ts";
+import { RETIRE_TIMEOUT_MS } from "../driver/options.ts";
 import { moveResults } from "../registration/retirement.ts";
-import { addShipped, isPickle, replyOf } from "../client_plugins.ts";
+import { addClientPlugin, isPickle, replyOf } from "../client_plugins.ts";
 import { type Launch, launchOf, WaitingProcess } from "./launch.ts";
 import { nannyOperations, type ServedNanny } from "./operations.ts";
 import {
@@ -53,7 +53,7 @@ import {
   workerOptionsOf,
 } from "./options.ts";
 import { ExitCode, type NannyEffect, type NannyStimulus, Supervisor } from "./state/supervisor.ts";
-import { type FromWorker, fromWorker, type ToWorker, type WorkerTask } from "./ipc_messages.ts";
+import { type FromWorker, fromWorker, type ToWorker, type WorkerStartMessage } from "./ipc_messages.ts";
 
 const logger = getLogger("distributed.nanny");
 
@@ -63,7 +63,7 @@ const TICK_MS = 1000;
 /** The resources that start-up creates before the {@linkcode NannyShell}. */
 interface NannyResources {
   readonly config: Config;
-  readonly links: LinkOptions;
+  readonly links: CommOptions;
   readonly credentials: Credentials;
   readonly server: Server;
   readonly listener: Listener;
@@ -134,7 +134,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     first: WaitingProcess | undefined,
     platform: Platform = systemPlatform,
   ): Promise<NannyShell> {
-    return await startSteadily(
+    return await startWithRetries(
       (timeout) => NannyShell.#start(address, options, first, platform, timeout),
       { clock: platform.clock, logger, signal: options.signal, timeout: options.deathTimeout },
     );
@@ -152,7 +152,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const modules = { ...nannyPreloads(options), signal };
     const preloads = await preloadPlugins<PluginNanny>(modules, config, "distributed.nanny", logger);
     const overrides = { limits: linkLimits(config, options.limits), schedulerSni: options.schedulerSni };
-    const links = { ...await linkOptions(options.security, "worker", config), ...overrides };
+    const links = { ...await commOptions(options.security, "worker", config), ...overrides };
     checkAddresses(address, workerOptionsOf(options), links, config);
     const { nannyPort: port = 0, host, protocol, schedulerFile } = options;
     const own = {
@@ -217,7 +217,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
 
   /** Describes the open connections. */
   links(): LinkFacts[] {
-    return linksOf(this.#resources.server.comms(), []);
+    return describeConnections(this.#resources.server.comms(), []);
   }
 
   /** Stops the worker's process, and waits until its replacement has registered. */
@@ -252,7 +252,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       return { status: "OK" };
     }
     const refusal = pluginRefusal(this.#options, this.#resources.config);
-    const reply = await addShipped(this.#plugins, name, plugin, refusal, logger);
+    const reply = await addClientPlugin(this.#plugins, name, plugin, refusal, logger);
     if (reply.status === "OK" && this.#child !== undefined && this.#plugins.get(name)?.restart === true) {
       await this.untilUp(); // a process that is still starting also has the old environment
       await this.restart(`nanny-plugin-${name}-restart`);
@@ -306,7 +306,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
         ask: (operation, request, signal) => first.#ask(operation, request, signal),
         clock: first.#platform.clock,
         logger,
-      }, { timeout: MOVING_MS });
+      }, { timeout: RETIRE_TIMEOUT_MS });
     }
     for (const nanny of nannies) nanny.#send({ op: "close" });
     await Promise.all(nannies.map((nanny) => nanny.finished));
@@ -342,7 +342,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       await this.untilUp(signal);
       status = "ok";
     } finally {
-      await sayGoodbye(comm.peerAddress, this.#platform.clock, async () => {
+      await sendClosingMessage(comm.peerAddress, this.#platform.clock, async () => {
         await comm.write({ status });
         await comm.close();
       });
@@ -387,7 +387,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const { config, launch, first } = this.#resources;
     const { security, name } = this.#options;
     const options = workerOptionsOf(this.#options);
-    const task: WorkerTask = {
+    const task: WorkerStartMessage = {
       scheduler: this.#scheduler,
       // including private keys
       options: { ...options, ...security !== undefined && { security: { ...security } } },

@@ -15,12 +15,12 @@ import { Parent } from "../../runtime/processes/parent.ts";
 import { seedTls } from "../../security/live/tls_warm_up.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { startThreadsAhead } from "../executor/threads/launch.ts";
-import { MOVING_MS } from "../driver/options.ts";
-import { RejoiningWorker } from "../reconnect.ts";
+import { RETIRE_TIMEOUT_MS } from "../driver/options.ts";
+import { ReconnectingWorker } from "../reconnect.ts";
 import { mayStartThreads } from "./options.ts";
 import { ExitCode } from "./state/supervisor.ts";
 import { announceOwnProcess } from "../registration/lost_threads.ts";
-import type { FromWorker, Preparation, ToWorker, WorkerTask } from "./ipc_messages.ts";
+import type { FromWorker, Preparation, ToWorker, WorkerStartMessage } from "./ipc_messages.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -33,11 +33,11 @@ const REPLACEMENT_MS = 30_000;
 let wasSignalled = false;
 
 /** Runs a worker until it closes, and returns the exit code. `ahead` holds the pre-started threads. */
-async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): Promise<number> {
+async function run(parent: Parent, given: WorkerStartMessage, ahead: AsyncDisposable): Promise<number> {
   const send = (message: FromWorker) => parent.send(message);
   const { scheduler, options, config: recipe, nanny, ...task } = given;
   const end = new AbortController();
-  let worker: RejoiningWorker;
+  let worker: ReconnectingWorker;
   try {
     const config = configBy(recipe);
     announceConfig(config, "worker");
@@ -45,7 +45,7 @@ async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): P
     // Check again, because this process has its own environment and rereads the configuration files.
     if (!mayStartThreads(options, config)) await ahead[Symbol.asyncDispose]();
     const deathTimeout = options.deathTimeout ?? (task.isReplacement ? REPLACEMENT_MS : undefined);
-    const starting = RejoiningWorker.start(scheduler, {
+    const starting = ReconnectingWorker.start(scheduler, {
       ...options,
       ...deathTimeout !== undefined && { deathTimeout },
       config,
@@ -68,7 +68,7 @@ async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): P
     send({ op: "up", address, name, memoryLimit: memoryLimit ?? 0, scheduler: schedulerAddress });
   };
   sendUp();
-  worker.onRejoin = sendUp;
+  worker.onReconnect = sendUp;
   await ahead[Symbol.asyncDispose](); // stops pre-started threads that were not used
   try {
     await worker.finished;
@@ -89,7 +89,7 @@ async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): P
  */
 async function handleCommands(
   parent: Parent,
-  starting: Promise<RejoiningWorker>,
+  starting: Promise<ReconnectingWorker>,
   end: AbortController,
   blamesTasks: boolean,
 ): Promise<void> {
@@ -97,8 +97,9 @@ async function handleCommands(
     end.abort();
     const worker = await starting.catch(() => undefined); // `run` reports the error
     if (worker === undefined) return;
-    if (isGraceful) await RejoiningWorker.closeGracefully([worker], { timeout: MOVING_MS, blamesTasks });
-    else await worker.close();
+    if (isGraceful) {
+      await ReconnectingWorker.closeGracefully([worker], { timeout: RETIRE_TIMEOUT_MS, blamesTasks });
+    } else await worker.close();
   };
   // A terminal sends SIGINT to the whole process group. Ignore it: the nanny gets it too, and decides.
   Deno.addSignalListener("SIGINT", () => {});
@@ -139,7 +140,7 @@ if (import.meta.main) {
   const { speaksTls, nthreads, threadHeap } = parent.task as Preparation;
   if (speaksTls) void seedTls(); // needs no cancelling: this process always exits explicitly
   const ahead = startThreadsAhead(nthreads, threadHeap);
-  const task = await parent.next() as WorkerTask | undefined;
+  const task = await parent.next() as WorkerStartMessage | undefined;
   if (task === undefined) Deno.exit(0); // the nanny exited before it needed a worker
   const sendHeartbeat = () =>
     parent.mention({ op: "alive", memory: Deno.memoryUsage().rss } satisfies FromWorker);

@@ -12,7 +12,7 @@ import type { Address, Key } from "../../protocol/messages/types/fields.ts";
 import type { DASK_REQUESTS } from "../../protocol/messages/requests/dask_scheduler_requests.ts";
 import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
 import type { Serialized } from "../../protocol/msgpack/serialized.ts";
-import { gatherFromWorkers, type Results, untilFree } from "../../comm/rpc/gather_from_workers.ts";
+import { gatherFromWorkers, getDataWithRetries, type Results } from "../../comm/rpc/gather_from_workers.ts";
 import type { Handlers } from "../../comm/rpc/handlers.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 
@@ -65,7 +65,7 @@ async function ask(
   const request = (some: readonly Key[]) =>
     pool.call(holder, WORKER_OPERATIONS.get_data, { keys: some, who: address }, signal);
   try {
-    return await untilFree(keys, request, platform, signal);
+    return await getDataWithRetries(keys, request, platform, signal);
   } catch (error) {
     const isGone = [CommClosed, CommAuthError, TimeoutError].some((kind) => error instanceof kind);
     if (signal.aborted || !isGone) throw error;

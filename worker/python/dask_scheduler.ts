@@ -22,7 +22,7 @@ import { encodePickle } from "../../protocol/pickle/encode.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { NativeSpec, OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
 import type { Executor } from "../executor/executor.ts";
-import { PackedFunctions } from "./task_decoder.ts";
+import { DaskTaskDecoder } from "./task_decoder.ts";
 import { PLUGIN } from "./plugin_source.ts";
 
 const logger = getLogger("distributed.worker");
@@ -78,7 +78,7 @@ export class DaskSchedulerAdapter {
 
   /** Returns a function that decodes this scheduler's tasks for `executor`. */
   taskDecoder(executor: Executor): (spec: OpaqueSpec) => NativeSpec {
-    return new PackedFunctions(executor).read;
+    return new DaskTaskDecoder(executor).read;
   }
 }
 
@@ -154,5 +154,5 @@ function isKnown(op: unknown): boolean {
   const row = typeof op === "string" && Object.hasOwn(WORKER_COMMANDS, op)
     ? WORKER_COMMANDS[op as keyof typeof WORKER_COMMANDS]
     : undefined;
-  return row !== undefined && !("isLacking" in row);
+  return row !== undefined && !("isUnimplemented" in row);
 }

@@ -16,7 +16,7 @@ import type { Executor } from "../executor/executor.ts";
 const FUNCTIONS_MAX = 1000;
 
 /** Registers the functions of incoming tasks with an executor, as an LRU cache. */
-export class PackedFunctions {
+export class DaskTaskDecoder {
   readonly #executor: Pick<Executor, "addFunction" | "removeFunctions">;
   /** The functions that the executor has, least recently used first. */
   readonly #known = new Set<FunctionHash>();

@@ -4,7 +4,7 @@ import type { OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
 import { PyGlobal, PyObject } from "../../protocol/pickle/decode.ts";
 import { encodePickle } from "../../protocol/pickle/encode.ts";
 import { Pickled } from "../../protocol/msgpack/serialized.ts";
-import { PackedFunctions } from "./task_decoder.ts";
+import { DaskTaskDecoder } from "./task_decoder.ts";
 
 function pickled(value: unknown): OpaqueSpec {
   return new Pickled({ "pickled-obj": encodePickle(value), "compression": [] }, []);
@@ -15,10 +15,10 @@ function taskOf(body: Uint8Array): OpaqueSpec {
   return pickled(new PyObject(bytes, [packTask({ body, args: Uint8Array.of(0x90), references: [] })]));
 }
 
-Deno.test("PackedFunctions gives each function to the executor once, and keeps the latest thousand", () => {
+Deno.test("DaskTaskDecoder gives each function to the executor once, and keeps the latest thousand", () => {
   const held = new Map<string, Uint8Array>();
   let added = 0;
-  const functions = new PackedFunctions({
+  const functions = new DaskTaskDecoder({
     addFunction: (hash, body) => void (added++, held.set(hash, body)),
     removeFunctions: (hashes) => hashes.forEach((hash) => held.delete(hash)),
   });
@@ -32,8 +32,8 @@ Deno.test("PackedFunctions gives each function to the executor once, and keeps t
   assertEquals([added, held.size], [1501, 1000]);
 });
 
-Deno.test("PackedFunctions rejects Python tasks", () => {
-  const functions = new PackedFunctions({ addFunction: () => {}, removeFunctions: () => {} });
+Deno.test("DaskTaskDecoder rejects Python tasks", () => {
+  const functions = new DaskTaskDecoder({ addFunction: () => {}, removeFunctions: () => {} });
   for (const value of [new PyObject(new PyGlobal("dask._task_spec", "Task"), ["x"]), "text", null]) {
     assertThrows(() => functions.read(pickled(value)), TypeError, "This is a Python task");
   }

@@ -9,16 +9,16 @@ import type { Comm, Listener } from "../../comm/core/comm.ts";
 import { AddressError } from "../../comm/core/errors.ts";
 import { addressInUse } from "../../comm/core/listen.ts";
 import { resolveAddress } from "../../comm/core/host.ts";
-import { checkLink, type LinkOptions } from "../../comm/core/connection_options.ts";
+import { checkEncryption, type CommOptions } from "../../comm/core/connection_options.ts";
 import {
   type DefaultScheme,
   defaultScheme,
-  listenPlace,
+  listenEndpoint,
   type Place,
   plainTextNotice,
 } from "../../comm/core/plaintext_policy.ts";
 import { seconds } from "../../comm/core/retry.ts";
-import { type SchedulerPlace, schedulerPlace } from "../../comm/core/scheduler_search.ts";
+import { type SchedulerLocation, schedulerLocation } from "../../comm/core/scheduler_search.ts";
 import type { Config } from "../../runtime/config/config.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import type { Clock } from "../../internal/async/clock.ts";
@@ -33,11 +33,11 @@ const logger = getLogger("distributed.worker");
 /** The validated options that determine a worker's addresses. */
 export interface AddressOptions {
   /** The scheduler's address, or the file that contains it. */
-  readonly scheduler: SchedulerPlace;
+  readonly scheduler: SchedulerLocation;
   /** The worker's options. */
   readonly options: WorkerOptions;
   /** Options for the worker's connections. */
-  readonly links: LinkOptions;
+  readonly links: CommOptions;
   /** The worker's configuration. */
   readonly config: Config;
 }
@@ -55,13 +55,13 @@ export interface AddressOptions {
 export function checkAddresses(
   address: string | undefined,
   options: WorkerOptions,
-  links: LinkOptions,
+  links: CommOptions,
   config: Config,
 ): AddressOptions {
   const { protocol, schedulerFile } = options;
   const hasTls = links.context !== undefined || links.requireEncryption === true;
   const scheme = protocol === undefined ? defaultScheme(hasTls, config) : { name: protocol, isNamed: true };
-  const scheduler = schedulerPlace({ address, schedulerFile }, scheme, config);
+  const scheduler = schedulerLocation({ address, schedulerFile }, scheme, config);
   if (scheduler === undefined) {
     throw wrongArgument("A worker needs the address of its scheduler, such as tls://10.0.0.5:8786");
   }
@@ -74,7 +74,7 @@ export function checkAddresses(
   return addresses;
 }
 
-function checkListenAndContact(options: WorkerOptions, links: LinkOptions): void {
+function checkListenAndContact(options: WorkerOptions, links: CommOptions): void {
   const { listenAddress, contactAddress, host, port, protocol } = options;
   if (contactAddress !== undefined && listenAddress === undefined) {
     throw new AddressError(
@@ -93,13 +93,13 @@ function checkListenAndContact(options: WorkerOptions, links: LinkOptions): void
   if (contactAddress !== undefined) checkFullAddress("be reached at", contactAddress, links);
 }
 
-function checkFullAddress(what: string, address: string, links: LinkOptions): void {
+function checkFullAddress(what: string, address: string, links: CommOptions): void {
   splitAddress(address, { strict: true });
   const parsed = parseAddress(address);
   if (parsed.scheme === "inproc" || parsed.port === undefined) {
     throw new AddressError(address, `Cannot ${what} "${address}": it must have a host and a port`);
   }
-  checkLink(what, address, parsed, links);
+  checkEncryption(what, address, parsed, links);
 }
 
 /**
@@ -151,8 +151,8 @@ function listenPlaceOf({ scheduler, options, config }: AddressOptions, port: num
   const known = comm?.peerAddress ?? ("address" in scheduler ? scheduler.address : "tcp://");
   const isNamed = !("address" in scheduler && scheduler.isPlainByDefault);
   const scheme: DefaultScheme = { name: parseAddress(known).scheme, isNamed };
-  if ((protocol ?? scheme.name) === "inproc") return listenPlace({ protocol: "inproc" }, scheme, config);
-  return listenPlace({ host, port, protocol }, scheme, config);
+  if ((protocol ?? scheme.name) === "inproc") return listenEndpoint({ protocol: "inproc" }, scheme, config);
+  return listenEndpoint({ host, port, protocol }, scheme, config);
 }
 
 function allInUse(first: string, last: number, cause: unknown): Error {

@@ -27,7 +27,7 @@ export function announceOwnProcess(): void {
  * fail every task. A worker embedded in a user's program never exits, because the cores would stay busy and
  * nothing would replace it.
  */
-export function reasonToEnd({ lost, lostCount, failure }: Threads, nthreads: number): Error | undefined {
+export function reasonToExit({ lost, lostCount, failure }: Threads, nthreads: number): Error | undefined {
   if (!isDedicatedProcess) return undefined;
   if (failure !== undefined) {
     logger.error(`Closing: ${failure.message}`);

@@ -53,7 +53,7 @@ export class SchedulerStream {
       replace: splitting(WORKER_STREAM, logLost),
       // Never delay messages to Dask's Python scheduler: it would mistake a late "value freed" report for the
       // loss of an equal value that was scattered since.
-      linger: this.#dask ? { clock, isPatient: () => false } : lingerPolicyFor(WORKER_STREAM, clock),
+      linger: this.#dask ? { clock, mayLinger: () => false } : lingerPolicyFor(WORKER_STREAM, clock),
     });
     this.#clock = clock;
     this.#keepAliveMs = Math.min(KEEP_ALIVE_MS, beatMs);
@@ -81,7 +81,7 @@ export class SchedulerStream {
   /**
    * Returns a decoder for tasks that arrive through Dask's Python scheduler; undefined for other schedulers.
    */
-  readerOfTasks(executor: Executor): ((spec: OpaqueSpec) => NativeSpec) | undefined {
+  taskDecoder(executor: Executor): ((spec: OpaqueSpec) => NativeSpec) | undefined {
     return this.#dask?.taskDecoder(executor);
   }
 

@@ -36,8 +36,8 @@ export interface ReportingWorker {
   heldThreads(): Record<string, number> | undefined;
 }
 
-/** The data sources of {@linkcode SelfReport}. */
-export interface SelfReportParts {
+/** The data sources of {@linkcode WorkerInfoReporter}. */
+export interface WorkerInfoParts {
   /** Clock and ID generator. */
   readonly platform: Pick<Platform, "clock" | "ids">;
   /** The state machine, for task counts. */
@@ -63,12 +63,12 @@ export interface SelfReportParts {
 }
 
 /** Builds the messages for one registration of a worker. */
-export class SelfReport {
+export class WorkerInfoReporter {
   readonly #worker: ReportingWorker;
-  readonly #parts: SelfReportParts;
+  readonly #parts: WorkerInfoParts;
   readonly #metrics: Metrics;
 
-  constructor(worker: ReportingWorker, parts: SelfReportParts) {
+  constructor(worker: ReportingWorker, parts: WorkerInfoParts) {
     this.#worker = worker;
     this.#parts = parts;
     this.#metrics = new Metrics(parts.platform.clock, parts.usage);

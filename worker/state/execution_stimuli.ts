@@ -102,5 +102,5 @@ export function executionWithdrawn(m: WorkerMachine, stimulus: ExecutionWithdraw
 export function changeThreads(m: WorkerMachine, { nthreads, lost }: ThreadsChanged): void {
   m.nthreads = nthreads;
   m.lostThreads = new Map(Array.from(lost, ([key, seconds]) => [key, m.now - seconds]));
-  m.feedAhead.setThreads(nthreads);
+  m.prefetchDepth.setThreads(nthreads);
 }

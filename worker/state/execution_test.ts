@@ -13,7 +13,7 @@ import {
   simple,
   succeeded,
 } from "../../tests/support/worker_fixture.ts";
-import { FeedAhead } from "./prefetch_depth.ts";
+import { PrefetchDepth } from "./prefetch_depth.ts";
 
 Deno.test("A failure reports the task's run time, if it had started", () => {
   const times = [[null, null, []], [1, 3, [{ action: "compute", start: 1, stop: 3 }]], [
@@ -159,8 +159,8 @@ Deno.test("A thread that is free gets a task, however large its inputs are", () 
   assertEquals(state.counts(), { memory: 3, "long-running": 1, executing: 2 });
 });
 
-Deno.test("FeedAhead prefetches 20 ms of work, backs off at once after a long task, and recovers slowly", () => {
-  const ahead = new FeedAhead(2);
+Deno.test("PrefetchDepth prefetches 20 ms of work, backs off at once after a long task, and recovers slowly", () => {
+  const ahead = new PrefetchDepth(2);
   const slots = (...durations: number[]): number => {
     for (const seconds of durations) ahead.add(seconds);
     return ahead.slots;
@@ -171,14 +171,16 @@ Deno.test("FeedAhead prefetches 20 ms of work, backs off at once after a long ta
   ahead.setThreads(1);
   assertEquals(ahead.slots, 256);
   assertEquals([slots(0.049), slots(0.05)], [2, 1]);
-  for (const none of [0, -1]) assertThrows(() => new FeedAhead(none), AssertionError, "at least one thread");
+  for (const none of [0, -1]) {
+    assertThrows(() => new PrefetchDepth(none), AssertionError, "at least one thread");
+  }
 });
 
-Deno.test("goesOnAfter is true if a local task uses the result, or the worker has a backlog", () => {
+Deno.test("staysBusyAfter is true if a local task uses the result, or the worker has a backlog", () => {
   const goesOn = (seconds: number, ...waiting: ReturnType<typeof compute>[]): boolean => {
     const state = make();
     feed(state, compute("x"), ...waiting, succeeded("x", { start: 0, stop: seconds }));
-    return state.goesOnAfter("x" as Key);
+    return state.staysBusyAfter("x" as Key);
   };
   const others = (count: number) => Array.from({ length: count }, (_, i) => compute(`other-${i}`));
   assertEquals([goesOn(0.001), goesOn(0.001, compute("y", { x: [HERE] }))], [false, true]);

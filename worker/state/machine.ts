@@ -14,7 +14,7 @@ import { Recommendations } from "../../internal/machine/recommendations.ts";
 import { Story } from "../../internal/machine/story.ts";
 import type { CancelledRun } from "./cancelled_runs.ts";
 import type { TimedRun } from "./task_timeouts.ts";
-import { FeedAhead } from "./prefetch_depth.ts";
+import { PrefetchDepth } from "./prefetch_depth.ts";
 import { LargeInputs } from "./large_inputs.ts";
 import type { Instruction } from "./instruction.ts";
 import { ConstrainedTasks, Resources } from "./resources.ts";
@@ -29,7 +29,7 @@ import {
   TaskState,
   urgencyOf,
 } from "./task_state.ts";
-import { UrgentChain } from "./priority_chain.ts";
+import { PriorityChain } from "./priority_chain.ts";
 
 /** Options of a worker's state machine. */
 export interface WorkerStateOptions {
@@ -146,12 +146,12 @@ export class WorkerMachine {
   lostThreads: ReadonlyMap<string, number> = new Map();
 
   /** Computes how many tasks may be in the executor at a time. */
-  readonly feedAhead: FeedAhead;
+  readonly prefetchDepth: PrefetchDepth;
   /** The large inputs of the tasks in `executing`. */
   readonly largeInputs = new LargeInputs();
   /** The lowest user priority (highest {@linkcode urgencyOf}) sent to the executor and not yet withdrawn. */
   leastUrgent = -Infinity;
-  readonly #chain = new UrgentChain(this.tasks);
+  readonly #chain = new PriorityChain(this.tasks);
   /** When to next ask the scheduler for the holders of missing results. */
   findMissingAt = Infinity;
   /** False while paused. */
@@ -187,7 +187,7 @@ export class WorkerMachine {
   constructor(options: WorkerStateOptions) {
     this.address = options.address;
     this.tasksPerThread = options.tasksPerThread ?? 1;
-    this.feedAhead = new FeedAhead(options.nthreads, this.tasksPerThread);
+    this.prefetchDepth = new PrefetchDepth(options.nthreads, this.tasksPerThread);
     this.nthreads = options.nthreads;
     this.reportedThreads = this.nthreads * this.tasksPerThread;
     this.defaultDataSize = options.defaultDataSize ?? 1024;
@@ -362,7 +362,7 @@ export class WorkerMachine {
 
   /** Whether `ts` may be sent to the executor now, to run or to be queued in a thread. */
   hasSlotFor(ts: TaskState): boolean { // hot: per task
-    const { atOnce, slots } = this.feedAhead;
+    const { atOnce, slots } = this.prefetchDepth;
     const { size } = this.executing;
     if (size < atOnce) return true;
     return size < slots && this.largeInputs.haveRoomFor(ts) && !this.#chain.wouldBreak(ts, this.now);
@@ -370,7 +370,7 @@ export class WorkerMachine {
 
   /** Feeds a task's duration into the prefetch heuristics. */
   noteDuration(ts: TaskState, seconds: number): void { // hot: per task
-    this.feedAhead.add(seconds);
+    this.prefetchDepth.add(seconds);
     this.#chain.ended(ts, seconds);
   }
 

@@ -24,7 +24,7 @@ const AHEAD_MAX = 256;
 const WEIGHT = 0.05;
 
 /** Derives the number of executor slots from a moving average of task durations. */
-export class FeedAhead {
+export class PrefetchDepth {
   #nthreads: number;
   /** Maximum number of concurrent async tasks per thread. */
   readonly #perThread: number;

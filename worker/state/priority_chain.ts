@@ -13,7 +13,7 @@ import { State, type TaskState, urgencyOf } from "./task_state.ts";
 type Tasks = Pick<ReadonlyMap<Key, TaskState>, "get">;
 
 /** Tracks the current chain step: the last task sent to the executor that has a dependent on this worker. */
-export class UrgentChain {
+export class PriorityChain {
   readonly #tasks: Tasks;
   /** Key of the current step. Not a reference, so that a forgotten task can be garbage-collected. */
   #step: Key | undefined = undefined;

@@ -32,7 +32,7 @@ const REPLICA_PRIORITY = [1] as const;
 export function pause(m: WorkerMachine): void {
   if (!m.running) return;
   m.running = false;
-  let threads = m.feedAhead.atOnce;
+  let threads = m.prefetchDepth.atOnce;
   for (const ts of m.executing) {
     // Keep one task with inputs per thread: reading those inputs from disk may be what caused the pause, and
     // a withdrawn task would restart the read after every pause.

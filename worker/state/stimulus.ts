@@ -6,7 +6,7 @@
  */
 
 import type { Address, Key } from "../../protocol/messages/types/fields.ts";
-import type { GatherFault } from "../../protocol/messages/requests/results.ts";
+import type { GatherFailureInfo } from "../../protocol/messages/requests/results.ts";
 import type {
   AcquireReplicas,
   CancelCompute,
@@ -149,7 +149,7 @@ export interface GatherNetworkFailure {
   /** Echo of {@linkcode GatherDep.worker}. */
   readonly worker: Address;
   /** Details of the failure, for the scheduler. Default: a generic, non-final fault. */
-  readonly fault?: GatherFault;
+  readonly fault?: GatherFailureInfo;
   readonly stimulus_id: string;
 }
 
@@ -159,7 +159,7 @@ export interface GatherFailure {
   /** Echo of {@linkcode GatherDep.worker}. */
   readonly worker: Address;
   /** Details of the failure, for the scheduler. Default: a generic, non-final fault. */
-  readonly fault?: GatherFault;
+  readonly fault?: GatherFailureInfo;
   readonly stimulus_id: string;
 }
 

@@ -7,7 +7,7 @@
 
 import { assert, assertTask } from "../../internal/assert.ts";
 import type { HeapItem } from "../../internal/collections/heap.ts";
-import { IndexedLine } from "../../internal/collections/intrusive_ordered_set.ts";
+import { IntrusiveOrderedSet } from "../../internal/collections/intrusive_ordered_set.ts";
 import { type Members, NONE } from "../../internal/collections/member_sets.ts";
 import type { Address, Key, Priority } from "../../protocol/messages/types/fields.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
@@ -294,7 +294,7 @@ export class TaskState implements HeapItem {
 }
 
 /** An ordered set for executing or in-flight tasks. Both sets can use `place`, because no task is in both. */
-export class ActiveTaskSet extends IndexedLine<TaskState> {
+export class ActiveTaskSet extends IntrusiveOrderedSet<TaskState> {
   protected override placeOf(ts: TaskState): number { // hot: per task
     return ts.place;
   }

@@ -7,7 +7,7 @@
 
 import { assert } from "../../internal/assert.ts";
 import type { Address, Key } from "../../protocol/messages/types/fields.ts";
-import type { GatherFault } from "../../protocol/messages/requests/results.ts";
+import type { GatherFailureInfo } from "../../protocol/messages/requests/results.ts";
 import { backOff } from "./deadlines.ts";
 import type { Transfer, WorkerMachine } from "./machine.ts";
 import { removeWorker } from "./scheduler_stimuli.ts";
@@ -162,7 +162,10 @@ function reportFetchFailures(
   m: WorkerMachine,
   worker: Address,
   tasks: Iterable<TaskState>,
-  fault: GatherFault = { reason: `worker ${m.address} can't fetch from worker ${worker}`, isFinal: false },
+  fault: GatherFailureInfo = {
+    reason: `worker ${m.address} can't fetch from worker ${worker}`,
+    isFinal: false,
+  },
 ): void {
   const keys: Key[] = [];
   for (const ts of tasks) {

@@ -119,15 +119,15 @@ export class WorkerState {
   /**
    * Whether the worker stays busy after task `key`, with one of its dependents or a backlog of ready tasks.
    */
-  goesOnAfter(key: Key): boolean { // hot: per task
-    const { feedAhead, ready, tasks } = this.#machine;
+  staysBusyAfter(key: Key): boolean { // hot: per task
+    const { prefetchDepth, ready, tasks } = this.#machine;
     const ts = tasks.get(key);
     const next = ready.peek();
     if (ts === undefined) return false;
     // Ignore a backlog of lower priority: this task's dependents must not wait behind it.
     const hasBacklog = next !== undefined && urgencyOf(next) <= urgencyOf(ts) &&
-      ready.size >= feedAhead.slots;
-    if (hasBacklog && feedAhead.secondsFor(ready.size) > BACKLOG_SECONDS) return true;
+      ready.size >= prefetchDepth.slots;
+    if (hasBacklog && prefetchDepth.secondsFor(ready.size) > BACKLOG_SECONDS) return true;
     for (const dependent of ts.dependents.list) if (dependent.isProcessing()) return true;
     return false;
   }
@@ -180,9 +180,9 @@ export class WorkerState {
     return this.#machine.story.of(keyOrStimulus);
   }
 
-  /** Returns the story entries added since the last call; see `Story.takeNews`. */
-  takeNews(): readonly StoryEntry<StateName>[] {
-    return this.#machine.story.takeNews();
+  /** Returns the story entries added since the last call; see `Story.takeNewEntries`. */
+  takeNewEntries(): readonly StoryEntry<StateName>[] {
+    return this.#machine.story.takeNewEntries();
   }
 
   /** Returns a copy of the state as plain data, for dumps and tests. */

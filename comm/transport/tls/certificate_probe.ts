@@ -8,7 +8,7 @@
 
 import { connect } from "node:tls";
 import { TlsContext } from "../../../security/live/context.ts";
-import { freeIfNeverConnected, guardCertificates, shownCertificates } from "./node_internals.ts";
+import { freeIfNeverConnected, guardCertificates, presentedCertificates } from "./node_internals.ts";
 import { fetchPlainCertificates } from "./fetch_certificates.ts";
 import { peerChain } from "../../../security/x509/peer_chain.ts";
 import type { Certificate } from "../../../security/x509/certificate.ts";
@@ -66,7 +66,7 @@ async function handshake(
   socket.on("close", () => failed("it closed the connection"));
   socket.once("secureConnect", () => {
     try {
-      resolve({ chain: peerChain(shownCertificates(socket)) });
+      resolve({ chain: peerChain(presentedCertificates(socket)) });
     } catch (error) {
       failed(`its certificate can't be read: ${error instanceof Error ? error.message : String(error)}`);
     }

@@ -14,7 +14,7 @@ import { checkListenerCiphers } from "../../../security/ciphers/ciphers.ts";
 import { isRsa } from "../../../security/material/keys.ts";
 import { asRefusal, TlsRefusedError, wrongKey } from "../../../security/tls_errors.ts";
 import type { TlsPeer } from "../../../security/tls_errors.ts";
-import type { ShownCertificates } from "../../../security/x509/peer_chain.ts";
+import type { PresentedCertificates } from "../../../security/x509/peer_chain.ts";
 import type { SocketAddress } from "../byte_stream.ts";
 import {
   authenticatedStream,
@@ -33,9 +33,9 @@ import {
   bytesRead,
   guardCertificates,
   lacksKey,
+  presentedCertificates,
   rawOf,
   sentNothing,
-  shownCertificates,
   tlsAbove,
 } from "./node_internals.ts";
 import type { NodeStream } from "./node_stream.ts";
@@ -64,8 +64,8 @@ export async function listenTls(options: TlsListenOptions): Promise<TlsListener>
   return listener;
 }
 
-/** See `TlsTransport.listenToStrangers`. */
-export async function listenToStrangers(options: TlsListenOptions): Promise<TlsListener> {
+/** See `TlsTransport.listenUnauthenticated`. */
+export async function listenUnauthenticated(options: TlsListenOptions): Promise<TlsListener> {
   const listener = new NodeListener(options, true);
   await listener.bind();
   return listener;
@@ -78,7 +78,7 @@ class Handshake {
   /** `host:port` of the peer. */
   readonly address: string;
   /** The certificates that the peer presented; absent until the handshake is complete. */
-  shown: ShownCertificates | undefined;
+  shown: PresentedCertificates | undefined;
   /** Whether its handshake failed because the peer does not have its certificate's key. */
   isKeyWrong: (error: Error) => boolean = () => false;
   /** Accumulates the CPU time of all work that the peer causes. */
@@ -171,7 +171,7 @@ class NodeListener implements TlsListener {
     // Capture the certificates before `node:tls` verifies them and possibly destroys the socket.
     socket.prependOnceListener(
       "secure",
-      () => handshake.cost.spend(() => handshake.shown = shownCertificates(socket)),
+      () => handshake.cost.spend(() => handshake.shown = presentedCertificates(socket)),
     );
   }
 

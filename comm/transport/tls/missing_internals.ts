@@ -10,7 +10,7 @@ import process from "node:process";
 import type { TLSSocket } from "node:tls";
 import { getLogger } from "../../../runtime/config/logging.ts";
 import { runtime } from "../../../internal/runtime.ts";
-import type { ShownCertificates } from "../../../security/x509/peer_chain.ts";
+import type { PresentedCertificates } from "../../../security/x509/peer_chain.ts";
 import { field, rawOf, tcpBelow, tlsAbove } from "./node_internals.ts";
 
 const logger = getLogger("distributed.security");
@@ -43,7 +43,11 @@ const reported = new Set<PrivateName>();
  * @param shown The peer's certificates.
  * @param isAccepted Whether the peer opened the connection.
  */
-export function checkSocketInternals(socket: TLSSocket, shown: ShownCertificates, isAccepted: boolean): void {
+export function checkSocketInternals(
+  socket: TLSSocket,
+  shown: PresentedCertificates,
+  isAccepted: boolean,
+): void {
   if (runtime.name !== "Deno") return;
   const handle = field(socket, "_handle");
   const tcp = tcpBelow(socket);

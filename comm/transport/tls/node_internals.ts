@@ -9,7 +9,7 @@
 
 import type { Server, Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import type { ShownCertificates } from "../../../security/x509/peer_chain.ts";
+import type { PresentedCertificates } from "../../../security/x509/peer_chain.ts";
 
 /** Returns a property of a value that may not be an object. */
 export function field(value: unknown, name: string): unknown {
@@ -134,7 +134,7 @@ function sentCertificates(socket: TLSSocket): Uint8Array[] | undefined {
 }
 
 /** Returns the certificates that the peer sent. Falls back to the public `getPeerCertificate`. */
-export function shownCertificates(socket: TLSSocket): ShownCertificates {
+export function presentedCertificates(socket: TLSSocket): PresentedCertificates {
   const sent = sentCertificates(socket);
   // Avoid the public API if possible: it parses the chain and the CAs, which doubles the handshake's cost.
   return { sent, linked: sent === undefined ? socket.getPeerCertificate(true) : undefined };
@@ -148,7 +148,7 @@ export function shownCertificates(socket: TLSSocket): ShownCertificates {
 export function guardCertificates(socket: TLSSocket): void {
   const read = socket.getPeerCertificate;
   const guarded = (detailed?: boolean): unknown => {
-    if (sentCertificates(socket) !== undefined) return {}; // `shownCertificates` uses the raw list
+    if (sentCertificates(socket) !== undefined) return {}; // `presentedCertificates` uses the raw list
     try {
       return Reflect.apply(read, socket, [detailed]);
     } catch {

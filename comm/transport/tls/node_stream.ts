@@ -35,7 +35,7 @@ export class NodeStream implements ByteStream {
   #sending: Uint8Array | undefined = undefined;
   #endsWhenSent = false;
   #error: Error | undefined;
-  /** Whether {@linkcode NodeStream.askMachine} may trigger TCP keep-alive probes. */
+  /** Whether {@linkcode NodeStream.sendKeepAliveProbe} may trigger TCP keep-alive probes. */
   readonly #keepsAlive: boolean;
   /** Seconds of idleness before a keep-alive probe. */
   #idleSeconds = 10;
@@ -89,7 +89,7 @@ export class NodeStream implements ByteStream {
    * Triggers a keep-alive probe: Linux sends one whenever the idle time is changed to a value that has
    * elapsed.
    */
-  askMachine(): void {
+  sendKeepAliveProbe(): void {
     if (!this.#keepsAlive) return;
     this.#idleSeconds = this.#idleSeconds === 1 ? 2 : 1;
     this.#socket.setKeepAlive(true, this.#idleSeconds * 1000);

@@ -14,7 +14,7 @@ import { runtime } from "../../../internal/runtime.ts";
 import { codeOf } from "../../../internal/errors.ts";
 import { asRefusal, hungUp, TlsRefusedError, wrongKey } from "../../../security/tls_errors.ts";
 import type { TlsPeer } from "../../../security/tls_errors.ts";
-import type { ShownCertificates } from "../../../security/x509/peer_chain.ts";
+import type { PresentedCertificates } from "../../../security/x509/peer_chain.ts";
 import { dialAny } from "./happy_eyeballs.ts";
 import {
   authenticatedStream,
@@ -26,7 +26,7 @@ import {
 } from "./socket_to_stream.ts";
 import { Inbox, type OnRead } from "./receive_buffer.ts";
 import { isLinkLocal, NO_LINK_LOCAL } from "./link_local.ts";
-import { listenTls, listenToStrangers } from "./listener.ts";
+import { listenTls, listenUnauthenticated } from "./listener.ts";
 import {
   bytesFrom,
   cancelHandshake,
@@ -37,7 +37,7 @@ import {
 import type { TlsDialOptions, TlsTransport } from "./tls_transport.ts";
 
 /** The transport of all `tls://` connections. */
-export const nodeTls: TlsTransport = { dial, listen: listenTls, listenToStrangers };
+export const nodeTls: TlsTransport = { dial, listen: listenTls, listenUnauthenticated };
 
 async function dial(options: TlsDialOptions): Promise<ByteStream> {
   const { hostname, port, context, signal } = options;
@@ -85,7 +85,7 @@ async function dialAddress(
   guardCertificates(socket);
   freeIfNeverConnected(socket);
   const isKeyWrong = lacksKey(socket);
-  let shown: ShownCertificates | undefined;
+  let shown: PresentedCertificates | undefined;
   // Node and Bun expose the peer's certificates before verifying them; capture them to explain a refusal.
   if (runtime.name !== "Deno") {
     socket.prependOnceListener("secure", () => shown = presentedBy(socket, context));

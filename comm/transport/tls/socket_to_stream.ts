@@ -22,13 +22,13 @@ import { type Certificate, certificateName } from "../../../security/x509/certif
 import { diagnose } from "../../../security/x509/diagnosis.ts";
 import {
   peerChain,
-  shownBytes,
-  type ShownCertificates,
-  withDoubt,
+  presentedBytes,
+  type PresentedCertificates,
+  withIntermediatesHint,
 } from "../../../security/x509/peer_chain.ts";
 import type { Inbox } from "./receive_buffer.ts";
 import { checkSocketInternals } from "./missing_internals.ts";
-import { field, shownCertificates, tcpBelow } from "./node_internals.ts";
+import { field, presentedCertificates, tcpBelow } from "./node_internals.ts";
 import { NodeStream } from "./node_stream.ts";
 import type { TlsDialOptions } from "./tls_transport.ts";
 
@@ -155,8 +155,8 @@ function checkCompleted(socket: TLSSocket, peer: TlsPeer): void {
 export function presentedBy(
   socket: TLSSocket,
   { chain: [, ...intermediates] }: TlsContext,
-): ShownCertificates {
-  const shown = shownCertificates(socket);
+): PresentedCertificates {
+  const shown = presentedCertificates(socket);
   const { linked } = shown;
   if (runtime.name !== "Bun" || !(linked instanceof Object && "raw" in linked)) return shown;
   if (!(linked.raw instanceof Uint8Array)) return shown;
@@ -167,13 +167,13 @@ export function presentedBy(
  * Returns a refusal that explains what is wrong with the peer's certificate; undefined if that is unknown.
  */
 export function diagnosedRefusal(
-  shown: ShownCertificates | undefined,
+  shown: PresentedCertificates | undefined,
   cause: Error,
   { trust: { cas } }: TlsContext,
   peer: TlsPeer,
 ): Error | undefined {
   if (shown === undefined) return undefined;
-  const bytes = shownBytes(shown);
+  const bytes = presentedBytes(shown);
   if (bytes > DIAGNOSED_BYTES) {
     return policyRefusal(
       peer,
@@ -189,7 +189,7 @@ export function diagnosedRefusal(
   }
   const why = diagnose(chain, cas, new Date(), peer.way === "dial" ? "server" : "client");
   const [leaf] = chain;
-  if (why !== undefined) return policyRefusal(peer, `its ${withDoubt(why, shown)}`, { cause });
+  if (why !== undefined) return policyRefusal(peer, `its ${withIntermediatesHint(why, shown)}`, { cause });
   return leaf === undefined
     ? undefined
     : asRefusal(cause, { ...peer, shown: certificateName(leaf) }, "handshake");
@@ -197,7 +197,7 @@ export function diagnosedRefusal(
 
 function checkedSession(
   socket: TLSSocket,
-  { sent, linked }: ShownCertificates,
+  { sent, linked }: PresentedCertificates,
   context: TlsContext,
   peer: TlsPeer,
 ): TlsInfo {

@@ -94,5 +94,5 @@ export interface TlsTransport {
    *
    * @throws {Error} If the address can't be bound.
    */
-  listenToStrangers(options: TlsListenOptions): Promise<TlsListener>;
+  listenUnauthenticated(options: TlsListenOptions): Promise<TlsListener>;
 }

@@ -1,7 +1,7 @@
 /**
  * Actor handles and call batching, shared by all callers of actors: clients (`client/actors.ts`) and tasks
- * (`worker/executor/guest/actors/actor_handles.ts`). Every task thread loads this module, so it imports only types
- * from the other message modules.
+ * (`worker/executor/guest/actors/actor_handles.ts`). Every task thread loads this module, so it imports only
+ * types from the other message modules.
  *
  * @module
  */
@@ -23,9 +23,12 @@ export const CALLS_MAX = 1000;
 const BYTES_MAX = 2 ** 20;
 
 /** The response when the actor was lost before any call started. */
-export const NONE_BEGUN: ActorReplies = { replies: [], hasMore: false };
+export const NONE_STARTED: ActorReplies = { replies: [], hasMore: false };
 
-/** Error codes that `isLinkFailure` in `comm/` matches. In a task, such errors arrive without their class. */
+/**
+ * Error codes that `isConnectionFailure` in `comm/` matches. In a task, such errors arrive without their
+ * class.
+ */
 const CONNECTION_FAILURES = ["COMM_AUTH", "COMM_CLOSED", "TIMEOUT"];
 
 /**

@@ -36,7 +36,7 @@ export interface RelayedCalls extends ActorExecute {
 }
 
 /** Name of the error with which a scheduler reports that it can't connect to the worker, or lost it. */
-export const OUT_OF_REACH = "WorkerOutOfReach";
+export const WORKER_UNREACHABLE = "WorkerOutOfReach";
 
 /**
  * The outcome of one call: the serialized result or error, or `"lost"` if the worker has no such actor. If

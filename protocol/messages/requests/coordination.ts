@@ -40,7 +40,7 @@ import type { TaskExplanation, TaskReason } from "../types/cluster_info.ts";
 import { keyFromWire, keyList, keysFromWire, recordsByTask } from "../types/keys.ts";
 import { type Numbered, numberOf } from "../types/sequence_numbers.ts";
 import { ADMINISTER, converted, nothing, OBSERVE, SUBMIT, WORKERS } from "../types/operation_table.ts";
-import type { PerformanceFacts } from "../types/performance.ts";
+import type { PerformanceInfo } from "../types/performance.ts";
 import { forTasks, question, row, timed, waiting } from "../types/operation_rows.ts";
 
 /** Parses the field `name`, which may be a string or anything else that is valid as a task key. */
@@ -365,7 +365,7 @@ export const COORDINATION = {
   },
   // Not in Dask.
   performance: {
-    ...question("performance", () => ({}), (value) => value as PerformanceFacts),
+    ...question("performance", () => ({}), (value) => value as PerformanceInfo),
     access: OBSERVE,
   },
   explain: {

@@ -89,7 +89,7 @@ const named = (message: RawMessage): { readonly name: string; readonly runtime: 
 });
 
 /** The table rows for fan-out requests. */
-export const ERRANDS = {
+export const FAN_OUT_REQUESTS = {
   broadcast: {
     ...row("broadcast", ADMINISTER, (message) => ({
       ...forwardedRequest(message),

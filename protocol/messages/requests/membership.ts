@@ -19,7 +19,7 @@ import {
   isName,
   isNumber,
   isRecord,
-  isText,
+  isString,
   type Key,
   listOf,
   MessageError,
@@ -32,7 +32,7 @@ import {
   type WorkerStatus,
 } from "../types/fields.ts";
 import type { Versions, WorkerMetrics } from "../types/cluster_info.ts";
-import { metricsOf, numbersOf, textsOf } from "../types/worker_metrics.ts";
+import { metricsOf, numbersOf, stringsOf } from "../types/worker_metrics.ts";
 import { type Digests, digestsOf } from "../types/performance.ts";
 
 /** Maximum number of threads of a worker. */
@@ -296,7 +296,7 @@ const NUMBER = /^(?:0|-?[1-9]\d{0,14})$/;
 export function parseRegisterWorker(message: RawMessage): RegisterWorker {
   const { name, nanny } = message as { readonly name?: unknown; readonly nanny?: unknown };
   if (!isWorkerName(name)) refuse(message, "name", `a number, or a name of at most ${NAME_MAX} characters`);
-  const extra = textsOf(message["extra"]);
+  const extra = stringsOf(message["extra"]);
   const isOurs = extra["runtime"] !== undefined; // `--name 7` is a number in Dask
   return {
     op: "register-worker",
@@ -424,7 +424,7 @@ export function parseUnregister(message: RawMessage): Unregister {
   return {
     op: "unregister",
     address: checkAddress(message, "address"),
-    ...isText(stimulus_id) && stimulus_id.length <= CAUSE_MAX && { stimulus_id },
+    ...isString(stimulus_id) && stimulus_id.length <= CAUSE_MAX && { stimulus_id },
   };
 }
 
@@ -435,7 +435,7 @@ export function parseRetireWorkers(message: RawMessage): RetireWorkers {
       throw new MessageError(`Cannot handle "retire_workers": field "${field}" is not supported`);
     }
   }
-  const cause = optional(message, "stimulus_id", isText);
+  const cause = optional(message, "stimulus_id", isString);
   return {
     op: "retire_workers",
     // Python's `SpecCluster` sends its own names here, such as numbers. Like Dask, skip non-addresses.
@@ -460,7 +460,7 @@ function threadsOf(message: RawMessage): number {
 /** Missing versions become empty maps. */
 function versionsOf({ versions }: RawMessage): Versions {
   const { host, packages } = isRecord(versions) ? versions : {};
-  return { host: textsOf(host), packages: textsOf(packages) };
+  return { host: stringsOf(host), packages: stringsOf(packages) };
 }
 
 /** Returns a string field that is short enough to retain; an empty string if it is missing or too long. */
@@ -475,7 +475,7 @@ function hasInterval(reply: RawMessage): boolean {
 }
 
 function isStringOrAbsent(value: unknown): boolean {
-  return value === undefined || isText(value);
+  return value === undefined || isString(value);
 }
 
 function isSeconds(value: unknown): value is number {

@@ -5,7 +5,14 @@
  * @module
  */
 
-import { type Address, isName, isRecord, isText, optionalNumber, type RawMessage } from "../types/fields.ts";
+import {
+  type Address,
+  isName,
+  isRecord,
+  isString,
+  optionalNumber,
+  type RawMessage,
+} from "../types/fields.ts";
 import { restartSeconds } from "./membership.ts";
 import {
   type Access,
@@ -69,7 +76,7 @@ export const NANNY_OPERATIONS = named({
   /** Stops the worker process, and responds once a new one runs: `"OK"`, or `"timed out"`. */
   "restart": row("restart", String),
   /** Shuts down the worker and the nanny. */
-  "terminate": { ...row("terminate", expecting("a string", isText)), mayWait: false },
+  "terminate": { ...row("terminate", expecting("a string", isString)), mayWait: false },
   /** Announces that the worker is about to exit, and must not be restarted. */
   "close_gracefully": { ...row("close_gracefully", () => null), mayWait: false },
   "get_logs": {

@@ -31,7 +31,7 @@ import {
 import { fromBase64 } from "../../../tests/support/vectors.ts";
 import { MessageError } from "../types/fields.ts";
 import { NANNY_OPERATIONS } from "./nanny_operations.ts";
-import { isLacking, type OperationTable, type ServedBy } from "../types/operation_table.ts";
+import { isUnimplemented, type OperationTable, type ServedBy } from "../types/operation_table.ts";
 import { SCHEDULER_OPERATIONS } from "./scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "./worker_operations.ts";
 
@@ -560,7 +560,7 @@ const ROLES = [["scheduler", S, SCHEDULER], ["worker", W, WORKER], [
 for (const [role, table, rows] of ROLES) {
   for (const [op, [fields, reply]] of Object.entries(rows)) {
     const row = (table as OperationTable)[op];
-    if (row === undefined || isLacking(row)) throw new Error(`A ${role} has no operation ${op}`);
+    if (row === undefined || isUnimplemented(row)) throw new Error(`A ${role} has no operation ${op}`);
 
     Deno.test(`${op} of a ${role} parses its fields, and keeps no others`, () => {
       assertFields(op, fields, (message) => row.request({ ...message, surplus: 1 }));

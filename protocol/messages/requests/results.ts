@@ -16,7 +16,7 @@ import {
   isName,
   isNumber,
   isRecord,
-  isText,
+  isString,
   type Key,
   listOf,
   mapOf,
@@ -59,7 +59,7 @@ export type GetDataReply =
   | { readonly status: "busy" };
 
 /** Why a request for results failed. */
-export interface GatherFault {
+export interface GatherFailureInfo {
   /** The reason, as a sentence that names both peers. */
   readonly reason: string;
   /** Whether a retry is pointless, for example because a certificate is rejected or nothing listens there. */
@@ -276,7 +276,7 @@ export function keysByWorker(value: unknown): Record<Address, Key[]> | undefined
   return byWorker;
 }
 
-const isHolders = mapOf(listOf((address): address is Address => isText(address)));
+const isHolders = mapOf(listOf((address): address is Address => isString(address)));
 const isSizes = mapOf(isNumber);
 
 function keyedReply(value: unknown): Readonly<Record<Key, unknown>> | undefined {

@@ -14,7 +14,7 @@ import {
   checkKeys,
   isNumber,
   isRecord,
-  isText,
+  isString,
   type Key,
   listOf,
   mapOf,
@@ -22,7 +22,7 @@ import {
   type RawMessage,
 } from "../types/fields.ts";
 import { COORDINATION } from "./coordination.ts";
-import { ERRANDS, namesIn } from "./fan_out.ts";
+import { FAN_OUT_REQUESTS, namesIn } from "./fan_out.ts";
 import type { SchedulerIdentity, WorkerIdentity } from "../types/cluster_info.ts";
 import { parseFeed } from "./feed.ts";
 import {
@@ -250,15 +250,15 @@ export const SCHEDULER_OPERATIONS = named({
     access: ADMINISTER,
     answer: "small",
     request: plain("terminate"),
-    reply: expecting("a string", isText),
+    reply: expecting("a string", isString),
   },
   ...COORDINATION,
-  ...ERRANDS,
+  ...FAN_OUT_REQUESTS,
   "add_keys": {
     access: WORKERS,
     answer: "small",
     request: parseAddKeys,
-    reply: expecting("a string", isText),
+    reply: expecting("a string", isString),
   },
   "dump_state": {
     access: ADMINISTER,
@@ -331,7 +331,7 @@ function parseWaitForWorkers(message: RawMessage): WaitForWorkers {
   };
 }
 
-const isAddresses = listOf((address): address is Address => isText(address));
+const isAddresses = listOf((address): address is Address => isString(address));
 
 function isAddressesOrNothing(value: unknown): value is readonly Address[] | null {
   return value === null || isAddresses(value);

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isRecord, isText, listOf, type RawMessage } from "../types/fields.ts";
+import { isRecord, isString, listOf, type RawMessage } from "../types/fields.ts";
 import type { LinkFacts } from "../types/cluster_info.ts";
 import { EVERYBODY, expecting, OBSERVE, plain } from "../types/operation_table.ts";
 
@@ -21,8 +21,8 @@ export const CLOSE = {
   access: EVERYBODY,
   answer: "small",
   request: plain("close"),
-  reply: expecting("a string", isText),
-  endsLink: true,
+  reply: expecting("a string", isString),
+  closesConnection: true,
 } as const;
 
 /** The `echo` operation, which returns its data. */

@@ -9,7 +9,7 @@ import { type ActorReplies, isActorReplies, parseActorExecute } from "./actors.t
 import {
   checkAddress,
   isRecord,
-  isText,
+  isString,
   type Key,
   optionalKeys,
   optionalNumber,
@@ -17,7 +17,7 @@ import {
   type RawMessage,
   refuse,
 } from "../types/fields.ts";
-import type { Versions, WorkerSelf } from "../types/cluster_info.ts";
+import type { Versions, WorkerOwnIdentity } from "../types/cluster_info.ts";
 import {
   ADMINISTER,
   converted,
@@ -137,7 +137,7 @@ export const WORKER_OPERATIONS = named({
     request: parseGetData,
     reply: converted("results", getDataReply),
     isConfirmed: ({ status }: GetDataReply): boolean => status === "OK",
-    isPaced: true,
+    hasMinimumRate: true,
     isRetried: true,
   },
   "update_data": {
@@ -145,13 +145,13 @@ export const WORKER_OPERATIONS = named({
     answer: "small",
     request: parseUpdateWorkerData,
     reply: converted("sizes of the values", updateWorkerDataReply),
-    isPaced: true,
+    hasMinimumRate: true,
   },
   "terminate": {
     access: { client: "administer", roles: ["scheduler"] },
     answer: "small",
     request: plain("terminate"),
-    reply: expecting("a string", isText),
+    reply: expecting("a string", isString),
   },
   "plugin-add": pluginAdd("plugin-add"),
   "plugin-remove": pluginRemove("plugin-remove"),
@@ -244,9 +244,9 @@ export const WORKER_OPERATIONS = named({
 });
 
 function misplaced({ refusal }: { refusal(text: string, time: number): unknown }) {
-  return { access: ADMINISTER, isLacking: true, refusal } as const;
+  return { access: ADMINISTER, isUnimplemented: true, refusal } as const;
 }
 
-function isWorkerOwnIdentity(value: unknown): value is WorkerSelf {
+function isWorkerOwnIdentity(value: unknown): value is WorkerOwnIdentity {
   return isRecord(value) && value["type"] === "Worker";
 }

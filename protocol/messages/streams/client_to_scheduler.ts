@@ -1,7 +1,7 @@
 /**
- * Stream messages from a client to the scheduler; the other direction is in `scheduler_to_client.ts`. The fields
- * follow Dask, except for graphs: Dask sends a pickled expression, and this package sends one row per task
- * (see `docs/wire.md`).
+ * Stream messages from a client to the scheduler; the other direction is in `scheduler_to_client.ts`. The
+ * fields follow Dask, except for graphs: Dask sends a pickled expression, and this package sends one row per
+ * task (see `docs/wire.md`).
  *
  * @module
  */
@@ -20,7 +20,7 @@ import {
   type FunctionHash,
   isName,
   isRecord,
-  isText,
+  isString,
   type Key,
   MessageError,
   type RawMessage,
@@ -272,7 +272,7 @@ function parseUpdateGraph(message: RawMessage): UpdateGraph | PickledGraph {
     checkName(raw, "function");
     for (const row of checkArray(raw, "tasks")) {
       // hot: per task
-      const isRow = Array.isArray(row) && row.length === 3 && isText(row[0]) &&
+      const isRow = Array.isArray(row) && row.length === 3 && isString(row[0]) &&
         keyFromWire(row[0]) !== undefined && isTaskArguments(row[1]);
       const references = isRow ? referencesFromWire(row[2]) : undefined;
       if (!isRow || references === undefined) {
@@ -341,7 +341,7 @@ export const CLIENT_STREAM = named({
     access: SUBMIT,
     parse: parseReleasesKeys,
     parts: keyParts,
-    isPatient: true,
+    mayLinger: true,
   },
   "cancel-keys": { access: SUBMIT, parse: parseCancelKeys, parts: cancelParts },
   "update-data": { access: SUBMIT, parse: parseUpdateData, parts: valueParts },

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type CompactForm, ShortForms, type ValueReader } from "../../msgpack/compact_forms.ts";
+import { type CompactForm, CompactForms, type ValueReader } from "../../msgpack/compact_forms.ts";
 import { EMPTY } from "../types/fields.ts";
 import type { KeyInMemory } from "./scheduler_to_client.ts";
 import type { ComputeTask } from "./scheduler_to_worker.ts";
@@ -141,7 +141,7 @@ const releaseWorkerData: CompactForm<ReleaseWorkerData> = { // hot: per task
 };
 
 /** All compact forms. Their order and layout are wire format: a new one needs a feature (`docs/wire.md`). */
-export const SHORT_FORMS: ShortForms = new ShortForms(
+export const COMPACT_FORMS: CompactForms = new CompactForms(
   [computeTask, taskFinished, keyInMemory, releaseWorkerData],
   { graphs: ["update-graph"] },
 );

@@ -7,16 +7,16 @@ import {
   MsgpackError,
 } from "../../framing/message.ts";
 import { UNLIMITED } from "../../framing/message_limits.ts";
-import { COMPACT_FORM_VALUES, SHORT_FORM } from "../../msgpack/compact_forms.ts";
+import { COMPACT_FORM, COMPACT_FORM_VALUES } from "../../msgpack/compact_forms.ts";
 import { serializeValue } from "../../values/values.ts";
 import { type Address, type FunctionHash, type Key, MessageError } from "../types/fields.ts";
-import { isLacking, type StreamTable } from "../types/operation_table.ts";
+import { isUnimplemented, type StreamTable } from "../types/operation_table.ts";
 import { CLIENT_REPORTS, type KeyInMemory } from "./scheduler_to_client.ts";
 import { type ComputeTask, inputsOf, WORKER_COMMANDS } from "./scheduler_to_worker.ts";
-import { SHORT_FORMS } from "./compact_forms.ts";
+import { COMPACT_FORMS } from "./compact_forms.ts";
 import { type ReleaseWorkerData, type TaskFinished, WORKER_STREAM } from "./worker_to_scheduler.ts";
 
-const LIMITS = decodeLimits({ forms: SHORT_FORMS });
+const LIMITS = decodeLimits({ forms: COMPACT_FORMS });
 const KEY = '\u0001["x",0]' as Key; // Python's ("x", 0)
 const PEER = "tls://10.0.0.7:40001" as Address;
 const STREAMS: StreamTable = { ...CLIENT_REPORTS, ...WORKER_COMMANDS, ...WORKER_STREAM };
@@ -90,7 +90,7 @@ const LONG = [
 /** Returns a message as its parser returns it, without undefined fields. */
 function parsed(message: unknown): unknown {
   const row = STREAMS[(message as { op: string }).op];
-  assert(row !== undefined && !isLacking(row));
+  assert(row !== undefined && !isUnimplemented(row));
   const { attempt = 1, inline_result = false, ...others } = row.parse(message as never) as Record<
     string,
     unknown
@@ -103,14 +103,14 @@ function parsed(message: unknown): unknown {
 
 Deno.test("Messages mean the same in their compact form, and are less than half as long", () => {
   for (const message of SHORT) {
-    const [short, long] = [{ forms: SHORT_FORMS }, {}].map((options) => encodeMessage([message], options));
+    const [short, long] = [{ forms: COMPACT_FORMS }, {}].map((options) => encodeMessage([message], options));
     const read = decodeMessage(short ?? [], LIMITS) as readonly unknown[];
     assertEquals(parsed(read[0]), parsed((decodeMessage(long ?? []) as readonly unknown[])[0]));
-    assertEquals(short?.[0]?.[1], SHORT_FORM);
+    assertEquals(short?.[0]?.[1], COMPACT_FORM);
   }
-  const nbytes = (forms?: typeof SHORT_FORMS) =>
+  const nbytes = (forms?: typeof COMPACT_FORMS) =>
     encodeMessage([task, finished, report], { forms })[0]?.length ?? 0;
-  assert(nbytes(SHORT_FORMS) < nbytes() / 2);
+  assert(nbytes(COMPACT_FORMS) < nbytes() / 2);
 });
 
 Deno.test("The inputs of a task are the same as a list and in Dask's maps, with canonical keys", () => {
@@ -122,7 +122,7 @@ Deno.test("The inputs of a task are the same as a list and in Dask's maps, with 
     nbytes: { [KEY]: 8, b: "?" },
   };
   for (const message of [{ ...task, inputs }, dasks]) {
-    const [read] = decodeMessage(encodeMessage([message], { forms: SHORT_FORMS }), LIMITS) as unknown[];
+    const [read] = decodeMessage(encodeMessage([message], { forms: COMPACT_FORMS }), LIMITS) as unknown[];
     assertEquals<unknown>(inputsOf(parsed(read) as ComputeTask), inputs);
   }
 });
@@ -137,12 +137,15 @@ Deno.test("A task whose inputs are not keys with sizes and holders is refused", 
 Deno.test("A compact form omits the fields that equal those of the previous message", () => {
   const tasks = Array.from({ length: 9 }, (_, i) => ({ ...task, key: `k${i}` as Key, run_id: i }));
   const nbytes = (messages: readonly unknown[]) =>
-    encodeMessage(messages, { forms: SHORT_FORMS })[0]?.length ?? 0;
+    encodeMessage(messages, { forms: COMPACT_FORMS })[0]?.length ?? 0;
   assert(nbytes(tasks) - nbytes(tasks.slice(1)) < 20);
   const large = { ...task, stimulus_id: "t", annotations: { any: new Array(COMPACT_FORM_VALUES).fill(0) } };
   const messages = [...SHORT, ...tasks, large, ...LONG, { ...task, stimulus_id: "t" }, ...SHORT.toReversed()];
   for (let i = 0; i < 2; i++) { // no state carries over from an earlier batch
-    const read = decodeMessage(encodeMessage(messages, { forms: SHORT_FORMS }), LIMITS) as readonly unknown[];
+    const read = decodeMessage(
+      encodeMessage(messages, { forms: COMPACT_FORMS }),
+      LIMITS,
+    ) as readonly unknown[];
     const long = decodeMessage(encodeMessage(messages)) as readonly unknown[];
     assertEquals(read.map(parsed), long.map(parsed));
   }
@@ -151,7 +154,10 @@ Deno.test("A compact form omits the fields that equal those of the previous mess
 Deno.test("A message can have fewer bytes than values, if most repeat the previous message", () => {
   for (const message of SHORT) {
     const messages = [message, { ...message, key: "a" }];
-    const read = decodeMessage(encodeMessage(messages, { forms: SHORT_FORMS }), LIMITS) as readonly unknown[];
+    const read = decodeMessage(
+      encodeMessage(messages, { forms: COMPACT_FORMS }),
+      LIMITS,
+    ) as readonly unknown[];
     const long = decodeMessage(encodeMessage(messages)) as readonly unknown[];
     assertEquals(read.map(parsed), long.map(parsed));
   }
@@ -159,7 +165,7 @@ Deno.test("A message can have fewer bytes than values, if most repeat the previo
 
 Deno.test("Messages that don't fit their compact form are written as maps", () => {
   for (const message of LONG) {
-    assertEquals(encodeMessage([message], { forms: SHORT_FORMS }), encodeMessage([message]));
+    assertEquals(encodeMessage([message], { forms: COMPACT_FORMS }), encodeMessage([message]));
   }
 });
 
@@ -177,7 +183,7 @@ Deno.test("Messages with more values than their readers allow in a compact form 
     { ...task, annotations: { any: serializeValue([1]) } },
   ];
   for (const message of large) {
-    const frames = encodeMessage([released, message, released], { forms: SHORT_FORMS });
+    const frames = encodeMessage([released, message, released], { forms: COMPACT_FORMS });
     const read = decodeMessage(frames, LIMITS) as readonly unknown[];
     const long = decodeMessage(encodeMessage([released, message, released])) as readonly unknown[];
     assertEquals(read.map(parsed), long.map(parsed));
@@ -187,7 +193,7 @@ Deno.test("Messages with more values than their readers allow in a compact form 
 Deno.test("The writer and the reader of a compact form count the same number of values", () => {
   for (const message of SHORT) {
     const values = (most: number) =>
-      encodeMessage([message], { forms: SHORT_FORMS, limits: { ...UNLIMITED, values: most } });
+      encodeMessage([message], { forms: COMPACT_FORMS, limits: { ...UNLIMITED, values: most } });
     let most = 1;
     for (;; most++) {
       try {
@@ -202,7 +208,7 @@ Deno.test("The writer and the reader of a compact form count the same number of 
 });
 
 Deno.test("Compact forms are rejected if they were not negotiated, are unknown, or are too large", () => {
-  const [body] = encodeMessage([task], { forms: SHORT_FORMS });
+  const [body] = encodeMessage([task], { forms: COMPACT_FORMS });
   assert(body !== undefined);
   assertThrows(() => decodeMessage([body]), MsgpackError, "is not a MessagePack tag");
   const unknown = body.slice();
@@ -211,7 +217,7 @@ Deno.test("Compact forms are rejected if they were not negotiated, are unknown, 
   const [high, low] = [COMPACT_FORM_VALUES >> 8, COMPACT_FORM_VALUES & 0xff];
   const much = Uint8Array.of(
     0x91,
-    SHORT_FORM,
+    COMPACT_FORM,
     3,
     0,
     0,
@@ -224,22 +230,22 @@ Deno.test("Compact forms are rejected if they were not negotiated, are unknown, 
 });
 
 Deno.test("A compact form within another is refused: repeated values would double with each", () => {
-  const start = [SHORT_FORM, 3, 0, 0, 0xc0];
-  const again = [SHORT_FORM, 3, 0, 1, 0xc0];
+  const start = [COMPACT_FORM, 3, 0, 0, 0xc0];
+  const again = [COMPACT_FORM, 3, 0, 1, 0xc0];
   const nested = Uint8Array.of(0x92, ...start, 0x90, ...start, 0x92, ...again, ...again);
   assertThrows(() => decodeMessage([nested], LIMITS), MsgpackError, "only allowed as a message of a batch");
 });
 
 Deno.test("A message never repeats fields from another batch, even after a decoding error", () => {
-  const secret = [0x92, SHORT_FORM, 3, 0, 0, 0xc0, 0xa1, 0x78, SHORT_FORM, 99];
+  const secret = [0x92, COMPACT_FORM, 3, 0, 0, 0xc0, 0xa1, 0x78, COMPACT_FORM, 99];
   assertThrows(() => decodeMessage([Uint8Array.from(secret)], LIMITS), MsgpackError, "no compact form 99");
-  const read = decodeMessage([Uint8Array.of(0x91, SHORT_FORM, 3, 0, 1, 0xc0)], LIMITS);
+  const read = decodeMessage([Uint8Array.of(0x91, COMPACT_FORM, 3, 0, 1, 0xc0)], LIMITS);
   assertEquals(read, [{ op: "release-worker-data", key: null, stimulus_id: undefined }]);
 });
 
 Deno.test("Compact forms in large lists are read in slices, and repeat values from earlier slices", () => {
   const messages = Array.from({ length: 9000 }, (_, i) => i % 3 === 0 ? LONG[0] : { ...task, run_id: i });
-  const reading = decodeMessageInSlices(encodeMessage(messages, { forms: SHORT_FORMS }), LIMITS);
+  const reading = decodeMessageInSlices(encodeMessage(messages, { forms: COMPACT_FORMS }), LIMITS);
   let slices = 1;
   let next = reading.next();
   for (; next.done !== true; next = reading.next()) slices++;

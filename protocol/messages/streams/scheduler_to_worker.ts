@@ -1,6 +1,6 @@
 /**
- * Stream messages from the scheduler to a worker; the other direction is in `worker_to_scheduler.ts`. The fields
- * follow Dask. This package's additions are marked "Not in Dask", and described in `docs/wire.md`.
+ * Stream messages from the scheduler to a worker; the other direction is in `worker_to_scheduler.ts`. The
+ * fields follow Dask. This package's additions are marked "Not in Dask", and described in `docs/wire.md`.
  *
  * @module
  */
@@ -217,7 +217,7 @@ export const CONSOLE_TOPIC = "console";
 export const PYTHON_TOPICS: readonly string[] = ["print", "warn"];
 
 /** Whether a topic carries task output, which only clients with access to results may read. */
-export function isOfTasks(topic: string): boolean {
+export function isTaskOutputTopic(topic: string): boolean {
   // Dask's `Client.forward_logging` creates the `forwarded-log-record` topics.
   return topic === CONSOLE_TOPIC || PYTHON_TOPICS.includes(topic) || topic.startsWith("forwarded-log-record");
 }
@@ -371,7 +371,7 @@ function parseTellConsole(message: RawMessage): TellConsole {
 /** Messages from the scheduler on a worker's stream, after the registration. */
 export const WORKER_COMMANDS = named({
   "compute-task": { access: THE_SCHEDULER, parse: parseComputeTask },
-  "free-keys": { access: THE_SCHEDULER, parse: parseFreeKeys, parts: keyParts, isPatient: true },
+  "free-keys": { access: THE_SCHEDULER, parse: parseFreeKeys, parts: keyParts, mayLinger: true },
   "recall-tasks": { access: THE_SCHEDULER, parse: aboutKeys("recall-tasks"), parts: keyParts },
   "steal-request": { access: THE_SCHEDULER, parse: parseAboutTask<StealRequest> },
   "cancel-compute": { access: THE_SCHEDULER, parse: parseAboutTask<CancelCompute> },
@@ -391,7 +391,7 @@ export const WORKER_COMMANDS = named({
     access: THE_SCHEDULER,
     parse: parseFreeFunctions,
     parts: functionParts,
-    isPatient: true,
+    mayLinger: true,
   },
   "tell-console": { access: THE_SCHEDULER, parse: parseTellConsole },
   "close-stream": { access: THE_SCHEDULER, parse: unchecked<CloseStream> },

@@ -12,7 +12,7 @@ import {
   type UpdateGraph,
 } from "./client_to_scheduler.ts";
 import type { RawMessage } from "../types/fields.ts";
-import { isLacking, type StreamTable } from "../types/operation_table.ts";
+import { isUnimplemented, type StreamTable } from "../types/operation_table.ts";
 import { graphParts, PART_SIZE, type Parts } from "../types/message_parts.ts";
 
 /** Candidate numbers of tasks or keys per part. The largest one that splits the message is used. */
@@ -32,7 +32,7 @@ export function splitMessage<Message extends { readonly op: string }>(
   message: Message,
 ): readonly Message[] {
   const row = Object.hasOwn(table, message.op) ? table[message.op] : undefined;
-  if (row === undefined || isLacking(row)) return [];
+  if (row === undefined || isUnimplemented(row)) return [];
   for (const size of SIZES) {
     const parts = row.parts?.(message as unknown as RawMessage, size);
     if (parts !== undefined) return allOf(parts);

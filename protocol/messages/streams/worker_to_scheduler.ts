@@ -1,6 +1,6 @@
 /**
- * Stream messages from a worker to the scheduler; the other direction is in `scheduler_to_worker.ts`. The fields
- * follow Dask. This package's additions are marked "Not in Dask", and described in `docs/wire.md`.
+ * Stream messages from a worker to the scheduler; the other direction is in `scheduler_to_worker.ts`. The
+ * fields follow Dask. This package's additions are marked "Not in Dask", and described in `docs/wire.md`.
  *
  * @module
  */
@@ -326,7 +326,7 @@ export const WORKER_STREAM = named({
   "task-erred": { access: WORKERS, parse: parseTaskErred, brief: withShortError<TaskErred> },
   "add-keys": { access: WORKERS, parse: aboutKeys("add-keys"), parts: keyParts },
   "check-data": { access: WORKERS, parse: aboutKeys("check-data"), parts: keyParts },
-  "release-worker-data": { access: WORKERS, parse: aboutTask<ReleaseWorkerData>, isPatient: true },
+  "release-worker-data": { access: WORKERS, parse: aboutTask<ReleaseWorkerData>, mayLinger: true },
   "reschedule": { access: WORKERS, parse: parseReschedule },
   "long-running": { access: WORKERS, parse: parseLongRunning },
   "request-refresh-who-has": {

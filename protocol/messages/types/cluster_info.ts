@@ -142,7 +142,7 @@ export interface WaitingFacts {
 }
 
 /** A worker's response to `identity`. */
-export interface WorkerSelf {
+export interface WorkerOwnIdentity {
   /** Always `"Worker"`. */
   readonly type: "Worker";
   /** Name of the worker. */

@@ -9,7 +9,7 @@
 
 import { DistributedError } from "../../../internal/errors.ts";
 import { described } from "../../../internal/options/options.ts";
-import { TextSet } from "../../../internal/collections/string_map.ts";
+import { StringSet } from "../../../internal/collections/string_map.ts";
 import { parseTimedelta } from "../../../internal/units.ts";
 import { canonicalForm } from "../../msgpack/canonical_keys.ts";
 import { KEY_MAX, keyedFromWire, keyFromWire, keysFromWire } from "./keys.ts";
@@ -261,7 +261,7 @@ export function checkNames(message: RawMessage, field: string): readonly string[
   const list: readonly unknown[] = Array.isArray(value) ? value : value instanceof Set ? [...value] : [value];
   const names = list.map((name) => typeof name === "number" ? canonicalForm(name) : name);
   return names.every(isName)
-    ? [...new TextSet(names)]
+    ? [...new StringSet(names)]
     : refuse(message, field, "a list of addresses or names, or null");
 }
 
@@ -276,7 +276,7 @@ export function isRecord(value: unknown): value is Readonly<Record<string, unkno
 }
 
 /** Whether `value` is a string. */
-export function isText(value: unknown): value is string {
+export function isString(value: unknown): value is string {
   return typeof value === "string";
 }
 

@@ -8,7 +8,7 @@
 
 import { KeyTable } from "../../../internal/collections/key_table.ts";
 import { Edges } from "../../../internal/order/adjacency_lists.ts";
-import { frugalOrder } from "../../../internal/order/low_memory_order.ts";
+import { lowMemoryOrder } from "../../../internal/order/low_memory_order.ts";
 import { isRecord, type RawMessage } from "./fields.ts";
 
 /** Default number of tasks or keys in a part. */
@@ -250,7 +250,7 @@ function* orderOf(rows: readonly RawRow[], edges: number): Generator<undefined, 
     if (i % ROWS_AT_ONCE === 0) yield undefined;
   }
   // Order the whole graph here, because a single part doesn't show which results later parts need.
-  return yield* frugalOrder(inputs, sortedBy(last), FEW_RESULTS);
+  return yield* lowMemoryOrder(inputs, sortedBy(last), FEW_RESULTS);
 }
 
 /** Counting sort: returns the indexes of `places`, stably ordered by their values. */

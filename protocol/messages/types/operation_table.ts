@@ -1,9 +1,10 @@
 /**
  * Types and helpers for the operation tables. There is one table for each role that handles requests
  * (`scheduler_operations.ts`, `worker_operations.ts`, `nanny_operations.ts`), and one for each direction of a
- * stream (`protocol/messages/streams/client_to_scheduler.ts`, `protocol/messages/streams/scheduler_to_client.ts`,
- * `protocol/messages/streams/worker_to_scheduler.ts`, `protocol/messages/streams/scheduler_to_worker.ts`). Both
- * ends take their types and validation from these tables; no other place lists operations.
+ * stream (`protocol/messages/streams/client_to_scheduler.ts`,
+ * `protocol/messages/streams/scheduler_to_client.ts`, `protocol/messages/streams/worker_to_scheduler.ts`,
+ * `protocol/messages/streams/scheduler_to_worker.ts`). Both ends take their types and validation from these
+ * tables; no other place lists operations.
  *
  * @module
  */
@@ -98,11 +99,11 @@ export interface Operation<Request = unknown, Reply = unknown> {
    * Whether the caller gives up on a peer that accepts the request but responds below a minimum rate.
    * Default: false.
    */
-  readonly isPaced?: boolean;
+  readonly hasMinimumRate?: boolean;
   /** Whether the request is resent after a broken connection, if retries are configured. Default: false. */
   readonly isRetried?: boolean;
   /** Whether the connection is closed after the response. Default: false. */
-  readonly endsLink?: boolean;
+  readonly closesConnection?: boolean;
 }
 
 /** The operation that ends one direction of any stream. */
@@ -120,13 +121,13 @@ export function isKeepAlive(message: unknown): boolean {
 }
 
 /** An operation of Dask that this package does not implement. */
-export interface LackingOperation {
+export interface UnimplementedOperation {
   /** Name of the operation on the wire. */
   readonly op: string;
   /** Peers that may send it; others get a permission error instead. */
   readonly access: Access;
   /** Marks the operation as unimplemented. */
-  readonly isLacking: true;
+  readonly isUnimplemented: true;
   /** A sentence that tells the caller what to do instead. Default: none. */
   readonly instead?: string | undefined;
   /** See {@linkcode Operation.refusal}. */
@@ -134,7 +135,7 @@ export interface LackingOperation {
 }
 
 /** Table of the requests that a role handles, by name. */
-export type OperationTable = Readonly<Record<string, Operation | LackingOperation>>;
+export type OperationTable = Readonly<Record<string, Operation | UnimplementedOperation>>;
 
 /** A row of a stream's table: a one-way message, which gets no response. */
 export interface StreamOperation<Message = unknown> {
@@ -158,24 +159,24 @@ export interface StreamOperation<Message = unknown> {
    * Whether the message may be delayed by a few milliseconds to batch it with others, because nothing waits
    * for its effect. Default: false.
    */
-  readonly isPatient?: boolean;
+  readonly mayLinger?: boolean;
 }
 
 /** Table of the messages in one direction of a stream, by name. */
-export type StreamTable = Readonly<Record<string, StreamOperation | LackingOperation>>;
+export type StreamTable = Readonly<Record<string, StreamOperation | UnimplementedOperation>>;
 
 /** A row of any table. */
 type Row =
   | Omit<Operation, "op">
   | Omit<StreamOperation, "op">
-  | Omit<LackingOperation, "op">;
+  | Omit<UnimplementedOperation, "op">;
 
 /** A table whose rows each have their name in `op`. */
 export type Named<Rows> = { readonly [Op in keyof Rows]: Rows[Op] & { readonly op: Op } };
 
 /** Names of the operations in a table that are implemented. */
 export type ServedBy<Table> = {
-  [Op in keyof Table]: Table[Op] extends { readonly isLacking: true } ? never : Op;
+  [Op in keyof Table]: Table[Op] extends { readonly isUnimplemented: true } ? never : Op;
 }[keyof Table];
 
 /** Type of an operation's request. */
@@ -206,16 +207,16 @@ export function named<const Rows extends Readonly<Record<string, Row>>>(rows: Ro
 export function unimplemented<const Op extends string>(
   ops: readonly Op[],
   instead: { readonly [Name in NoInfer<Op>]?: string } = {},
-): Readonly<Record<Op, Omit<LackingOperation, "op">>> {
-  const rows = ops.map((op) => [op, { access: ADMINISTER, isLacking: true, instead: instead[op] }]);
-  return Object.fromEntries(rows) as Record<Op, Omit<LackingOperation, "op">>;
+): Readonly<Record<Op, Omit<UnimplementedOperation, "op">>> {
+  const rows = ops.map((op) => [op, { access: ADMINISTER, isUnimplemented: true, instead: instead[op] }]);
+  return Object.fromEntries(rows) as Record<Op, Omit<UnimplementedOperation, "op">>;
 }
 
 /** Whether an operation is unimplemented. */
-export function isLacking(
-  row: Operation | StreamOperation | LackingOperation,
-): row is LackingOperation {
-  return "isLacking" in row;
+export function isUnimplemented(
+  row: Operation | StreamOperation | UnimplementedOperation,
+): row is UnimplementedOperation {
+  return "isUnimplemented" in row;
 }
 
 /**

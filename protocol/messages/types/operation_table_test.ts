@@ -2,12 +2,12 @@ import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/ass
 import { loadVectors } from "../../../tests/support/vectors.ts";
 import { CLIENT_STREAM } from "../streams/client_to_scheduler.ts";
 import { CLIENT_REPORTS } from "../streams/scheduler_to_client.ts";
-import { isText, listOf, mapOf, MessageError, type RawMessage } from "./fields.ts";
+import { isString, listOf, mapOf, MessageError, type RawMessage } from "./fields.ts";
 import {
   ADMINISTER,
   expecting,
   isKeepAlive,
-  isLacking,
+  isUnimplemented,
   KEEP_ALIVE,
   mayUse,
   named,
@@ -48,7 +48,7 @@ for (const [name, table] of Object.entries(REQUESTS)) {
     for (const [op, row] of Object.entries(table)) {
       assertEquals(row.op, op);
       assert(row.access.client !== undefined || (row.access.roles?.length ?? 0) > 0, op);
-      if (isLacking(row)) continue;
+      if (isUnimplemented(row)) continue;
       assert(SIZES.includes(row.answer), op);
       assertEquals([typeof row.request, typeof row.reply], ["function", "function"], op);
       // The caller of a stream operation expects the stream's first message, not an error reply.
@@ -64,16 +64,16 @@ for (const [name, table] of Object.entries(STREAMS)) {
     for (const [op, row] of Object.entries(table)) {
       assertEquals(row.op, op);
       assert(row.access.client !== undefined || (row.access.roles?.length ?? 0) > 0, op);
-      if (!isLacking(row)) assertEquals(typeof row.parse, "function", op);
+      if (!isUnimplemented(row)) assertEquals(typeof row.parse, "function", op);
     }
     const end = table[STREAM_END];
-    assert(end !== undefined && !isLacking(end));
+    assert(end !== undefined && !isUnimplemented(end));
   });
 }
 
 /** Names of the operations whose responses get special treatment, by treatment. */
 function treatment(table: OperationTable): Readonly<Record<string, readonly string[]>> {
-  const rows = Object.values(table).filter((row): row is Operation => !isLacking(row));
+  const rows = Object.values(table).filter((row): row is Operation => !isUnimplemented(row));
   const those = (isOne: (row: Operation) => boolean) => rows.filter(isOne).map(({ op }) => op).toSorted();
   return {
     question: those(({ answer }) => answer === "question"),
@@ -81,8 +81,8 @@ function treatment(table: OperationTable): Readonly<Record<string, readonly stri
     counted: those(({ answer }) => answer === "counted"),
     parts: those(({ answer }) => answer === "parts"),
     stream: those(({ answer }) => answer === "stream"),
-    endsLink: those(({ endsLink }) => endsLink === true),
-    isPaced: those(({ isPaced }) => isPaced === true),
+    closesConnection: those(({ closesConnection }) => closesConnection === true),
+    hasMinimumRate: those(({ hasMinimumRate }) => hasMinimumRate === true),
     mayWait: those(({ mayWait }) => mayWait === true),
   };
 }
@@ -123,8 +123,8 @@ Deno.test("SCHEDULER_OPERATIONS: responses are small and prompt, except these", 
       "register_nanny",
       "subscribe_worker_status",
     ],
-    endsLink: ["close"],
-    isPaced: [],
+    closesConnection: ["close"],
+    hasMinimumRate: [],
     mayWait: [
       "actor_execute",
       "broadcast",
@@ -159,8 +159,8 @@ Deno.test("WORKER_OPERATIONS: responses are small and prompt, except these", () 
     counted: ["get_data"],
     parts: ["actor_execute"],
     stream: [],
-    endsLink: ["close"],
-    isPaced: ["get_data", "update_data"],
+    closesConnection: ["close"],
+    hasMinimumRate: ["get_data", "update_data"],
     mayWait: [
       "actor_execute",
       "benchmark_disk",
@@ -181,8 +181,8 @@ Deno.test("NANNY_OPERATIONS: responses are small; those that wait for a worker m
     counted: [],
     parts: [],
     stream: [],
-    endsLink: ["close"],
-    isPaced: [],
+    closesConnection: ["close"],
+    hasMinimumRate: [],
     mayWait: ["instantiate", "kill", "plugin_add", "plugin_remove", "restart"],
   });
 });
@@ -212,7 +212,9 @@ for (const [role, kind, tables] of DASK) {
     const known = new Set(ops.map(({ op }) => op));
     for (const row of tables.flatMap((table) => Object.values(table) as OperationTable[string][])) {
       // Rows that only refuse a request meant for another role don't exist in Dask's role.
-      if (isLacking(row) && row.refusal === undefined) assert(known.has(row.op), `${row.op} is not Dask's`);
+      if (isUnimplemented(row) && row.refusal === undefined) {
+        assert(known.has(row.op), `${row.op} is not Dask's`);
+      }
     }
   });
 }
@@ -220,7 +222,7 @@ for (const [role, kind, tables] of DASK) {
 Deno.test("named copies each row's key into its op", () => {
   const table = named({ a: { access: OBSERVE, parse: unchecked }, ...unimplemented(["b", "c"]) });
   assertEquals([table.a.op, table.b.op, table.c.op], ["a", "b", "c"]);
-  assertEquals([table.a, table.b].map((row) => isLacking(row)), [false, true]);
+  assertEquals([table.a, table.b].map((row) => isUnimplemented(row)), [false, true]);
 });
 
 Deno.test("mayUse compares a client's level, and a role's name", () => {
@@ -243,7 +245,7 @@ Deno.test("streamParser dispatches by operation, and passes unknown ones to its 
 });
 
 Deno.test("Parsers of replies say what was expected", () => {
-  const parse = expecting("a list of texts", listOf(isText));
+  const parse = expecting("a list of texts", listOf(isString));
   const reply = ["a"];
   assertStrictEquals(parse(reply), reply);
   for (const wrong of [null, "a", [1], { 0: "a" }]) {
@@ -253,7 +255,7 @@ Deno.test("Parsers of replies say what was expected", () => {
 });
 
 Deno.test("mapOf checks all values of a decoded map", () => {
-  const isTexts = mapOf(isText);
+  const isTexts = mapOf(isString);
   assertEquals([{}, { a: "x" }, Object.create(null)].map(isTexts), [true, true, true]);
   const wrong = [null, [], new Map([["a", "x"]]), { a: "x", b: 1 }, "text"];
   assertEquals(wrong.map(isTexts), wrong.map(() => false));

@@ -10,7 +10,7 @@ import { rawKey } from "../../msgpack/canonical_keys.ts";
 import { decodeMsgpack } from "../../msgpack/decode.ts";
 import { encodeMsgpack } from "../../msgpack/encode.ts";
 import { Serialized, type SerializedHeader } from "../../msgpack/serialized.ts";
-import { isRecord, isText, type Key, MessageError } from "./fields.ts";
+import { isRecord, isString, type Key, MessageError } from "./fields.ts";
 import { keyFromWire } from "./keys.ts";
 import type { Reference, TaskArguments } from "./run_spec.ts";
 
@@ -63,8 +63,8 @@ export function unpackTask(bytes: Uint8Array): PackedTask {
   const packed = decodeMsgpack(bytes);
   if (!isRecord(packed)) throw new MessageError("Cannot read a task: it is not a map");
   const { body, source, arguments: args, references, error } = packed;
-  if (isText(error)) throw new MessageError(error);
-  const found = isText(source) ? bodyOfSource(source) : body;
+  if (isString(error)) throw new MessageError(error);
+  const found = isString(source) ? bodyOfSource(source) : body;
   if (!(found instanceof Uint8Array) || !Array.isArray(references)) {
     throw new MessageError("Cannot read a task: it has no function, or no references");
   }

@@ -46,7 +46,7 @@ export interface SpanInfo {
 }
 
 /** Response to `performance`. */
-export interface PerformanceFacts {
+export interface PerformanceInfo {
   /** Sums of all workers since the scheduler's start. */
   readonly digests: Digests;
   /** The latest spans. */

@@ -12,7 +12,7 @@ import {
   type FunctionHash,
   isRecord,
   isSize,
-  isText,
+  isString,
   type Key,
   MessageError,
   type RawMessage,
@@ -45,7 +45,7 @@ export function checkBodies(message: RawMessage): readonly HashedBody[] {
   const bodies = checkArray(message, "functions");
   for (let i = 0; i < bodies.length; i++) {
     const pair = bodies[i];
-    if (!Array.isArray(pair) || pair.length !== 2 || !isText(pair[0]) || !(pair[1] instanceof Uint8Array)) {
+    if (!Array.isArray(pair) || pair.length !== 2 || !isString(pair[0]) || !(pair[1] instanceof Uint8Array)) {
       refuse(message, "functions", "an array of [hash, bytes]");
     }
   }
@@ -56,10 +56,10 @@ export function checkBodies(message: RawMessage): readonly HashedBody[] {
  * A run of consecutive positions in the arguments: their count, then the path to the first. The last step of
  * the path increases by one for each further position.
  */
-export type PlaceRun = readonly [count: number, ...path: readonly (string | number)[]];
+export type PositionRun = readonly [count: number, ...path: readonly (string | number)[]];
 
 /** Inputs inlined in a task: a MessagePack array of the values, and their positions in the arguments. */
-export type CarriedInputs = readonly [values: Uint8Array, places: readonly PlaceRun[]];
+export type InlinedInputs = readonly [values: Uint8Array, places: readonly PositionRun[]];
 
 /**
  * A Deno task: its function, its arguments, and references to other tasks' results. When it is sent to a
@@ -69,7 +69,7 @@ export type NativeSpec = readonly [
   functionHash: FunctionHash,
   args: TaskArguments,
   references: readonly Reference[],
-  carried?: CarriedInputs,
+  carried?: InlinedInputs,
 ];
 
 /** A task that only its own runtime can read: a Python pickle. It is forwarded unchanged. */
@@ -145,12 +145,12 @@ export function referencesFromWire(value: unknown): readonly Reference[] | undef
   return all;
 }
 
-function isInlinedInputs(value: unknown): value is CarriedInputs {
+function isInlinedInputs(value: unknown): value is InlinedInputs {
   return Array.isArray(value) && value.length === 2 && value[0] instanceof Uint8Array &&
     Array.isArray(value[1]) && value[1].every(isPositionRun);
 }
 
-function isPositionRun(value: unknown): value is PlaceRun {
+function isPositionRun(value: unknown): value is PositionRun {
   return Array.isArray(value) && value.length >= 2 && isSize(value[0]) && value.every(isStep);
 }
 

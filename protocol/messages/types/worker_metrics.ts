@@ -55,9 +55,9 @@ export function numbersOf(value: unknown): Readonly<Record<string, number>> {
 }
 
 /** Returns the strings and nulls in a map, up to the size limit. */
-export function textsOf(value: unknown): Readonly<Record<string, string | null>> {
-  const isText = (_name: string, item: unknown) => typeof item === "string" || item === null;
-  return flat(isRecord(value) ? value : {}, isText) as Readonly<Record<string, string | null>>;
+export function stringsOf(value: unknown): Readonly<Record<string, string | null>> {
+  const isString = (_name: string, item: unknown) => typeof item === "string" || item === null;
+  return flat(isRecord(value) ? value : {}, isString) as Readonly<Record<string, string | null>>;
 }
 
 /** Returns the fields that pass `isWanted`, up to the size limit. */

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { isRecord, MessageError, NAME_MAX, type RawMessage } from "./fields.ts";
-import { metricsOf, numbersOf, textsOf } from "./worker_metrics.ts";
+import { metricsOf, numbersOf, stringsOf } from "./worker_metrics.ts";
 import { SCHEDULER_OPERATIONS } from "../requests/scheduler_operations.ts";
 
 const BANDWIDTH = { total: 1, workers: {}, types: {} };
@@ -47,14 +47,14 @@ Deno.test("metricsOf leaves out each known metric that has another type", () => 
   }
 });
 
-Deno.test("numbersOf and textsOf keep at most 4096 characters; a number counts as eight", () => {
+Deno.test("numbersOf and stringsOf keep at most 4096 characters; a number counts as eight", () => {
   const numbers = Object.fromEntries(
     Array.from({ length: 300 }, (_, i) => [`number${100 + i}`.slice(-8), i]),
   );
   assertEquals(Object.keys(numbersOf(numbers)).length, 4096 / 16);
   const text = "x".repeat(4095);
-  assertEquals(textsOf({ a: text }), { a: text });
-  assertEquals(textsOf({ a: `${text}x`, b: "y" }), { b: "y" });
+  assertEquals(stringsOf({ a: text }), { a: text });
+  assertEquals(stringsOf({ a: `${text}x`, b: "y" }), { b: "y" });
   assertEquals(numbersOf(JSON.parse('{"__proto__": 1, "a": 2}')), { a: 2 });
 });
 
@@ -89,11 +89,11 @@ Deno.test("metricsOf rejects malformed metrics", () => {
   }
 });
 
-Deno.test("numbersOf and textsOf omit other types, and treat a non-map as empty", () => {
+Deno.test("numbersOf and stringsOf omit other types, and treat a non-map as empty", () => {
   const mixed = { a: 1, b: "x", c: null, d: [1], e: Infinity, f: { g: 1 } };
   assertEquals(numbersOf(mixed), { a: 1 });
-  assertEquals(textsOf(mixed), { b: "x", c: null });
-  assertEquals([numbersOf(5), textsOf(new Map([["a", "b"]]))], [{}, {}]);
+  assertEquals(stringsOf(mixed), { b: "x", c: null });
+  assertEquals([numbersOf(5), stringsOf(new Map([["a", "b"]]))], [{}, {}]);
 });
 
 Deno.test("Registrations limit the size of a peer's description, and reject overlong names", () => {

@@ -26,7 +26,7 @@ Deno.test("splitRecords puts numbers into the smallest typed array, and a field 
 Deno.test("joinRecords makes wide records in fast mode, and retains none of their data", async () => {
   const program = `
     import { joinRecords } from "${import.meta.resolve("./records.ts")}";
-    import { collectAtOnce } from "${import.meta.resolve("../../../internal/v8/garbage_collection.ts")}";
+    import { collectGarbageSync } from "${import.meta.resolve("../../../internal/v8/garbage_collection.ts")}";
     const isFast = new Function("object", "return %HasFastProperties(object)");
     const names = Array.from({ length: 100 }, (_, i) => "field" + i);
     function join(count) {
@@ -37,7 +37,7 @@ Deno.test("joinRecords makes wide records in fast mode, and retains none of thei
     }
     const held = [70, 2000].map(join);
     await new Promise((resolve) => setTimeout(resolve));
-    collectAtOnce();
+    collectGarbageSync();
     console.log(held.every((data) => data.deref() === undefined));`;
   assertEquals(await printedWithNatives(program), "true\ntrue\ntrue\n");
 });

@@ -46,7 +46,7 @@ export class ErrorBuilder {
   }
 
   /** Like `build`, but with a stub for each unknown class, because the next recipient may know that class. */
-  buildToPassOn(info: RemoteErrorInfo): Error {
+  buildForForwarding(info: RemoteErrorInfo): Error {
     const error = this.build(info);
     const { classNames = [] } = info;
     let prototype = Object.getPrototypeOf(error) as object;

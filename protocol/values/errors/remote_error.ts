@@ -348,8 +348,8 @@ function fromPayload(payload: unknown): RemoteErrorInfo {
     const value = deserializeValue(payload);
     if (!(value instanceof Serialized)) return fromPayload(value);
   }
-  const isText = payload !== null && payload !== undefined && typeof payload !== "object";
-  return { name: "Error", message: isText ? String(payload) : "Unknown error" };
+  const isString = payload !== null && payload !== undefined && typeof payload !== "object";
+  return { name: "Error", message: isString ? String(payload) : "Unknown error" };
 }
 
 function checkSize(bytes: number): void {

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { TextSet } from "../../../internal/collections/string_map.ts";
+import { StringSet } from "../../../internal/collections/string_map.ts";
 
 /** A token is kept until both `TOKENS_MIN` newer tokens were added and `SECONDS_MIN` have passed. */
 const TOKENS_MIN = 1000;
@@ -19,8 +19,8 @@ const TOKENS_MAX = 50_000;
  * that are still in flight.
  */
 export class CancelledRequests {
-  #newer = new TextSet<string>();
-  #older = new TextSet<string>();
+  #newer = new StringSet<string>();
+  #older = new StringSet<string>();
   /** Start of the newer generation, in seconds since the epoch. */
   #since = 0;
 
@@ -28,7 +28,7 @@ export class CancelledRequests {
   add(token: string, now: number): void {
     if (this.#newer.size >= (now - this.#since < SECONDS_MIN ? TOKENS_MAX : TOKENS_MIN)) {
       this.#older = this.#newer;
-      this.#newer = new TextSet();
+      this.#newer = new StringSet();
       this.#since = now;
     }
     this.#newer.add(token);

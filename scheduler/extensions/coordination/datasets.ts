@@ -4,7 +4,7 @@
  * @module
  */
 
-import { TextMap, TextSet } from "../../../internal/collections/string_map.ts";
+import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
 import type { ClientId, Key } from "../../../protocol/messages/types/fields.ts";
 import type { Dataset } from "../../../protocol/messages/requests/coordination.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
@@ -21,9 +21,9 @@ const USED_MAX = 1000;
 /** The flush ids that a client has sent on its stream. */
 class FlushIds {
   /** Ids whose request has not arrived yet. Never evicted, or that request would wait forever. */
-  readonly #unused = new TextSet<string>();
+  readonly #unused = new StringSet<string>();
   /** Ids whose request has arrived. Kept because clients of older releases reuse an id for each dataset. */
-  readonly #used = new TextSet<string>();
+  readonly #used = new StringSet<string>();
 
   add(uid: string): void {
     this.#unused.add(uid);
@@ -53,10 +53,10 @@ interface PendingRequest {
  * Clients of older releases wait with a separate request, `publish_wait_flush`.
  */
 export class Datasets implements Extension {
-  readonly #byName = new TextMap<Key, Dataset>();
+  readonly #byName = new StringMap<Key, Dataset>();
   readonly #flushIds = new Map<ClientState, FlushIds>();
   /** Pending requests, by the flush id that they wait for. */
-  readonly #pending = new TextMap<string, Set<PendingRequest>>();
+  readonly #pending = new StringMap<string, Set<PendingRequest>>();
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
@@ -147,7 +147,7 @@ export class Datasets implements Extension {
     const old = this.#byName.get(name);
     this.#byName.set(name, dataset);
     hold(m, "published", name, dataset.keys);
-    const staying = new TextSet(dataset.keys);
+    const staying = new StringSet(dataset.keys);
     releaseHeld(m, "published", name, old?.keys.filter((key) => !staying.has(key)) ?? []);
   }
 }

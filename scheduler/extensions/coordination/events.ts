@@ -4,15 +4,15 @@
  * @module
  */
 
-import { TextMap, TextSet } from "../../../internal/collections/string_map.ts";
+import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/fields.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import { wait } from "./request_helpers.ts";
 
 /** The events of a scheduler. An event is stored only while it is set or has waiters. */
 export class Events implements Extension {
-  readonly #set = new TextSet<Key>();
-  readonly #waiting = new TextMap<Key, Set<number>>();
+  readonly #set = new StringSet<Key>();
+  readonly #waiting = new StringMap<Key, Set<number>>();
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {

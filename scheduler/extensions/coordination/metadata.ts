@@ -4,7 +4,7 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/fields.ts";
 import { EnumMember } from "../../../protocol/msgpack/serialized.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
@@ -22,7 +22,7 @@ function isNone(fallback: unknown): boolean {
 const NAMES_MAX = 100;
 
 class Branch {
-  readonly items: Map<Key, unknown> = new TextMap();
+  readonly items: Map<Key, unknown> = new StringMap();
 }
 
 /** The metadata of a scheduler. */

@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { TextMap, TextSet } from "../../../internal/collections/string_map.ts";
+import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/fields.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
@@ -28,8 +28,8 @@ interface Request {
 
 /** The multi-locks of a scheduler. */
 export class MultiLocks implements Extension {
-  readonly #queues = new TextMap<Key, Set<Request>>();
-  readonly #byId = new TextMap<string, Request>();
+  readonly #queues = new StringMap<Key, Set<Request>>();
+  readonly #byId = new StringMap<string, Request>();
   readonly #byClient = new ByClient<Request>();
   readonly #cancelled = new CancelledRequests();
 
@@ -41,7 +41,7 @@ export class MultiLocks implements Extension {
       }
       if (this.#cancelled.take(id)) return false; // cancelled before it arrived
       checkOwner(m, id);
-      const distinct = new TextSet(locks);
+      const distinct = new StringSet(locks);
       const request: Request = { id, locks: new Set(), left: Math.min(count, distinct.size), ask: null };
       this.#byId.set(id, request);
       this.#byClient.add(ownerOf(id), request);

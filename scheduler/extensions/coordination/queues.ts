@@ -8,7 +8,7 @@
 
 import { Fifo } from "../../../internal/collections/fifo.ts";
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/fields.ts";
 import type { SharedRecord } from "../../../protocol/messages/requests/coordination.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
@@ -66,7 +66,7 @@ class Queue {
   /** `put` requests that wait for free space, by request id. */
   readonly putting: Map<number, Stored> = new Map();
   /** Reference count per task: its entries in the queue, plus those that a reader has not claimed yet. */
-  readonly held: Map<Key, number> = new TextMap();
+  readonly held: Map<Key, number> = new StringMap();
 
   constructor(capacity: number) {
     this.capacity = capacity;
@@ -104,7 +104,7 @@ class Queue {
 
 /** The queues of a scheduler. */
 export class Queues implements Extension {
-  readonly #byName = new TextMap<Key, Queue>();
+  readonly #byName = new StringMap<Key, Queue>();
   readonly #getting = new ByClient<PendingGet>();
   readonly #sent = new ByClient<InFlight>();
   readonly #arrivals = new Arrivals();

@@ -7,7 +7,7 @@
  */
 
 import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/fields.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
@@ -79,7 +79,7 @@ export interface SemaphoreStats extends Pick<Semaphore, "most" | "acquired" | "r
 
 /** The semaphores of a scheduler. */
 export class Semaphores implements Extension {
-  readonly #byName = new TextMap<Key, Semaphore>();
+  readonly #byName = new StringMap<Key, Semaphore>();
   readonly #waiters = new ByClient<Waiter>();
   readonly #leases = new ByClient<Lease>();
   /** All leases, ordered by expiry time. */
@@ -316,8 +316,8 @@ function clientOf(m: SchedulerMachine, id: string): ClientState | undefined {
 function extendLease(m: SchedulerMachine, lease: Lease): boolean {
   const { owner } = lease;
   if (owner === undefined || owner.hasLeft) return false;
-  if (owner.awayUntil !== null) {
-    lease.since = owner.awaySince; // the last period started when the connection broke
+  if (owner.reconnectDeadline !== null) {
+    lease.since = owner.disconnectedAt; // the last period started when the connection broke
     return m.now < expiryOf(lease);
   }
   if (owner.lastSeen > lease.since) lease.missed++;

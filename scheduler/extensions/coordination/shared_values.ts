@@ -5,7 +5,7 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/fields.ts";
 import type { SharedRecord } from "../../../protocol/messages/requests/coordination.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
@@ -34,7 +34,7 @@ export function recordOf(m: SchedulerMachine, value: Stored): SharedRecord {
 
 /** Requests that wait until the scheduler knows a key: a request can overtake the graph with that key. */
 export class Arrivals {
-  readonly #waiting = new TextMap<Key, Map<number, () => unknown>>();
+  readonly #waiting = new StringMap<Key, Map<number, () => unknown>>();
 
   /**
    * Answers with what `go` returns, as soon as the key is known.

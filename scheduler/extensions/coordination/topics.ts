@@ -5,7 +5,7 @@
  */
 
 import { KeyTable } from "../../../internal/collections/key_table.ts";
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Address, ClientId } from "../../../protocol/messages/types/fields.ts";
 import { SUBSCRIPTIONS_MAX, type TopicEvent } from "../../../protocol/messages/requests/coordination.ts";
 import { CONSOLE_TOPIC } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
@@ -28,7 +28,7 @@ interface Subscriber {
 /** The topics of a scheduler. */
 export class Topics implements Extension {
   readonly #log = new TopicLog();
-  readonly #subscribers = new TextMap<string, Map<ClientState, Subscriber>>();
+  readonly #subscribers = new StringMap<string, Map<ClientState, Subscriber>>();
   readonly #subscriptions = new Map<ClientState, Set<string>>();
   /** Workers that forward their tasks' console output, because a client subscribed to it. */
   readonly #forwarding = new Set<WorkerState>();

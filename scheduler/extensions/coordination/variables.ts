@@ -4,7 +4,7 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { ClientId, Key } from "../../../protocol/messages/types/fields.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
 import { desireKeys } from "../../state/handlers/client_stimuli.ts";
@@ -35,14 +35,14 @@ interface UnclaimedRead {
 class Variable {
   value: Stored | null = null;
   /** Unclaimed reads, by token. */
-  readonly readings: Map<string, UnclaimedRead> = new TextMap();
+  readonly readings: Map<string, UnclaimedRead> = new StringMap();
   /** Requests that wait for a value, by request id. */
   readonly waiting: Map<number, Reader> = new Map();
 }
 
 /** The variables of a scheduler. */
 export class Variables implements Extension {
-  readonly #byName = new TextMap<Key, Variable>();
+  readonly #byName = new StringMap<Key, Variable>();
   readonly #readings = new ByClient<UnclaimedRead>();
   readonly #arrivals = new Arrivals();
   readonly #cancelled = new CancelledRequests();

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { WaitingFacts } from "../../../protocol/messages/types/cluster_info.ts";
 import type {
   Present,
@@ -15,7 +15,7 @@ import type {
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import { memoryOf } from "../../state/model/worker_memory.ts";
 import { occupancy } from "../../state/placement/placement.ts";
-import { strandedCount, strandedGroups } from "../../state/model/unrunnable_tasks.ts";
+import { unrunnableByReason, unrunnableCount } from "../../state/model/unrunnable_tasks.ts";
 import { State } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 
@@ -27,7 +27,7 @@ const PREFIXES_MAX = 50;
 const REASONS_MAX = 5;
 
 /** Returns the current state of workers and tasks. */
-export function presentOf(m: SchedulerMachine): Present {
+export function clusterSummary(m: SchedulerMachine): Present {
   const prefixes = prefixesOf(m);
   const workers = Array.from(m.workers.values().take(WORKERS_MAX), (ws) => shown(m, ws));
   return {
@@ -43,11 +43,11 @@ export function presentOf(m: SchedulerMachine): Present {
 
 /** Groups unrunnable graphs and tasks by reason. Less common reasons are merged into a last row. */
 function waitingOf(m: SchedulerMachine): WaitingFacts[] {
-  const found = strandedGroups(m).sort((a, b) => b.graphs - a.graphs || b.tasks - a.tasks).slice(
+  const found = unrunnableByReason(m).sort((a, b) => b.graphs - a.graphs || b.tasks - a.tasks).slice(
     0,
     REASONS_MAX,
   );
-  const tasks = found.reduce((rest, { tasks }) => rest - tasks, strandedCount(m));
+  const tasks = found.reduce((rest, { tasks }) => rest - tasks, unrunnableCount(m));
   return tasks > 0 ? [...found, { reason: "as above, or for other reasons", tasks, graphs: 0 }] : found;
 }
 
@@ -136,7 +136,7 @@ function shown(m: SchedulerMachine, ws: WorkerState): ShownWorker {
 
 /** Returns task counts by prefix, the largest prefix first. */
 function prefixesOf(m: SchedulerMachine): ShownPrefix[] {
-  const found = new TextMap<string, { -readonly [Name in keyof ShownPrefix]: ShownPrefix[Name] }>();
+  const found = new StringMap<string, { -readonly [Name in keyof ShownPrefix]: ShownPrefix[Name] }>();
   for (const { name, counts, prefix } of m.groups.values()) {
     const sums = found.get(name) ?? { ...NO_PREFIX, name };
     const count = (state: State) => counts[state] ?? 0;

@@ -11,8 +11,8 @@ import type { Extension, RequestHandlers } from "../../state/model/extension.ts"
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
-import { presentOf, totalsOf } from "./cluster_summary.ts";
-import { RunBlocks } from "./task_stream_blocks.ts";
+import { clusterSummary, totalsOf } from "./cluster_summary.ts";
+import { TaskStreamBlocks } from "./task_stream_blocks.ts";
 import { taskGraph } from "./task_graph.ts";
 import { taskList } from "./task_search.ts";
 import { resolveKey, taskPage } from "./task_page.ts";
@@ -30,7 +30,7 @@ export interface Picture {
 
 /** Answers the dashboard's requests. */
 export class Dashboard implements Extension {
-  readonly #runs = new RunBlocks();
+  readonly #runs = new TaskStreamBlocks();
   /** Time of the last poll. The next sample covers the interval since then. */
   #polledAt = -Infinity;
   #watchedUntil = -Infinity;
@@ -47,7 +47,7 @@ export class Dashboard implements Extension {
   readonly requests: RequestHandlers = {
     picture: (m, { isWhole }): Picture => ({
       moment: this.#moment(m),
-      present: isWhole ? presentOf(m) : null,
+      present: isWhole ? clusterSummary(m) : null,
     }),
     task_graph: (m) => taskGraph(m, this.#graphItems),
     task_list: (m, { filter }) => taskList(m, filter),

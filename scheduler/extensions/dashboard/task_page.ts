@@ -8,7 +8,7 @@
 import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
 import type { TaskExplanation } from "../../../protocol/messages/types/cluster_info.ts";
 import type { RelatedTasks, TaskPage } from "../../../protocol/messages/types/dashboard_data.ts";
-import { keysWritten, keyText } from "../../../protocol/msgpack/canonical_keys.ts";
+import { keysFromUserInput, keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import type { Members } from "../../../internal/collections/member_sets.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
@@ -25,7 +25,7 @@ const NO_TASKS: RelatedTasks = { count: 0, first: [] };
 
 /** Resolves a key as displayed or typed to a task's key. Tuple keys are written in Python's notation. */
 export function resolveKey(m: SchedulerMachine, written: Key): Key {
-  return (keysWritten(written) as Key[]).find((key) => m.tasks.has(key)) ?? written;
+  return (keysFromUserInput(written) as Key[]).find((key) => m.tasks.has(key)) ?? written;
 }
 
 /** Describes a task. */

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { ShownRun, ShownRuns } from "../../../protocol/messages/types/dashboard_data.ts";
 import type { StartStop } from "../../../protocol/messages/types/start_stop.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
@@ -48,14 +48,14 @@ interface Block {
 }
 
 /** Accumulates blocks between two polls. */
-export class RunBlocks {
+export class TaskStreamBlocks {
   readonly #workers = new Map<WorkerState, WorkerLanes>();
   /** Label of each lane; null for a free lane, whose worker has left. */
   readonly #labels: (string | null)[] = [];
   /** Number of nulls in `#labels`. */
   #freeLanes = 0;
   readonly #latest: (Block | undefined)[] = [];
-  #names = new TextMap<string, number>();
+  #names = new StringMap<string, number>();
   #blocks: Block[] = [];
   #hidden = 0;
 
@@ -157,7 +157,7 @@ export class RunBlocks {
     };
     this.#blocks = [];
     this.#latest.fill(undefined);
-    this.#names = new TextMap();
+    this.#names = new StringMap();
     this.#hidden = 0;
     return taken;
   }

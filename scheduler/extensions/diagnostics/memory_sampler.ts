@@ -4,7 +4,7 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { ClientId } from "../../../protocol/messages/types/fields.ts";
 import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
 import type { ClientState } from "../../state/model/client_state.ts";
@@ -31,7 +31,7 @@ interface Sampler {
 
 /** The memory samplers that clients have started. A sampler stops when its client leaves. */
 export class MemorySampler implements Extension {
-  readonly #byKey = new TextMap<string, Sampler>();
+  readonly #byKey = new StringMap<string, Sampler>();
   #count = 0;
 
   /** Handlers of requests, by operation. */

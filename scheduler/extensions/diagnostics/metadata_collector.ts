@@ -5,7 +5,7 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/fields.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
@@ -27,7 +27,7 @@ interface Collection {
 
 /** The metadata collections that clients have started. */
 export class MetadataCollector implements Extension {
-  readonly #byName = new TextMap<string, Collection>();
+  readonly #byName = new StringMap<string, Collection>();
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {

@@ -6,11 +6,11 @@
  */
 
 import { Histogram } from "../../../internal/collections/histogram.ts";
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type {
   Digests,
   DurationCounts,
-  PerformanceFacts,
+  PerformanceInfo,
 } from "../../../protocol/messages/types/performance.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
@@ -36,7 +36,7 @@ export class Performance implements Extension {
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
-    performance: (m): PerformanceFacts => ({
+    performance: (m): PerformanceInfo => ({
       digests: [...this.#sums.values(), [["execute", "N/A", "idle", "seconds"], this.#idleSeconds()]],
       spans: Array.from(m.spans.values(), ({ name, id, enqueued, results, nbytes, durations }) => {
         return { name, id, enqueued, results, nbytes, durations: { ...durations } };
@@ -83,8 +83,8 @@ export class Performance implements Extension {
   }
 }
 
-function durationsOf(m: SchedulerMachine): PerformanceFacts["durations"] {
-  const byName = new TextMap<string, { readonly run: Histogram; readonly wait: Histogram }>();
+function durationsOf(m: SchedulerMachine): PerformanceInfo["durations"] {
+  const byName = new StringMap<string, { readonly run: Histogram; readonly wait: Histogram }>();
   for (const { name, runs, waits } of m.groups.prefixes()) {
     let known = byName.get(name);
     if (known === undefined) byName.set(name, known = { run: new Histogram(), wait: new Histogram() });

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Digests, PerformanceFacts } from "../../../protocol/messages/types/performance.ts";
+import type { Digests, PerformanceInfo } from "../../../protocol/messages/types/performance.ts";
 import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 import { A, B } from "../../../tests/support/scheduler_fixture.ts";
 
@@ -10,8 +10,8 @@ function beat(fixture: ExtensionFixture, digests: Digests, executing: Record<str
   fixture.handle({ op: "heartbeat", ask: -1, worker: A, metrics, executing, digests });
 }
 
-function asked(fixture: ExtensionFixture): PerformanceFacts {
-  return fixture.answer("performance") as PerformanceFacts;
+function asked(fixture: ExtensionFixture): PerformanceInfo {
+  return fixture.answer("performance") as PerformanceInfo;
 }
 
 Deno.test("Performance sums the workers' metrics, and the idle time of their threads", () => {

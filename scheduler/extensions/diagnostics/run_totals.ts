@@ -5,7 +5,7 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
@@ -33,7 +33,7 @@ export interface RunTotal {
 
 /** Accumulates run totals by task prefix. */
 export class RunTotals implements Extension {
-  readonly #byName = new TextMap<string, RunTotal>();
+  readonly #byName = new StringMap<string, RunTotal>();
   #isOn = false;
 
   /** Handlers of requests, by operation. */

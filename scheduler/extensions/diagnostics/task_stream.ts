@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isName, isText } from "../../../protocol/messages/types/fields.ts";
+import { isName, isString } from "../../../protocol/messages/types/fields.ts";
 import type { Moment, TaskRecord } from "../../../protocol/messages/requests/diagnostics.ts";
 import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { StartStop } from "../../../protocol/messages/types/start_stop.ts";
@@ -120,7 +120,7 @@ export class TaskStream implements Extension {
 }
 
 function textOf(text: unknown): string {
-  return isText(text) ? text.slice(0, TEXT_MAX) : "";
+  return isString(text) ? text.slice(0, TEXT_MAX) : "";
 }
 
 function timeOf(m: SchedulerMachine, moment: Moment): number {

@@ -6,7 +6,7 @@
  */
 
 import { sum } from "../../../internal/sum.ts";
-import { TextSet } from "../../../internal/collections/string_map.ts";
+import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/fields.ts";
 import { isNative } from "../../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
@@ -63,7 +63,7 @@ export class Introspection implements Extension {
       return states;
     },
     get_story: (m, { keys_or_stimuli: names }) =>
-      m.story.withRecommendations(new TextSet(names)).map(
+      m.story.withRecommendations(new StringSet(names)).map(
         ({ key, start, finish, recommendations, stimulusId, time }) => {
           return [key, start, finish, recommendations, stimulusId, time];
         },
@@ -91,7 +91,7 @@ export class Introspection implements Extension {
       const ws = m.workers.get(worker);
       if (ws === undefined) throw new RequestError("KeyError", worker);
       ws.resources = { ...ws.resources, ...resources };
-      ws.pool.lastSuppliers = null;
+      ws.pool.resourceWorkersCache = null;
       updateOverclaimed(ws);
       if (ws.pool.running.has(ws)) scheduleUnrunnable(m, ws);
       return "OK";

@@ -10,7 +10,7 @@ import type { Extension, RequestHandlers } from "../../state/model/extension.ts"
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import { memoryUsed } from "../../state/model/worker_memory.ts";
 import { dropReplicas, removeReplica } from "../../state/dispatch/worker_accounting.ts";
-import { emptyWorker, stays } from "../../state/handlers/retire.ts";
+import { drainWorker, stays } from "../../state/handlers/retire.ts";
 import type { TaskState } from "../../state/model/task_state.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 
@@ -69,7 +69,7 @@ export class MemoryManager implements Extension {
 
   #applyPolicies(m: SchedulerMachine): void {
     if (this.#policies.reducesReplicas) dropCopies(m);
-    for (const ws of this.#workersToDrain(m)) emptyWorker(m, ws, m.stimulusId);
+    for (const ws of this.#workersToDrain(m)) drainWorker(m, ws, m.stimulusId);
   }
 
   /** Schedules a run if there is something to do. */
@@ -114,7 +114,7 @@ function dropCopies(m: SchedulerMachine): void {
     // Other replicas remain and no task on this worker needs these, so nothing has to be fetched or
     // recomputed.
     for (const ts of tasks) removeReplica(ts, ws);
-    m.hasReplicaNews = true;
+    m.replicasChanged = true;
     dropReplicas(m, ws, tasks.map(({ key }) => key));
   }
 }

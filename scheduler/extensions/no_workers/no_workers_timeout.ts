@@ -9,7 +9,7 @@ import type { Key } from "../../../protocol/messages/types/fields.ts";
 import { NoWorkerError } from "../../state/model/errors.ts";
 import { EVENT_KEYS_MAX, type Extension } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
-import { strandedTasks } from "../../state/model/unrunnable_tasks.ts";
+import { unrunnableTasks } from "../../state/model/unrunnable_tasks.ts";
 import { State, type TaskState } from "../../state/model/task_state.ts";
 import { transition } from "../../state/transitions/transitions.ts";
 import { poolOf } from "../../state/model/task_traits.ts";
@@ -36,7 +36,7 @@ export class NoWorkers implements Extension {
     this.deadline = m.now + Math.max(this.#timeout / CHECKS_PER_TIMEOUT, 0.01);
     const since = new Map<TaskState, number>();
     const failed: Key[] = [];
-    for (const ts of [...strandedTasks(m)]) {
+    for (const ts of [...unrunnableTasks(m)]) {
       const begin = this.#since.get(ts) ?? m.now;
       if (m.now < begin + this.#timeout) since.set(ts, begin);
       else {

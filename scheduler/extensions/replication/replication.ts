@@ -5,10 +5,10 @@
  * @module
  */
 
-import { TextSet } from "../../../internal/collections/string_map.ts";
+import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/fields.ts";
 import type { CopyReply } from "../../../protocol/messages/requests/coordination.ts";
-import { CopyRequests } from "../../state/handlers/acquire_replicas.ts";
+import { AcquireReplicasBatch } from "../../state/handlers/acquire_replicas.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import { Receivers } from "../../state/handlers/replica_receivers.ts";
@@ -111,7 +111,7 @@ export class Replication implements Extension {
       if (lost.length > 0) return failure(lost);
       const receivers = new Map<TaskState, Set<WorkerState>>();
       const senders = new Map<TaskState, Set<WorkerState>>();
-      const movable = keys === null ? null : new TextSet(keys);
+      const movable = keys === null ? null : new StringSet(keys);
       for (const { task, from, to } of planMoves(runningAmong(m, names), movable, this.#limits)) {
         receivers.set(task, (receivers.get(task) ?? new Set()).add(to));
         senders.set(task, (senders.get(task) ?? new Set()).add(from));
@@ -292,7 +292,7 @@ function countMissing({ receivers }: CopyJob): number {
 }
 
 function request(m: SchedulerMachine, job: CopyJob): void {
-  const requests = new CopyRequests();
+  const requests = new AcquireReplicasBatch();
   for (const [ts, workers] of job.receivers) {
     if (ts.state !== State.MEMORY) continue;
     for (const ws of workers) requests.add(ws, ts);

@@ -12,7 +12,7 @@
  */
 
 import { NO_STATE } from "../../../internal/machine/recommendations.ts";
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/fields.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { Check, Extension, RequestHandlers } from "../../state/model/extension.ts";
@@ -53,7 +53,7 @@ interface Run {
 
 /** Running shuffles. */
 export class Shuffles implements Extension {
-  readonly #runs = new TextMap<string, Run>();
+  readonly #runs = new StringMap<string, Run>();
   /** Restrictions that output tasks had before they were sent to the worker with their data. */
   readonly #originals = new Map<TaskState, readonly string[] | null>();
   #count = 0;

@@ -9,13 +9,13 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { TextSet } from "../../../internal/collections/string_map.ts";
+import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { Key } from "../../../protocol/messages/types/fields.ts";
 import { isNative, type NativeSpec, type Reference } from "../../../protocol/messages/types/run_spec.ts";
 import {
-  frameOfText,
-  type FrameText,
-  frameText,
+  frameFromString,
+  type FrameString,
+  frameToString,
   listOfFrames,
 } from "../../../protocol/framing/frame_strings.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
@@ -33,7 +33,7 @@ const INLINED_BYTES_MAX = 16 * 2 ** 20;
 export function noteSmallResult(m: SchedulerMachine, ts: TaskState, frame: Uint8Array | undefined): void {
   assert(ts.smallResult === null, "A task still has the small result of an earlier run");
   if (frame === undefined || frame.length > RESULT_BYTES_MAX || m.manyInputs === Infinity) return;
-  ts.smallResult = frameText(frame) ?? null;
+  ts.smallResult = frameToString(frame) ?? null;
 }
 
 /** Whether a task's small inputs are inlined into its message. Never true for Python tasks. */
@@ -63,7 +63,7 @@ export function inlineInputs(m: SchedulerMachine, ts: TaskState): TaskWithInline
   assert(runSpec !== null && isNative(runSpec), "A task with a function has no native run spec");
   // Don't inline a result that is passed twice: it must arrive as one object, not as two copies.
   const repeated = repeatedKeys(ts);
-  const frames: FrameText[] = [];
+  const frames: FrameString[] = [];
   const places = new PathRuns();
   const [references, others]: [Reference[], TaskState[]] = [[], []];
   let [next, nbytes] = [0, 0];
@@ -89,7 +89,7 @@ export function inlineInputs(m: SchedulerMachine, ts: TaskState): TaskWithInline
  * order of their first references, so these are the keys that are referenced more than once.
  */
 function repeatedKeys({ references, dependencies: { list } }: TaskState): ReadonlySet<Key> {
-  const repeated = new TextSet<Key>();
+  const repeated = new StringSet<Key>();
   let next = 0;
   for (const { 0: key } of references) { // hot: per input
     if (list[next]?.key === key) next++;
@@ -137,7 +137,7 @@ export function handOverInlined(m: SchedulerMachine, lastCopies: readonly TaskSt
     ws.handedOver.set(ts.key, stimulus_id);
     const results = byWorker.get(ws) ?? [];
     byWorker.set(ws, results);
-    results.push([ts.key, frameOfText(ts.smallResult)]);
+    results.push([ts.key, frameFromString(ts.smallResult)]);
   }
   for (const [ws, results] of byWorker) {
     m.outbox.sendToWorker(ws, { op: "keep-results", results, stimulus_id });

@@ -1,6 +1,6 @@
 /**
- * Asks workers to fetch replicas of results. `replica_receivers.ts` chooses the workers, and `replica_retry_schedule.ts` decides
- * when to repeat a request.
+ * Asks workers to fetch replicas of results. `replica_receivers.ts` chooses the workers, and
+ * `replica_retry_schedule.ts` decides when to repeat a request.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import type { TaskState } from "../model/task_state.ts";
 import type { WorkerState } from "../model/worker_state.ts";
 
 /** Collects replica requests, so that each receiving worker gets one message. */
-export class CopyRequests {
+export class AcquireReplicasBatch {
   readonly #byReceiver = new Map<WorkerState, TaskState[]>();
 
   /** Adds a request for `receiver` to fetch the result of `ts`. */

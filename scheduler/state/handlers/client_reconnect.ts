@@ -24,9 +24,9 @@ export function clientAway(m: SchedulerMachine, { client }: ClientAway): Afterwa
   const cs = m.clients.get(client);
   if (cs === undefined) return;
   if (cs.session === null || cs.session.seconds <= 0) return removeClient(m, client);
-  assert(cs.awayUntil === null, "A client that is already disconnected disconnected again");
-  cs.awaySince = m.now;
-  cs.awayUntil = m.now + cs.session.seconds;
+  assert(cs.reconnectDeadline === null, "A client that is already disconnected disconnected again");
+  cs.disconnectedAt = m.now;
+  cs.reconnectDeadline = m.now + cs.session.seconds;
   m.emit({ event: "client-away", client, seconds: cs.session.seconds });
   // Limit disconnected clients per host, so that a host can't retain more state by breaking connections than
   // by keeping them open.
@@ -49,11 +49,11 @@ export function resumeClient(m: SchedulerMachine, stimulus: ResumeClient): void 
     return m.answer(ask, { op: "resume-client", heard: 0, refusal });
   }
   assert(
-    m.away.has(cs) === (cs.awayUntil !== null),
-    "A reconnecting client's `awayUntil` disagrees with the set of disconnected clients",
+    m.away.has(cs) === (cs.reconnectDeadline !== null),
+    "A reconnecting client's `reconnectDeadline` disagrees with the set of disconnected clients",
   );
   m.away.delete(cs);
-  cs.awayUntil = null;
+  cs.reconnectDeadline = null;
   cs.lastSeen = m.now;
   cs.returns++;
   cs.mayOnlyLook = mayOnlyLook;
@@ -66,7 +66,7 @@ export function resumeClient(m: SchedulerMachine, stimulus: ResumeClient): void 
 
 /** Sends a client all keys that it wants, by status, because reports on the old connection may be lost. */
 function sendWantedKeys(m: SchedulerMachine, cs: ClientState): void {
-  assert(cs.awayUntil === null, "Cannot resynchronize a disconnected client");
+  assert(cs.reconnectDeadline === null, "Cannot resynchronize a disconnected client");
   const byStatus = Map.groupBy(cs.wantsWhat, statusOf);
   for (const [status, tasks] of byStatus) {
     for (let i = 0; i < tasks.length; i += KEYS_PER_BATCH) {
@@ -92,7 +92,7 @@ export function expiredClients(m: SchedulerMachine, now: number): readonly Clien
  * last batch. Its deadline stays in the past until then, so other stimuli are handled between batches.
  */
 export function expireClient(m: SchedulerMachine, cs: ClientState, now: number): Afterwards {
-  assert(cs.awayUntil !== null, "The grace period of a connected client expired");
+  assert(cs.reconnectDeadline !== null, "The grace period of a connected client expired");
   // It shared its name with an internal holder client, which was removed with an earlier expired client.
   if (cs.hasLeft) return;
   m.begin(`client-gone-${now}`, now);

@@ -179,10 +179,10 @@ Deno.test("A client disconnects, reconnects or expires without a scan of all dis
   let looks = 0;
   for (const [i, client] of others.entries()) {
     carol.join(client, { ...SESSION, seconds: 1000 - 2 * i });
-    let awayUntil: number | null = null;
-    Object.defineProperty(carol.state.clients.get(client), "awayUntil", {
-      get: () => (looks++, awayUntil),
-      set: (time) => awayUntil = time,
+    let reconnectDeadline: number | null = null;
+    Object.defineProperty(carol.state.clients.get(client), "reconnectDeadline", {
+      get: () => (looks++, reconnectDeadline),
+      set: (time) => reconnectDeadline = time,
     });
   }
   for (const client of others) carol.state.handle([{ op: "client-away", client }], carol.now);

@@ -49,8 +49,8 @@ export function removeClient(m: SchedulerMachine, id: ClientId, saidGoodbye = fa
   if (cs === undefined) return;
   assert(!cs.hasLeft, "A removed client is still registered");
   assert(
-    m.away.has(cs) === (cs.awayUntil !== null),
-    "A leaving client's `awayUntil` disagrees with the set of disconnected clients",
+    m.away.has(cs) === (cs.reconnectDeadline !== null),
+    "A leaving client's `reconnectDeadline` disagrees with the set of disconnected clients",
   );
   m.clients.delete(id);
   m.away.delete(cs);

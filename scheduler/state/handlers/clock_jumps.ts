@@ -48,8 +48,8 @@ function setBack(m: SchedulerMachine, seconds: number): void {
   m.pauses.setBack(seconds);
   m.extensions.setBack(seconds);
   for (const cs of m.away) {
-    cs.awaySince -= seconds;
-    if (cs.awayUntil !== null) cs.awayUntil -= seconds;
+    cs.disconnectedAt -= seconds;
+    if (cs.reconnectDeadline !== null) cs.reconnectDeadline -= seconds;
   }
   for (const wait of m.waits.values()) wait.deadline -= seconds;
   for (const wait of m.freeWaits.values()) wait.deadline -= seconds;

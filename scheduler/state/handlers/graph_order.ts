@@ -7,7 +7,7 @@
 
 import { assert } from "../../../internal/assert.ts";
 import { Edges } from "../../../internal/order/adjacency_lists.ts";
-import { frugalOrderAtOnce } from "../../../internal/order/low_memory_order.ts";
+import { lowMemoryOrderSync } from "../../../internal/order/low_memory_order.ts";
 import type { Key } from "../../../protocol/messages/types/fields.ts";
 import type { TaskGroupRows, TaskRow } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import type { TaskState } from "../model/task_state.ts";
@@ -96,7 +96,7 @@ function saveMemory(rows: readonly GraphRow[]): void {
     for (const { order } of dependencies) inputs.add(order);
     inputs.endList();
   }
-  const order = frugalOrderAtOnce(inputs, submitted);
+  const order = lowMemoryOrderSync(inputs, submitted);
   if (order !== submitted) order.forEach((task, place) => (byOrder[task] as GraphRow).order = place);
 }
 

@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { TextMap, TextSet } from "../../../internal/collections/string_map.ts";
+import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
 import type { FailedGraph, PythonGraph, PythonRow } from "../../../protocol/messages/types/python_graph.ts";
 import type { HashedBody } from "../../../protocol/messages/types/run_spec.ts";
@@ -22,7 +22,7 @@ import type { Place } from "../model/fair_share.ts";
 
 /** Registers the tasks that the client asked for, and their dependencies. */
 export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: PythonGraph): void {
-  const rows = new TextMap(graph.rows.map((row) => [row.key, row]));
+  const rows = new StringMap(graph.rows.map((row) => [row.key, row]));
   const found = neededKeys(m, graph.keys, rows);
   if (typeof found === "string") {
     m.outbox.sendToClient(cs, { op: "cancelled-keys", keys: graph.keys, reason: found });
@@ -52,7 +52,7 @@ export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: P
     for (const key of rowOf(rows, ts.key).dependencies) ts.addDependency(taskOf(m, key));
   }
   joinSpans(m, created, graph.collections ?? []);
-  for (const key of new TextSet(graph.keys)) {
+  for (const key of new StringSet(graph.keys)) {
     const ts = taskOf(m, key);
     wantTask(cs, ts);
     if (graph.actors === true) ts.isActor = true;
@@ -127,8 +127,8 @@ function neededKeys(
   keys: readonly Key[],
   rows: ReadonlyMap<Key, PythonRow>,
 ): Set<Key> | string {
-  const found = new TextSet<Key>();
-  const path = new TextSet<Key>(); // the keys on the current path of the depth-first search
+  const found = new StringSet<Key>();
+  const path = new StringSet<Key>(); // the keys on the current path of the depth-first search
   const stack = [...keys];
   for (let key = stack.at(-1); key !== undefined; key = stack.at(-1)) {
     if (found.has(key)) {

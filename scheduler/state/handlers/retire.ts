@@ -11,11 +11,11 @@
 
 import { assert } from "../../../internal/assert.ts";
 import { sum } from "../../../internal/sum.ts";
-import { TextSet } from "../../../internal/collections/string_map.ts";
+import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { Address, WorkerStatus } from "../../../protocol/messages/types/fields.ts";
 import { CLOSES_ANYWAY } from "../../../protocol/messages/requests/membership.ts";
 import { ReplicaRequests } from "../model/replica_requests.ts";
-import { CopyRequests } from "./acquire_replicas.ts";
+import { AcquireReplicasBatch } from "./acquire_replicas.ts";
 import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
 import { isActorOf, removeWorker } from "./worker_membership.ts";
 import type { Pool } from "../model/worker_pool.ts";
@@ -49,11 +49,11 @@ export function retire(m: SchedulerMachine, { ask, options, stimulusId }: Retire
   if (chosen.length === 0) return m.answer(ask, { op: "retire", workers: {} });
   assert(!m.retireRequests.has(ask), () => `Two retire requests have the id ${ask}`);
   m.retireRequests.set(ask, { options, stimulusId, waiting: new Set(chosen), retired: {} });
-  for (const ws of chosen) emptyWorker(m, ws, stimulusId);
+  for (const ws of chosen) drainWorker(m, ws, stimulusId);
 }
 
 /** Starts to drain one worker: it gets no more tasks, and other workers replicate its results. */
-export function emptyWorker(m: SchedulerMachine, ws: WorkerState, stimulusId: string): void {
+export function drainWorker(m: SchedulerMachine, ws: WorkerState, stimulusId: string): void {
   assert(m.workers.get(ws.address) === ws, "Cannot drain a worker that is not registered");
   const isThorough = stimulusId.startsWith(CLOSES_ANYWAY);
   const known = m.retirements.get(ws);
@@ -86,7 +86,7 @@ export function retirementDeadline(m: SchedulerMachine): number { // hot: per ba
   if (m.retirements.size === 0) return Infinity;
   let next = Infinity;
   for (const { checkAt, renewal } of m.retirements.values()) {
-    next = Math.min(next, renewal.at, m.hasReplicaNews ? checkAt : Infinity);
+    next = Math.min(next, renewal.at, m.replicasChanged ? checkAt : Infinity);
   }
   return next;
 }
@@ -98,14 +98,14 @@ export function* drainedWorkers(m: SchedulerMachine, now: number): IterableItera
   for (const retirement of [...m.retirements.values()]) {
     if (retirement.worker.hasLeft) {
       yield { retirement, stuck: 0 };
-    } else if (now >= retirement.renewal.at || (m.hasReplicaNews && now >= retirement.checkAt)) {
+    } else if (now >= retirement.renewal.at || (m.replicasChanged && now >= retirement.checkAt)) {
       const stuck = checkDraining(m, retirement, receivers, now);
       if (stuck !== null) yield { retirement, stuck };
     } else {
       isLate = true;
     }
   }
-  m.hasReplicaNews &&= isLate;
+  m.replicasChanged &&= isLate;
 }
 
 /**
@@ -130,7 +130,7 @@ function checkDraining(
   if (isRenewal) { for (const [ts] of asked) if (!ts.whoHas.has(worker)) asked.delete(ts); }
   const asksAgain = isRenewal && renewal.renew(now, asked.size);
   m.reach.isFullyConnected(now); // expires old reachability failures
-  const requests = new CopyRequests();
+  const requests = new AcquireReplicasBatch();
   let unsafe = 0;
   let stuck = 0;
   let lacksReceiver = false;
@@ -296,7 +296,7 @@ export function workersToRetire(m: SchedulerMachine, options: RetireOptions): Wo
     return [...new Set(names.flatMap((name) => m.workersByName.named(name) ?? []))];
   }
   const addresses = workers ?? workersToClose(m, options);
-  return [...new TextSet(addresses)].flatMap((address) => m.workers.get(address as Address) ?? []);
+  return [...new StringSet(addresses)].flatMap((address) => m.workers.get(address as Address) ?? []);
 }
 
 /**

@@ -138,7 +138,7 @@ function keepValue(
   if (nbytes >= 0) ts.setNbytes(nbytes);
   ts.smallResult = null; // the new value may differ from the cached one
   for (const ws of workers) addReplica(m, ts, ws);
-  m.hasReplicaNews = true;
+  m.replicasChanged = true;
   assert(ts.whoHas.size > 0, "A registered scattered value has no holder");
 }
 

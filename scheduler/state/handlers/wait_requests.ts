@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { TextSet } from "../../../internal/collections/string_map.ts";
+import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { Address } from "../../../protocol/messages/types/fields.ts";
 import type { FreeWait, SchedulerMachine, Wait } from "../model/machine.ts";
 import { FREED_SECONDS, isFreeing } from "../dispatch/worker_accounting.ts";
@@ -18,7 +18,7 @@ export function waitForWorkers(m: SchedulerMachine, stimulus: WaitForWorkers, no
   assert(!m.waits.has(ask), () => `Two wait-for-workers requests have the id ${ask}`);
   assert(!m.freeWaits.has(ask), "A wait-for-workers request has the id of a wait-until-freed request");
   const deadline = timeout === null ? Infinity : now + timeout;
-  const wait: Wait = { count, among: among === null ? null : new TextSet(among), runtime, deadline };
+  const wait: Wait = { count, among: among === null ? null : new StringSet(among), runtime, deadline };
   if (!answered(m, ask, wait, now)) m.waits.set(ask, wait);
 }
 

@@ -41,7 +41,7 @@ export function addWorker(m: SchedulerMachine, { ask, worker }: AddWorker): void
   assert(ws.pool.nthreads >= ws.nthreads, "A pool has fewer threads than the worker that just joined it");
   assert(ws.pool.workers.length <= m.workers.size, "A pool has more workers than are registered");
   m.workersByName.add(ws);
-  m.hasReplicaNews = true;
+  m.replicasChanged = true;
   m.emit({ event: "worker-added", worker: ws.address, name: ws.name });
   m.extensions.logEvent(m, [ws.address], { action: "add-worker" });
   m.extensions.logEvent(m, ["all"], { action: "add-worker", worker: ws.address });
@@ -176,7 +176,7 @@ function unregister(m: SchedulerMachine, ws: WorkerState): void {
   m.workersByName.remove(ws);
   ws.status = "closed";
   ws.hasLeft = true;
-  m.hasReplicaNews = true;
+  m.replicasChanged = true;
   ws.pool.running.delete(ws);
   ws.pool.remove(ws);
   checkIdleSaturated(m, ws);

@@ -107,7 +107,7 @@ function logEvent(m: SchedulerMachine, ws: WorkerState, { topic, msg }: LogEvent
 }
 
 function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinished): void {
-  m.hasReplicaNews = true;
+  m.replicasChanged = true;
   const ts = m.find(message.key, ws.processing.first);
   if (
     ts === undefined ||
@@ -201,7 +201,7 @@ export function refuseTask(m: SchedulerMachine, { worker, key, runId, reason }: 
 
 function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: AboutKeys): void {
   const redundant: Key[] = [];
-  m.hasReplicaNews = true;
+  m.replicasChanged = true;
   for (const key of keys) {
     if (isBeforeHandOver(ws, key, stimulus_id)) continue;
     const ts = m.tasks.get(key);
@@ -253,7 +253,7 @@ export function loseCopy(m: SchedulerMachine, ws: WorkerState, key: Key): void {
   if (ts === undefined || !ts.whoHas.has(ws)) return;
   assert(ts.state === State.MEMORY, "A task with a holder is not in the state `memory`");
   removeReplica(ts, ws);
-  m.hasReplicaNews = true;
+  m.replicasChanged = true;
   if (ts.whoHas.size > 0) {
     needAgain(m, ts, ws);
     return;
@@ -359,7 +359,7 @@ function fetchFailed(m: SchedulerMachine, ws: WorkerState, { worker, keys, reaso
     const ts = m.tasks.get(key);
     if (ts !== undefined) m.extensions.notFetched(ts, ws);
   }
-  m.hasReplicaNews = true;
+  m.replicasChanged = true;
   refreshWhoHas(m, ws, missing, true);
 }
 
@@ -438,8 +438,8 @@ export function changeStatus(m: SchedulerMachine, ws: WorkerState, status: Worke
     "stimulus_id": m.stimulusId,
   });
   ws.status = status;
-  ws.pool.lastSuppliers = null;
-  m.hasReplicaNews = true;
+  ws.pool.resourceWorkersCache = null;
+  m.replicasChanged = true;
   if (status !== "running") {
     ws.pool.running.delete(ws);
     checkIdleSaturated(m, ws);

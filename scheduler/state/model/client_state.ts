@@ -45,9 +45,9 @@ export class ClientState {
   /** Number of times that the client has reconnected. */
   returns = 0;
   /** End of the grace period for reconnecting, in seconds since the epoch; null while connected. */
-  awayUntil: number | null = null;
+  reconnectDeadline: number | null = null;
   /** Time at which the connection broke; valid only while disconnected. */
-  awaySince = 0;
+  disconnectedAt = 0;
   /** Index in the heap of disconnected clients. Owned by `DisconnectedClients`. */
   heapIndex = -1;
   /** Functions for which the client was warned that a key already has a different definition. */

@@ -6,7 +6,7 @@
  */
 
 import { Heap } from "../../../internal/collections/heap.ts";
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { ClientState } from "./client_state.ts";
 
 /** The disconnected clients that may still reconnect; `client_reconnect.ts` has the policy. */
@@ -14,7 +14,7 @@ export class DisconnectedClients implements Iterable<ClientState> {
   /** All disconnected clients, earliest deadline first. */
   readonly #byEnd = new Heap<ClientState>((left, right) => endOf(left) < endOf(right));
   /** Clients still in their grace period, by host, in the order in which they disconnected. */
-  readonly #byHost = new TextMap<string, Set<ClientState>>();
+  readonly #byHost = new StringMap<string, Set<ClientState>>();
 
   /** Number of clients. */
   get size(): number {
@@ -31,7 +31,9 @@ export class DisconnectedClients implements Iterable<ClientState> {
     return this.#byEnd.has(cs);
   }
 
-  /** Adds a client whose `awayUntil` is set. Returns the waiting clients of its host, oldest first. */
+  /**
+   * Adds a client whose `reconnectDeadline` is set. Returns the waiting clients of its host, oldest first.
+   */
   add(cs: ClientState, host: string): ReadonlySet<ClientState> {
     this.#byEnd.push(cs);
     const ofHost = (this.#byHost.get(host) ?? new Set<ClientState>()).add(cs);
@@ -49,7 +51,7 @@ export class DisconnectedClients implements Iterable<ClientState> {
   /** Ends a client's grace period now. The client stays in this set, as expired, until it is deleted. */
   giveUp(cs: ClientState, now: number): void {
     this.delete(cs);
-    cs.awayUntil = now;
+    cs.reconnectDeadline = now;
     this.#byEnd.push(cs);
   }
 
@@ -68,5 +70,5 @@ export class DisconnectedClients implements Iterable<ClientState> {
 }
 
 function endOf(cs: ClientState | undefined): number {
-  return cs?.awayUntil ?? Infinity;
+  return cs?.reconnectDeadline ?? Infinity;
 }

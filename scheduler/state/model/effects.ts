@@ -9,7 +9,7 @@ import type { ClientReport } from "../../../protocol/messages/streams/scheduler_
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/fields.ts";
 import type { HeartbeatWorkerReply } from "../../../protocol/messages/requests/membership.ts";
 import type { SchedulerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
-import type { WorkerFacts } from "./worker_state.ts";
+import type { WorkerDescription } from "./worker_state.ts";
 
 /** Whether a client was registered. */
 export interface ClientRegistration {
@@ -61,7 +61,7 @@ export interface Retired {
   /** Operation of the stimulus that is answered. */
   readonly op: "retire";
   /** Information about each worker at its removal, by address. */
-  readonly workers: Readonly<Record<Address, WorkerFacts>>;
+  readonly workers: Readonly<Record<Address, WorkerDescription>>;
 }
 
 /** Answer to `wait-for-workers`: the running workers. */

@@ -64,7 +64,7 @@ export interface AskRunTotals {
 }
 
 /** Asks for the data that the dashboard shows; see `protocol/messages/types/dashboard_data.ts`. */
-export type AskPicture =
+export type DashboardRequest =
   | { readonly op: "picture"; /** Whether to include more than chart data. */ readonly isWhole: boolean }
   | { readonly op: "task_graph" }
   | { readonly op: "task_list"; readonly filter: TaskFilter }
@@ -72,7 +72,7 @@ export type AskPicture =
 
 /** A request that an extension answers. */
 export type ExtensionRequest =
-  | AskPicture
+  | DashboardRequest
   | AskProgress
   | AskRunTotals
   | AwaitProgress

@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
 import type { TaskState } from "./task_state.ts";
 
@@ -23,7 +23,7 @@ const LOST_VALUES_MAX = 1000;
 
 /** The most recently lost scattered values. */
 export class LostValues {
-  readonly #values = new TextMap<Key, LostValue>();
+  readonly #values = new StringMap<Key, LostValue>();
 
   /** Remembers a value that was lost with a worker. */
   add(value: LostValue): void {

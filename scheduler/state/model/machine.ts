@@ -9,7 +9,7 @@ import { hasSameBytes } from "../../../internal/bytes.ts";
 import { Recommendations } from "../../../internal/machine/recommendations.ts";
 import { Story } from "../../../internal/machine/story.ts";
 import { KeyTable } from "../../../internal/collections/key_table.ts";
-import { TextMap, TextSet } from "../../../internal/collections/string_map.ts";
+import { StringMap, StringSet } from "../../../internal/collections/string_map.ts";
 import type { Address, ClientId, Key } from "../../../protocol/messages/types/fields.ts";
 import { type RunSpec, type Runtime, runtimeOf } from "../../../protocol/messages/types/run_spec.ts";
 import { DisconnectedClients } from "./disconnected_clients.ts";
@@ -174,9 +174,9 @@ export class SchedulerMachine {
   /** Which workers can't fetch from which others. */
   readonly reach: Reachability = new Reachability();
   /** Registered workers. */
-  readonly workers: Map<Address, WorkerState> = new TextMap();
+  readonly workers: Map<Address, WorkerState> = new StringMap();
   /** Registered clients. */
-  readonly clients: Map<ClientId, ClientState> = new TextMap();
+  readonly clients: Map<ClientId, ClientState> = new StringMap();
   /** Disconnected clients that may still reconnect. */
   readonly away: DisconnectedClients = new DisconnectedClients();
   /** Groups of tasks. */
@@ -188,7 +188,7 @@ export class SchedulerMachine {
   readonly workersByName: WorkerNames = new WorkerNames();
   /** All pools that have had workers or tasks. */
   readonly pools: Pool[] = [];
-  readonly #types: Map<string, Uint8Array> = new TextMap();
+  readonly #types: Map<string, Uint8Array> = new StringMap();
 
   /** Estimated bandwidth between workers, in bytes per second. */
   bandwidth: number;
@@ -217,7 +217,7 @@ export class SchedulerMachine {
   /** Results that have, or recently had, more than one holder. */
   readonly copied: Set<TaskState> = new Set();
   /** Whether replicas or workers have changed since the retirements were last checked. */
-  hasReplicaNews = false;
+  replicasChanged = false;
   /** Whether a worker has started running since `waits` was last checked. */
   hasNewRunningWorker = false;
   /** Requests that wait for running workers, by `ask` id. */
@@ -229,11 +229,11 @@ export class SchedulerMachine {
   /** Tasks whose state changes are reported to extensions, each with its number of watchers. */
   readonly watched: Map<TaskState, number> = new Map();
   /** Unknown keys for which extensions wait. */
-  readonly awaitedKeys: Set<Key> = new TextSet();
+  readonly awaitedKeys: Set<Key> = new StringSet();
   /** Awaited keys that became known during the current stimulus. */
   appearedKeys: Key[] = [];
   /** Spans by their ids, the oldest first. */
-  readonly spans: Map<string, Span> = new TextMap();
+  readonly spans: Map<string, Span> = new StringMap();
   /** Number of tasks with a {@linkcode TaskState.sentAheadTo}. */
   followerCount = 0;
   /** Workers on which a thread ran out of work in this batch, once per thread; see `spreading.ts`. */
@@ -242,7 +242,9 @@ export class SchedulerMachine {
   readonly postponed: DeferredPlacements = new DeferredPlacements();
   /** Seconds that high-priority tasks waited on workers before they were recalled; see `urgent_tasks.ts`. */
   readonly urgentWaits: WeakMap<TaskState, number> = new WeakMap();
-  /** Tasks placed during the current stimulus whose dependent may be sent ahead; see `chain_pipelining.ts`. */
+  /**
+   * Tasks placed during the current stimulus whose dependent may be sent ahead; see `chain_pipelining.ts`.
+   */
   placed: TaskState[] = [];
   /** Failed tasks that are waiting out their retry delay. */
   readonly pauses: RetryDelays = new RetryDelays();

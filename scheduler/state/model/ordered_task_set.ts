@@ -4,11 +4,11 @@
  * @module
  */
 
-import { IndexedLine } from "../../../internal/collections/intrusive_ordered_set.ts";
+import { IntrusiveOrderedSet } from "../../../internal/collections/intrusive_ordered_set.ts";
 import type { TaskState } from "./task_state.ts";
 
 /** A worker's assigned tasks, or queued tasks, in insertion order. A task can be in only one such set. */
-export class OrderedTaskSet extends IndexedLine<TaskState> {
+export class OrderedTaskSet extends IntrusiveOrderedSet<TaskState> {
   /** Returns up to `count` tasks, from the last one backwards. */
   latest(count: number): TaskState[] {
     const tasks: TaskState[] = [];

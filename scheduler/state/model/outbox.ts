@@ -42,11 +42,12 @@ export class OutboxBuilder {
   }
 
   /**
-   * Adds a message to a client. Dropped if it is disconnected: it is resynchronized on reconnect (`client_reconnect.ts`).
+   * Adds a message to a client. Dropped if it is disconnected: it is resynchronized on reconnect
+   * (`client_reconnect.ts`).
    */
   sendToClient(cs: ClientState, report: ClientReport): void { // hot: per task
     assert(!cs.hasLeft, "Cannot send a message to a removed client");
-    if (cs.awayUntil !== null) return;
+    if (cs.reconnectDeadline !== null) return;
     this.confirm(cs);
     if (cs.outbox.length === 0) this.#clients = added(this.#clients, cs);
     cs.outbox = added(cs.outbox, report);

@@ -7,7 +7,7 @@
 import type { Address, WorkerStatus } from "../../../protocol/messages/types/fields.ts";
 import type { ReplicaRequests } from "./replica_requests.ts";
 import type { Renewal } from "./replica_retry_schedule.ts";
-import type { WorkerFacts, WorkerState } from "./worker_state.ts";
+import type { WorkerDescription, WorkerState } from "./worker_state.ts";
 
 /**
  * How many workers to close. Without `n` and `target`, idle workers are closed as long as the remaining
@@ -73,5 +73,5 @@ export interface RetireRequest {
   /** Workers that are not drained yet. */
   readonly waiting: Set<WorkerState>;
   /** Workers that were retired. */
-  readonly retired: Record<Address, WorkerFacts>;
+  readonly retired: Record<Address, WorkerDescription>;
 }

@@ -8,7 +8,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { keySplit, keySplitGroup } from "../../../protocol/messages/types/key_split.ts";
@@ -28,9 +28,9 @@ export class TaskGroups {
   readonly #rules: GroupRules;
   /** Groups by function, including kept ones without tasks. */
   readonly #ofFunctions: Map<FunctionHash, TaskGroup> = new Map();
-  readonly #ofNames: Map<string, TaskGroup> = new TextMap();
+  readonly #ofNames: Map<string, TaskGroup> = new StringMap();
   /** Durations of the tasks without a function, by key prefix. */
-  readonly #prefixes: Map<string, TaskPrefix> = new TextMap();
+  readonly #prefixes: Map<string, TaskPrefix> = new StringMap();
   /**
    * Functions whose group became empty and was kept, oldest first. An entry stays when its group gets tasks
    * again, because most clients reuse a function many times.
@@ -43,7 +43,7 @@ export class TaskGroups {
   /** Number of tasks in groups that were dropped. */
   #forgotten = 0;
   /** Number of worker deaths, by the name of the tasks that were running. */
-  readonly #deaths: Map<string, number> = new TextMap();
+  readonly #deaths: Map<string, number> = new StringMap();
 
   /**
    * @param defaultDurations Assumed seconds per task until the first one has run, by key prefix.
@@ -187,7 +187,7 @@ export class TaskGroups {
 
   /** Returns the bytes of the results that workers hold, by the name of the tasks. */
   bytesByName(): Map<string, number> {
-    const found = new TextMap<string, number>();
+    const found = new StringMap<string, number>();
     for (const { name, heldBytes } of this.values()) {
       if (heldBytes > 0) found.set(name, (found.get(name) ?? 0) + heldBytes);
     }
@@ -199,7 +199,7 @@ export class TaskGroups {
    * different names, and functions can share a name.
    */
   countsByName(): Map<string, Record<string, number>> {
-    const found = new TextMap<string, Record<string, number>>();
+    const found = new StringMap<string, Record<string, number>>();
     for (const group of this.values()) {
       const counts = found.get(group.name) ?? {};
       STATE_NAMES.forEach((name, state) => {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { IndexedLine } from "../../../internal/collections/intrusive_ordered_set.ts";
+import { IntrusiveOrderedSet } from "../../../internal/collections/intrusive_ordered_set.ts";
 import type { TaskState } from "./task_state.ts";
 
 /** Shared empty value of `#others`, which most sets never need. */
@@ -14,7 +14,7 @@ const NOTHING: Set<TaskState> = new Set();
  * A set of tasks. Most tasks are in only one set of a kind, and store their index in its array. Only tasks
  * that are in several sets need a hash table.
  */
-abstract class TaskSet extends IndexedLine<TaskState> {
+abstract class TaskSet extends IntrusiveOrderedSet<TaskState> {
   /** Members whose stored index belongs to another set. */
   #others: Set<TaskState> = NOTHING;
 

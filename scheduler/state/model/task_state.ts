@@ -13,7 +13,7 @@ import {
   type RunSpec,
   type TaskArguments,
 } from "../../../protocol/messages/types/run_spec.ts";
-import type { FrameText } from "../../../protocol/framing/frame_strings.ts";
+import type { FrameString } from "../../../protocol/framing/frame_strings.ts";
 import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import { assert } from "../../../internal/assert.ts";
 import { hasSameBytes } from "../../../internal/bytes.ts";
@@ -146,7 +146,8 @@ export class TaskState extends DetailedTask {
   /** Worker to which the task is assigned. */
   processingOn: WorkerState | null = null;
   /**
-   * Worker to which this still-waiting task was sent ahead, as its input is computed there (`chain_pipelining.ts`).
+   * Worker to which this still-waiting task was sent ahead, as its input is computed there
+   * (`chain_pipelining.ts`).
    */
   sentAheadTo: WorkerState | null = null;
   /** Time at which the task became ready, in ticks ({@linkcode tickOf}). */
@@ -160,7 +161,7 @@ export class TaskState extends DetailedTask {
   /**
    * Copy of a small result, kept while workers hold it, for inlining into dependents (`inlined_inputs.ts`).
    */
-  smallResult: FrameText | null = null;
+  smallResult: FrameString | null = null;
 
   #alone: Members<TaskState> | null = null;
 

@@ -7,7 +7,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { WaitingFacts } from "../../../protocol/messages/types/cluster_info.ts";
 import { type Runtime, WORKER_FOR } from "../../../protocol/messages/types/run_spec.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
@@ -52,15 +52,15 @@ export function noteGraphs(m: SchedulerMachine, { client, count }: GraphsWait): 
 }
 
 /** Yields the tasks that no worker may run, and the queued tasks of pools that have no workers. */
-export function* strandedTasks(m: SchedulerMachine): Generator<TaskState, void, undefined> {
+export function* unrunnableTasks(m: SchedulerMachine): Generator<TaskState, void, undefined> {
   for (const pool of m.pools) {
     yield* pool.unrunnable;
     if (pool.workers.length === 0) yield* pool.queued.values();
   }
 }
 
-/** Returns the number of {@linkcode strandedTasks}. */
-export function strandedCount(m: SchedulerMachine): number {
+/** Returns the number of {@linkcode unrunnableTasks}. */
+export function unrunnableCount(m: SchedulerMachine): number {
   let count = 0;
   for (const pool of m.pools) {
     count += pool.unrunnable.size + (pool.workers.length === 0 ? pool.queued.size : 0);
@@ -69,14 +69,14 @@ export function strandedCount(m: SchedulerMachine): number {
 }
 
 /** Returns the numbers of unrunnable tasks and graphs, by reason. */
-export function strandedGroups(m: SchedulerMachine): WaitingFacts[] {
-  const counts = new TextMap<string, { tasks: number; graphs: number }>();
+export function unrunnableByReason(m: SchedulerMachine): WaitingFacts[] {
+  const counts = new StringMap<string, { tasks: number; graphs: number }>();
   const countOf = (reason: string) => {
     let found = counts.get(reason);
     if (found === undefined) counts.set(reason, found = { tasks: 0, graphs: 0 });
     return found;
   };
-  for (const ts of strandedTasks(m).take(EXAMINED_MAX)) countOf(reasonOf(m, ts)).tasks++;
+  for (const ts of unrunnableTasks(m).take(EXAMINED_MAX)) countOf(reasonOf(m, ts)).tasks++;
   for (const count of m.stranded.graphs.values()) countOf(missing("python")).graphs += count;
   return Array.from(counts, ([reason, found]) => ({ reason, ...found }));
 }
@@ -87,12 +87,12 @@ export function warnOfUnrunnable(m: SchedulerMachine, now: number): void { // ho
   if (stranded.checkAt === Infinity) {
     if (!stranded.hasChanged) return;
     stranded.hasChanged = false;
-    stranded.tasks = new Set(strandedTasks(m).take(EXAMINED_MAX));
+    stranded.tasks = new Set(unrunnableTasks(m).take(EXAMINED_MAX));
     stranded.checkAt = now + WARN_AFTER_SECONDS;
   }
   assert(!Number.isNaN(stranded.checkAt), "The time of the next check for unrunnable tasks is NaN");
   if (now < stranded.checkAt) return;
-  const tasks = new Set(strandedTasks(m).take(EXAMINED_MAX));
+  const tasks = new Set(unrunnableTasks(m).take(EXAMINED_MAX));
   const warned = new Map<ClientState, string>();
   for (const [cs, notice] of noticesOf(m, tasks.intersection(stranded.tasks))) {
     const reasons = [...notice.keys()].join("; ");

@@ -2,20 +2,20 @@
  * Finds workers by the names that clients use for them.
  *
  * Names can be numbers, as in Dask's `LocalCluster`. In Python, 7 and "7" are different names, so a number is
- * stored in its canonical form (`protocol/msgpack/canonical_keys.ts`). TypeScript clients and command lines have only
- * strings, so "7" also finds the worker named 7, unless another worker is named "7".
+ * stored in its canonical form (`protocol/msgpack/canonical_keys.ts`). TypeScript clients and command lines
+ * have only strings, so "7" also finds the worker named 7, unless another worker is named "7".
  *
  * @module
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import { withoutScheme } from "../../../protocol/messages/types/address.ts";
 import { canonicalForm, MARK } from "../../../protocol/msgpack/canonical_keys.ts";
 import type { WorkerInfo, WorkerState } from "./worker_state.ts";
 
 /** Workers by address (with and without scheme), by name and by host. A host can have many. */
-export class WorkerNames extends TextMap<string, Set<WorkerState>> {
+export class WorkerNames extends StringMap<string, Set<WorkerState>> {
   /** Adds a worker that joins. */
   add(ws: WorkerState): void {
     for (const name of namesOf(ws)) {

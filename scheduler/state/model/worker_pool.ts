@@ -38,7 +38,8 @@ export class Pool {
    */
   readonly overtaken: WorkerSet = new WorkerSet(this, 64);
   /**
-   * Workers that owe the queue a slot, once per missed turn; cleared after each fill. See `queue_starvation.ts`.
+   * Workers that owe the queue a slot, once per missed turn; cleared after each fill. See
+   * `queue_starvation.ts`.
    */
   readonly owingTurns: WorkerState[] = [];
   /** Ready tasks for which all workers are full. */
@@ -56,7 +57,7 @@ export class Pool {
    * Cache of the running workers that have the resources last asked for. Set it to null whenever a worker
    * joins, leaves, or changes its status or resources.
    */
-  lastSuppliers:
+  resourceWorkersCache:
     | { readonly needed: Readonly<Record<string, number>>; readonly workers: ReadonlySet<WorkerState> }
     | null = null;
   /** Number of threads of the workers. */
@@ -81,7 +82,7 @@ export class Pool {
     assert(ws.pool === this, () => `Worker ${ws.address} belongs to another pool`);
     assert(ws.nthreads > 0, () => `Worker ${ws.address} joins without threads`);
     this.nthreads += ws.nthreads;
-    this.lastSuppliers = null;
+    this.resourceWorkersCache = null;
     this.workers = [...this.workers, ws].sort(byAddress);
   }
 
@@ -98,7 +99,7 @@ export class Pool {
   remove(ws: WorkerState): void {
     assert(!this.running.has(ws), () => `Worker ${ws.address} leaves its pool while in the running set`);
     this.nthreads -= ws.nthreads;
-    this.lastSuppliers = null;
+    this.resourceWorkersCache = null;
     this.overtaken.delete(ws);
     if (this.warm === ws) this.warm = null;
     this.workers = this.workers.filter((other) => other !== ws);

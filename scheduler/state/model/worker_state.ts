@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import { workerLabel } from "../../../internal/worker_label.ts";
 import { hostOf } from "../../../protocol/messages/types/address.ts";
 import type { Address, Key, WorkerStatus } from "../../../protocol/messages/types/fields.ts";
@@ -69,7 +69,7 @@ export interface FreeOrder {
 }
 
 /** Information about a worker. */
-export interface WorkerFacts {
+export interface WorkerDescription {
   /** Address that peers dial. */
   readonly address: Address;
   /** Unique in the cluster. */
@@ -141,7 +141,7 @@ export class WorkerState {
   /** Whether to send a `COUNT_OF_FREES` query after the messages in the outbox. */
   needsFreeCount = false;
   /** Recent orders to free scattered values, oldest first. */
-  readonly freeing: Map<Key, FreeOrder> = new TextMap();
+  readonly freeing: Map<Key, FreeOrder> = new StringMap();
   /**
    * Number of the last expired order to free an unregistered value. Values received before it may be gone.
    */
@@ -150,7 +150,7 @@ export class WorkerState {
    * Results that the scheduler sent to this worker and that it has not acknowledged, with the stimulus id of
    * the message. Until the acknowledgement, the worker's other reports about these keys are stale.
    */
-  readonly handedOver: Map<Key, string> = new TextMap();
+  readonly handedOver: Map<Key, string> = new StringMap();
   /** Bytes of the results it holds. */
   nbytes = 0;
   /** Results that this worker must fetch, each with the number of its tasks that need the result. */
@@ -251,7 +251,7 @@ export class WorkerState {
 }
 
 /** Returns information about a worker as plain data. */
-export function factsOf(ws: WorkerState): WorkerFacts {
+export function factsOf(ws: WorkerState): WorkerDescription {
   const { info } = ws;
   return {
     address: ws.address,

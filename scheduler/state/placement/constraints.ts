@@ -13,7 +13,7 @@
  * @module
  */
 
-import { TextSet } from "../../../internal/collections/string_map.ts";
+import { StringSet } from "../../../internal/collections/string_map.ts";
 import type { SchedulerMachine } from "../model/machine.ts";
 import type { Pool } from "../model/worker_pool.ts";
 import type { TaskState } from "../model/task_state.ts";
@@ -33,11 +33,11 @@ export function validWorkers(m: SchedulerMachine, ts: TaskState): ReadonlySet<Wo
  * Returns the running workers that have these resources. Cached, as consecutive tasks mostly need the same.
  */
 function workersWith(pool: Pool, needed: Readonly<Record<string, number>>): ReadonlySet<WorkerState> {
-  if (pool.lastSuppliers === null || !isSameNeed(pool.lastSuppliers.needed, needed)) {
+  if (pool.resourceWorkersCache === null || !isSameNeed(pool.resourceWorkersCache.needed, needed)) {
     const workers = new Set(pool.running.values().filter((ws) => hasResources(ws, needed)));
-    pool.lastSuppliers = { needed, workers };
+    pool.resourceWorkersCache = { needed, workers };
   }
-  return pool.lastSuppliers.workers;
+  return pool.resourceWorkersCache.workers;
 }
 
 function isSameNeed(left: Readonly<Record<string, number>>, right: typeof left): boolean {
@@ -99,7 +99,7 @@ const longLists = new WeakMap<readonly string[], ReadonlySet<string>>();
 function matchableNames(m: SchedulerMachine, names: readonly string[]): Iterable<string> {
   if (names.length <= m.workersByName.size) return names;
   let wanted = longLists.get(names);
-  if (wanted === undefined) longLists.set(names, wanted = new TextSet(names));
+  if (wanted === undefined) longLists.set(names, wanted = new StringSet(names));
   const found: string[] = [];
   for (const name of m.workersByName.keys()) if (wanted.has(name)) found.push(name);
   return found;

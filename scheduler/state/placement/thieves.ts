@@ -233,8 +233,8 @@ function earliest(ts: TaskState, thieves: Iterable<Thief>): Thief | undefined {
 
 /**
  * Returns the best worker for a task that `ws` has given back; `null` if no other worker may run it, or no
- * idle one can fetch its inputs. The task would circulate among busy workers, so `rerouting.ts` decides in that
- * case.
+ * idle one can fetch its inputs. The task would circulate among busy workers, so `rerouting.ts` decides in
+ * that case.
  */
 export function decideOtherWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): WorkerState | null {
   assert(ts.pool === ws.pool, "A task was given back by a worker of another pool");

@@ -185,9 +185,9 @@ function startOn(m: SchedulerMachine, ts: TaskState, ws: WorkerState): number {
   // If a task has ended since urgent tasks arrived, they are running on its thread.
   if (count > 0 && ws.overtakenAt < ws.progressAt) return Math.max(ahead, running) + fetching;
   const usual = usualSeconds(ws);
-  const untilFree = (Math.max(usual - running, 0) + REST_MIN * usual) / ws.nthreads;
+  const getDataWithRetries = (Math.max(usual - running, 0) + REST_MIN * usual) / ws.nthreads;
   const overdue = Math.max(running - usual, 0); // an overdue task is expected to need as long again
-  return untilFree + overdue + ahead + fetching;
+  return getDataWithRetries + overdue + ahead + fetching;
 }
 
 /**

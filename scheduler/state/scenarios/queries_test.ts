@@ -75,9 +75,9 @@ Deno.test("SchedulerState lists what a worker has once, however often a peer nam
   assertEquals(lists, 1);
 });
 
-Deno.test("SchedulerState.workerFacts yields the registration data of as many workers as asked for", () => {
+Deno.test("SchedulerState.describeWorkers yields the registration data of as many workers as asked for", () => {
   const { state } = busyCluster();
-  const [a, b] = state.workerFacts();
+  const [a, b] = state.describeWorkers();
   assertEquals(a, {
     address: A,
     name: "ay",
@@ -108,7 +108,7 @@ Deno.test("SchedulerState.workerFacts yields the registration data of as many wo
     nanny: "tls://10.0.0.2:1" as Address,
     hasActors: false,
   });
-  const counts = [0, 1, 2, 3].map((most) => [...state.workerFacts(most)].length);
+  const counts = [0, 1, 2, 3].map((most) => [...state.describeWorkers(most)].length);
   assertEquals(counts, [0, 1, 2, 2]);
 });
 

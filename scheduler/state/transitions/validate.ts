@@ -125,7 +125,7 @@ export function validateMachine(m: SchedulerMachine): void {
   for (const cs of m.clients.values()) {
     for (const ts of cs.wantsWhat) check(ts.whoWants.has(cs), `"${ts.key}" does not know client ${cs.id}`);
     check(
-      m.away.has(cs) === (cs.awayUntil !== null),
+      m.away.has(cs) === (cs.reconnectDeadline !== null),
       `client ${cs.id} has an inconsistent disconnected state`,
     );
   }
@@ -206,7 +206,7 @@ function checkPool(check: Check, m: SchedulerMachine, pool: Pool): void {
   for (const ws of workers) check(m.workers.get(ws.address) === ws, `${ws.address} is unknown`);
   for (const ws of running) check(workers.includes(ws), `${ws.address} is running, but not in its pool`);
   for (const ws of idle) check(running.has(ws) && !saturated.has(ws), `${ws.address} is not idle`);
-  const { lastSuppliers: cached } = pool;
+  const { resourceWorkersCache: cached } = pool;
   if (cached !== null) {
     const now = new Set(running.values().filter((ws) => hasResources(ws, cached.needed)));
     check(now.symmetricDifference(cached.workers).size === 0, "the cache of workers with resources is stale");

@@ -29,7 +29,7 @@ export function dump(m: SchedulerMachine, exclude: ReadonlySet<string>): Fields 
     return Object.fromEntries(Array.from(items, (item) => [name(item), without(fields(item))]));
   };
   const typenames = m.typenames();
-  const textsOf = errorTexts();
+  const stringsOf = errorTexts();
   const parts: Readonly<Record<string, () => unknown>> = {
     transition_log: () =>
       m.story.withRecommendations().map(({ key, start, finish, recommendations, stimulusId, time }) => {
@@ -39,7 +39,7 @@ export function dump(m: SchedulerMachine, exclude: ReadonlySet<string>): Fields 
     tasks: () =>
       all(m.tasks.values(), ({ key }) => keyText(key), (ts) => ({
         ...taskFields(ts),
-        ...textsOf(ts.failure),
+        ...stringsOf(ts.failure),
         type: typenames.get(ts.type) ?? null,
       })),
     task_groups: () => all(m.groups.values(), ({ groupName }) => groupName, groupFields),

@@ -10,7 +10,7 @@ import type { MoveTotals } from "../model/stealing_costs.ts";
 import { State } from "../model/task_state.ts";
 
 /** Counts of workers and tasks. */
-export interface SchedulerTally {
+export interface MonitoringCounts {
   /** Number of workers by load and status. */
   readonly workers: {
     /** Workers with too little work. */
@@ -61,7 +61,7 @@ export interface SchedulerTally {
  * Sums the running counters of workers and groups. It does not scan the tasks, of which there can be
  * millions.
  */
-export function tallyOf(m: SchedulerMachine): SchedulerTally {
+export function tallyOf(m: SchedulerMachine): MonitoringCounts {
   let [running, idle, saturated, paused] = [0, 0, 0, 0];
   for (const pool of m.pools) {
     running += pool.running.size;

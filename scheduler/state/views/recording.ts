@@ -14,13 +14,13 @@ import type { SchedulerStateOptions } from "../model/machine.ts";
 import type { SchedulerStimulus } from "../model/stimulus.ts";
 
 /** Version of the format. */
-export const JOURNAL_VERSION = 2;
+export const RECORDING_VERSION = 2;
 
 /** Options of a machine that can be recorded. */
 export type RecordedOptions = Omit<SchedulerStateOptions, "encodeError">;
 
 /** Content of a line. */
-export type JournalEntry =
+export type RecordingEntry =
   /** First line. `journal` is the format version; `version` is the package version, absent before 0.2.0. */
   | { readonly journal: number; readonly version?: string; readonly options: RecordedOptions }
   /** Stimuli that were handled together, and the time in seconds since the epoch. */
@@ -29,7 +29,7 @@ export type JournalEntry =
   | { readonly digest: string };
 
 /** Writes an entry as one line, without the line break. */
-export function encodeEntry(entry: JournalEntry): string {
+export function encodeEntry(entry: RecordingEntry): string {
   return JSON.stringify(encoded(entry));
 }
 
@@ -38,20 +38,20 @@ export function encodeEntry(entry: JournalEntry): string {
  *
  * @throws {SyntaxError} If the line is not an entry of a recording in this format version.
  */
-export function decodeEntry(line: string): JournalEntry {
+export function decodeEntry(line: string): RecordingEntry {
   const entry = decoded(JSON.parse(line)) as Partial<Record<string, unknown>>;
   if (typeof entry !== "object" || entry === null) {
     throw new SyntaxError("The line is not an entry of a scheduler recording");
   }
-  if ("journal" in entry && entry["journal"] !== JOURNAL_VERSION) {
+  if ("journal" in entry && entry["journal"] !== RECORDING_VERSION) {
     throw new SyntaxError(
-      `The recording has format version ${entry["journal"]}, but only ${JOURNAL_VERSION} is supported`,
+      `The recording has format version ${entry["journal"]}, but only ${RECORDING_VERSION} is supported`,
     );
   }
   if (!("journal" in entry || "digest" in entry || Array.isArray(entry["stimuli"]))) {
     throw new SyntaxError("The line is not an entry of a scheduler recording");
   }
-  return entry as unknown as JournalEntry;
+  return entry as unknown as RecordingEntry;
 }
 
 function encoded(value: unknown): unknown {

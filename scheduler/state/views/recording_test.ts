@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { EnumMember, Float, Pickled, Serialized } from "../../../protocol/msgpack/serialized.ts";
-import { decodeEntry, encodeEntry, type JournalEntry } from "./recording.ts";
+import { decodeEntry, encodeEntry, type RecordingEntry } from "./recording.ts";
 import type { SchedulerStimulus } from "../model/stimulus.ts";
 
 /** A value in the place of stimuli. */
@@ -70,7 +70,7 @@ Deno.test("decodeEntry keeps keys of any name, and single-key objects that are n
 });
 
 Deno.test("decodeEntry reads entries of all kinds, and refuses other lines", () => {
-  const entries: readonly JournalEntry[] = [
+  const entries: readonly RecordingEntry[] = [
     { journal: 2, options: { workerTtl: 30 } },
     { now: 1.5, stimuli: [] },
     { digest: "abc" },

@@ -9,7 +9,7 @@ import type { Address, ClientId, Key } from "../../../protocol/messages/types/fi
 import type { SchedulerMachine } from "../model/machine.ts";
 import type { Span } from "../model/spans.ts";
 import type { StateName, TaskState } from "../model/task_state.ts";
-import { factsOf, type WorkerFacts, type WorkerState } from "../model/worker_state.ts";
+import { factsOf, type WorkerDescription, type WorkerState } from "../model/worker_state.ts";
 
 /** A task. */
 export interface TaskSnapshot {
@@ -40,7 +40,7 @@ export interface TaskSnapshot {
 }
 
 /** A worker. */
-export interface WorkerSnapshot extends WorkerFacts {
+export interface WorkerSnapshot extends WorkerDescription {
   /** Keys of the tasks assigned to the worker. */
   readonly processing: readonly Key[];
   /** Keys of the results that the worker holds. */

@@ -17,7 +17,7 @@ const LISTED = 100;
 export type TaskRef = readonly [key: Key, state: StateName];
 
 /** Information about a task. Lists are cut off after 100 items. */
-export interface TaskFacts {
+export interface TaskDescription {
   /** Key of the task. */
   readonly key: Key;
   /** State of the task. */
@@ -49,12 +49,12 @@ export interface TaskFacts {
 }
 
 /** Describes a task; undefined if there is none with this key. */
-export function taskFacts(m: SchedulerMachine, key: Key): TaskFacts | undefined {
+export function describeTask(m: SchedulerMachine, key: Key): TaskDescription | undefined {
   const ts = m.tasks.get(key);
   return ts && factsOf(ts);
 }
 
-function factsOf(ts: TaskState): TaskFacts {
+function factsOf(ts: TaskState): TaskDescription {
   return {
     key: ts.key,
     state: ts.stateName,

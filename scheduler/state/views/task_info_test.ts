@@ -3,13 +3,13 @@ import type { Key } from "../../../protocol/messages/types/fields.ts";
 import { A, ALICE, SchedulerFixture } from "../../../tests/support/scheduler_fixture.ts";
 import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
-Deno.test("taskFacts reports where a task is, and the size of its result once that is known", () => {
+Deno.test("describeTask reports where a task is, and the size of its result once that is known", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]]]));
   fixture.finish("x", 0);
   const told = ["x", "y", "unknown"].map((key) => {
-    const facts = fixture.state.taskFacts(key as Key);
+    const facts = fixture.state.describeTask(key as Key);
     return facts && [facts.nbytes, facts.whoHas, facts.processingOn, facts.dependencies, facts.dependents];
   });
   assertEquals<unknown>(told, [

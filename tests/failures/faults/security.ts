@@ -101,7 +101,7 @@ export const SECURITY: Faults = {
       "`require-encryption: false` in a file let workers in over plain text beside TLS flags, without a word.",
     tests: [[
       "comm/core/load_options_test.ts",
-      "linkOptions warns once where a setting allows plain text beside certificates",
+      "commOptions warns once where a setting allows plain text beside certificates",
     ]],
   },
   S10: {
@@ -113,7 +113,7 @@ export const SECURITY: Faults = {
       ],
       [
         "tests/cli/check_test.ts",
-        "checkLink names the certificate that a server shows without having its key",
+        "checkEncryption names the certificate that a server shows without having its key",
       ],
       ["security/live/context_test.ts", "loadTlsContext refuses a key of another certificate"],
     ],

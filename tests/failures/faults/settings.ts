@@ -12,7 +12,7 @@ export const SETTINGS: Faults = {
   P2: {
     what: "Hosts that Dask takes, such as `tls://[::1]`, were refused.",
     tests: [
-      ["comm/core/plaintext_policy_test.ts", 'listenPlace takes the host "${host}" as Dask does'],
+      ["comm/core/plaintext_policy_test.ts", 'listenEndpoint takes the host "${host}" as Dask does'],
       ["tests/cli/plain_text_test.ts", "listen on hosts with scheme, port and IPv6 address"],
     ],
   },

@@ -6,7 +6,7 @@
 
 import { createHash } from "node:crypto";
 import { encodeFrames, FrameReader } from "../../../protocol/framing/frames.ts";
-import { SHORT_FORMS } from "../../../protocol/messages/streams/compact_forms.ts";
+import { COMPACT_FORMS } from "../../../protocol/messages/streams/compact_forms.ts";
 import { decodeLimits, decodeMessage, encodeMessage } from "../../../protocol/framing/message.ts";
 import type { RawMessage } from "../../../protocol/messages/types/fields.ts";
 import { DASK_MESSAGES, DASK_REQUESTS } from "../dask_requests.ts";
@@ -30,7 +30,7 @@ const FILES = ["framing", "encoding", "handshake", "errors", "transcript-inc", "
 /** Bytes above which a message is left out: damage to bulk finds nothing more. */
 const LARGEST = 64 * 1024;
 
-const OWN_LIMITS = decodeLimits({ forms: SHORT_FORMS });
+const OWN_LIMITS = decodeLimits({ forms: COMPACT_FORMS });
 
 /** Decodes a message as roles of this package do among themselves: with short forms and numbered texts. */
 export function decodeOwn(frames: readonly Uint8Array[]): unknown {
@@ -52,7 +52,7 @@ export function corpus(): Corpus {
     .map((vector) => fromBase64(vector["wire"]));
   const own = ownMessages().flatMap((message) => {
     const long = flat(encodeFrames(encodeMessage(message)));
-    const short = flat(encodeFrames(encodeMessage(message, { forms: SHORT_FORMS })));
+    const short = flat(encodeFrames(encodeMessage(message, { forms: COMPACT_FORMS })));
     return short.length < long.length ? [long, short] : [long];
   });
   return {

@@ -5,13 +5,13 @@
  */
 
 import { connect } from "../../../comm/core/connect.ts";
-import { linkOptions } from "../../../comm/core/load_options.ts";
+import { commOptions } from "../../../comm/core/load_options.ts";
 import type { Security } from "../../../mod.ts";
 
 const BATCH = Array.from({ length: 1000 }, () => ({ op: "report-key", key: "x" }));
 
 async function flood(address: string, security: Security | undefined): Promise<void> {
-  const comm = await connect(address, await linkOptions(security, "client"));
+  const comm = await connect(address, await commOptions(security, "client"));
   await comm.write({ op: "flood", reply: false });
   while (!comm.closed) await comm.write(BATCH).catch(() => {});
 }

@@ -7,7 +7,7 @@
 import { isRecord, type RawMessage } from "../../../protocol/messages/types/fields.ts";
 import { CLIENT_STREAM } from "../../../protocol/messages/streams/client_to_scheduler.ts";
 import {
-  isLacking,
+  isUnimplemented,
   type OperationTable,
   type StreamTable,
 } from "../../../protocol/messages/types/operation_table.ts";
@@ -69,7 +69,7 @@ export function seedsFor(way: Way, role: VictimRole, { captured, own }: Corpus):
     : way === "client's stream"
     ? CLIENT_STREAM
     : WORKER_STREAM;
-  const known = new Set(Object.values(table).filter((row) => !isLacking(row)).map(({ op }) => op));
+  const known = new Set(Object.values(table).filter((row) => !isUnimplemented(row)).map(({ op }) => op));
   const fits = (message: unknown) => opsOf(message).some((op) => known.has(op));
   return all.filter(({ message }) => Array.isArray(message) === (way !== "requests") && fits(message));
 }

@@ -126,7 +126,7 @@ export class Oracle {
   }
 
   /** Whether its task needs a scattered value. */
-  takesValues(future: number): boolean {
+  acceptsScatteredValues(future: number): boolean {
     return this.#of(future).task.closure.values().some(isValue);
   }
 
@@ -144,7 +144,7 @@ export class Oracle {
   /** Whether its task, and all that it needs, can be submitted again as it was, and is not too much. */
   canRepeat(future: number): boolean {
     const { closure } = this.#of(future).task;
-    return closure.size <= LARGEST_REPEATED && !this.takesValues(future) && !this.isNamed(future);
+    return closure.size <= LARGEST_REPEATED && !this.acceptsScatteredValues(future) && !this.isNamed(future);
   }
 
   /** The client that has it. */

@@ -127,8 +127,10 @@ class Generator {
     );
     if (isShared) this.#sync(); // so that the scheduler knows the other client's task
     const args = inputs.map((future): Argument => future === undefined ? random.below(3) : { future });
-    const takesValues = inputs.some((future) => future !== undefined && this.#oracle.takesValues(future));
-    const isNamed = !takesValues && random.chance(0.1);
+    const acceptsScatteredValues = inputs.some((future) =>
+      future !== undefined && this.#oracle.acceptsScatteredValues(future)
+    );
+    const isNamed = !acceptsScatteredValues && random.chance(0.1);
     this.#add(client, fn, args, isNamed ? `c${client}-${random.below(2)}` : undefined);
     if (isShared) this.#sync(); // before the other client gives it up
   }

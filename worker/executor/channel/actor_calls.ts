@@ -7,7 +7,7 @@
 
 import { noteDropped } from "../../../internal/v8/shared_memory.ts";
 import { sum } from "../../../internal/sum.ts";
-import { NONE_BEGUN } from "../../../protocol/messages/requests/actor_handles.ts";
+import { NONE_STARTED } from "../../../protocol/messages/requests/actor_handles.ts";
 import type { ActorReplies, ActorReply } from "../../../protocol/messages/requests/actors.ts";
 import type { Address, Key } from "../../../protocol/messages/types/fields.ts";
 import type { Permissions } from "../../../protocol/messages/types/permissions.ts";
@@ -132,7 +132,7 @@ export class CallServer<Large> {
   }
 }
 
-const findNone: CallActor = (_request, onPart) => onPart(NONE_BEGUN);
+const findNone: CallActor = (_request, onPart) => onPart(NONE_STARTED);
 
 function pack<Large>(packer: Packer<Large>, value: Uint8Array | Serialized): Row { // hot: per call
   const row: Row = [0];

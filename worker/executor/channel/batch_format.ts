@@ -10,7 +10,7 @@
  */
 
 import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
-import type { CarriedInputs } from "../../../protocol/messages/types/run_spec.ts";
+import type { InlinedInputs } from "../../../protocol/messages/types/run_spec.ts";
 import { fillsBuffer } from "../../../internal/v8/buffer_sizes.ts";
 import { sharedCopy } from "../../../internal/v8/shared_memory.ts";
 import { copiedPayload, kindOf, PayloadKind, payloadOfKind } from "../../../protocol/values/payload_kinds.ts";
@@ -59,7 +59,7 @@ export interface PackedExtras {
    */
   readonly spares?: readonly number[];
   /** Inputs inlined in the task: the frame that lists their values, and their paths in the arguments. */
-  readonly carried?: readonly [place: number, length: number, places: CarriedInputs[1]];
+  readonly carried?: readonly [place: number, length: number, places: InlinedInputs[1]];
 }
 
 /**

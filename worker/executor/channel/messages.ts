@@ -8,9 +8,9 @@ import type { MessagePort } from "node:worker_threads";
 import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
 import type { Profile } from "../../../protocol/messages/types/profile.ts";
 import type { LineLevel } from "../executor.ts";
-import type { LinkMessage } from "../connection_proxy.ts";
+import type { ProxyMessage } from "../connection_proxy.ts";
 import type { PackedBytes } from "./batch_format.ts";
-import type { TaskRules } from "../task_settings.ts";
+import type { TaskSettings } from "../task_settings.ts";
 
 /** Minimum bytes of a proxied connection's chunk that is transferred, not copied, to the other thread. */
 const MOVED_BYTES_MIN = 4096;
@@ -53,7 +53,7 @@ export type ThreadCommand =
     /** A message for a connection that the worker proxies for a task. */
     readonly op: "link";
     /** The message. */
-    readonly message: LinkMessage;
+    readonly message: ProxyMessage;
   }
   | {
     /** Triggers garbage collection. */
@@ -124,7 +124,7 @@ export type ThreadReport<Large = ArrayBufferLike> =
     /** A message for a connection that the worker proxies for a task. */
     readonly op: "link";
     /** The message. */
-    readonly message: LinkMessage;
+    readonly message: ProxyMessage;
   }
   | {
     /** The thread can run no more tasks, and must be replaced. */
@@ -150,7 +150,7 @@ export interface ThreadData {
   /** Main module of the process. */
   program?: string;
   /** Settings for running tasks. A pre-started thread gets them in its first message instead. */
-  settings?: TaskRules;
+  settings?: TaskSettings;
 }
 
 /** Calls `listener` with each message. `onmessage` has a third less latency than Node's `"message"` event. */
@@ -160,6 +160,6 @@ export function listenTo<Message>(port: MessagePort, listener: (message: Message
 }
 
 /** Returns the transfer list for a proxied connection's message. Small chunks are faster to copy. */
-export function movedWith(message: LinkMessage): ArrayBuffer[] {
+export function movedWith(message: ProxyMessage): ArrayBuffer[] {
   return message.kind === "bytes" && message.bytes.byteLength >= MOVED_BYTES_MIN ? [message.bytes] : [];
 }

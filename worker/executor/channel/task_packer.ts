@@ -4,7 +4,7 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/collections/string_map.ts";
+import { StringMap } from "../../../internal/collections/string_map.ts";
 import type { FunctionHash, Key } from "../../../protocol/messages/types/fields.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { ExecutionOutcome, ExecutionRequest } from "../executor.ts";
@@ -160,7 +160,7 @@ function packReferences({ references, dependencies }: ExecutionRequest): PackedR
     // both lists usually have the same order
     if (i < dependencies.length && dependencies[i]?.[0] === key) packed[0] = i;
     else {
-      positions ??= new TextMap(dependencies.map(([name], position) => [name, position]));
+      positions ??= new StringMap(dependencies.map(([name], position) => [name, position]));
       packed[0] = positions.get(key) ?? key;
     }
     return packed as unknown as PackedReference;

@@ -20,7 +20,7 @@ import { noteProgram } from "./modules/locked_ranges.ts";
 import { movedWith, type ThreadCommand, type ThreadData, type ThreadReport } from "../channel/messages.ts";
 import { shared, transferList } from "../channel/batch_format.ts";
 import { Slots } from "../channel/slots.ts";
-import type { TaskRules } from "../task_settings.ts";
+import type { TaskSettings } from "../task_settings.ts";
 
 const data = workerData as ThreadData | null;
 const port = data?.port;
@@ -31,7 +31,7 @@ if (!data || port === undefined || memory === undefined || mailboxes === undefin
   throw new Error("This module can't be run directly: it is the entry point of a worker's executor threads");
 }
 const settings = data.settings ??
-  await new Promise<TaskRules>((resolve) => parentPort?.once("message", resolve));
+  await new Promise<TaskSettings>((resolve) => parentPort?.once("message", resolve));
 noteProgram(data.program ?? "");
 delete data.program;
 delete data.port;

@@ -5,15 +5,15 @@
  */
 
 import type { SocketAddress } from "../../../internal/node_conn.ts";
-import type { ByteLink, ExpectedPeer } from "../../../internal/task_services.ts";
-import { freePiece, type LinkMessage, Receipts } from "../connection_proxy.ts";
+import type { ExpectedPeer, ProxiedStream } from "../../../internal/task_services.ts";
+import { freeChunk, type ProxyMessage, Receipts } from "../connection_proxy.ts";
 
-type Post = (message: LinkMessage) => void;
+type Post = (message: ProxyMessage) => void;
 
 /** The proxied connections of one thread. */
-export class TaskLinks {
+export class TaskConnections {
   readonly #post: Post;
-  readonly #links = new Map<number, TaskLink>();
+  readonly #links = new Map<number, TaskConnection>();
   readonly #counter: { messages: number };
   #count = 0;
 
@@ -29,9 +29,9 @@ export class TaskLinks {
     };
   }
 
-  /** See {@linkcode TaskPlace.open}. */
-  async open(address: string, expect: ExpectedPeer, first?: readonly Uint8Array[]): Promise<ByteLink> {
-    const link = new TaskLink(++this.#count, this.#post, () => void this.#links.delete(link.id));
+  /** See {@linkcode TaskServices.open}. */
+  async open(address: string, expect: ExpectedPeer, first?: readonly Uint8Array[]): Promise<ProxiedStream> {
+    const link = new TaskConnection(++this.#count, this.#post, () => void this.#links.delete(link.id));
     this.#links.set(link.id, link);
     this.#post({ kind: "open", id: link.id, address, expect });
     await Promise.all([link.opened, first && link.write(first)]);
@@ -39,7 +39,7 @@ export class TaskLinks {
   }
 
   /** Handles a message from the worker. */
-  handle(message: LinkMessage): void {
+  handle(message: ProxyMessage): void {
     this.#counter.messages++;
     this.#links.get(message.id)?.handle(message);
   }
@@ -47,7 +47,7 @@ export class TaskLinks {
 
 const NO_ADDRESS: SocketAddress = { hostname: "", port: 0 };
 
-class TaskLink implements ByteLink {
+class TaskConnection implements ProxiedStream {
   readonly id: number;
   localAddr = NO_ADDRESS;
   remoteAddr = NO_ADDRESS;
@@ -78,7 +78,7 @@ class TaskLink implements ByteLink {
     return this.#opened.promise;
   }
 
-  handle(message: LinkMessage): void {
+  handle(message: ProxyMessage): void {
     switch (message.kind) {
       case "opened":
         this.localAddr = message.local;
@@ -118,7 +118,7 @@ class TaskLink implements ByteLink {
   }
 
   read(): Promise<Uint8Array | null> {
-    if (this.#lastRead !== undefined) freePiece(this.#lastRead);
+    if (this.#lastRead !== undefined) freeChunk(this.#lastRead);
     this.#lastRead = undefined;
     const chunk = this.#chunks.shift(); // buffered chunks stay readable after a failure
     if (chunk !== undefined) return Promise.resolve(this.#handOut(chunk));

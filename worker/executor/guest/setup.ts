@@ -6,7 +6,7 @@
 
 import process from "node:process";
 import { makeRoom } from "../../../internal/v8/shared_memory.ts";
-import { announcePlace, type ClientTask } from "../../../internal/task_services.ts";
+import { type ClientTask, registerTaskServices } from "../../../internal/task_services.ts";
 import { setErrorLength } from "../../../protocol/values/errors/size_limits.ts";
 import { keyText } from "../../../protocol/msgpack/canonical_keys.ts";
 import { cleanMessagesBy, tracebackText } from "../../../protocol/values/errors/remote_error.ts";
@@ -25,16 +25,16 @@ import { SharedInputs } from "./inputs/shared_inputs.ts";
 import type { Slots } from "../channel/slots.ts";
 import { hideChecks, withoutChecks } from "./functions/stop_checks.ts";
 import { TaskActors } from "./actors/actor_handles.ts";
-import { TaskLinks } from "./proxied_connections.ts";
+import { TaskConnections } from "./proxied_connections.ts";
 import { TaskLoop, type TaskLoopParts } from "./task_loop.ts";
-import type { TaskRules } from "../task_settings.ts";
+import type { TaskSettings } from "../task_settings.ts";
 
 /** What the hosting thread or process provides to the task loop. */
 export interface TaskHost<Large> extends Pick<TaskLoopParts<Large>, "sharesResults" | "processLimit"> {
   /** The shared task table, through which tasks are withdrawn and stopped. */
   readonly slots: Slots;
   /** Settings for running tasks. */
-  readonly settings: TaskRules;
+  readonly settings: TaskSettings;
   /** Sends a report to the executor. */
   readonly post: (report: ThreadReport<Large>) => void;
   /** Converts a large frame of a result for sending. */
@@ -114,8 +114,8 @@ export function startTaskLoop<Large>(host: TaskHost<Large>): RunningTasks {
   const loop: TaskLoop<Large> = new TaskLoop(parts);
   hostFusedRuns(host.slots, () => loop.caller());
   announceTasks(() => loop.currentTask());
-  const links = new TaskLinks((message) => post({ op: "link", message }), pauses);
-  announcePlace({
+  const links = new TaskConnections((message) => post({ op: "link", message }), pauses);
+  registerTaskServices({
     scheduler: settings.scheduler,
     task: () => loop.caller(),
     open: (address, expect, first) => links.open(address, expect, first),

@@ -40,7 +40,7 @@ import { Series } from "./task/series_budget.ts";
 import { sparesOf } from "./inputs/spare_buffers.ts";
 import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./functions/stop_checks.ts";
 import { type ArgumentParts, checkViewed, decodeArguments, functionOf } from "./inputs/task_arguments.ts";
-import type { TaskRules } from "../task_settings.ts";
+import type { TaskSettings } from "../task_settings.ts";
 import { callLater, callWithin } from "./guards/sync_timeout.ts";
 import { UsedInputs } from "./inputs/used_inputs.ts";
 
@@ -70,7 +70,7 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
   /** The task table that is shared with the executor. */
   readonly slots: Slots;
   /** Settings for running tasks. */
-  readonly settings: TaskRules;
+  readonly settings: TaskSettings;
   /** See `processMemoryLimit`. Default: none. */
   readonly processLimit?: ArrayLike<number> | undefined;
   /** Sends a report to the executor. */
@@ -97,7 +97,7 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
 export class TaskLoop<Large> {
   readonly #parts: TaskLoopParts<Large>;
   readonly #slots: Slots;
-  readonly #settings: TaskRules;
+  readonly #settings: TaskSettings;
   readonly #checks: StopChecks;
   readonly #functions: LoadedFunctions;
   readonly #outcomes: OutcomeBatch<Large>;
@@ -209,7 +209,7 @@ export class TaskLoop<Large> {
     this.#slots.setRunner(job?.isStoppable === true ? job.slot : NOBODY);
   }
 
-  /** See `TaskPlace.noteClient`. */
+  /** See `TaskServices.noteClient`. */
   noteClient(): ClientTask {
     const job = this.caller();
     if (job === undefined) throw new DistributedError("NO_TASK", "The task that asks for a client has ended");
@@ -496,9 +496,9 @@ export class TaskLoop<Large> {
     if ((isDue || !isArrayIterationIntact()) && this.#inspect(job)?.isRepaired === false) return;
     const ended = now();
     this.#garbage.beforeResult(job.called - job.start);
-    const isText = isLargeString(value) && this.#parts.sharesResults === true;
+    const isString = isLargeString(value) && this.#parts.sharesResults === true;
     const serialize = job.fn?.isForPython === true ? serializeWithoutColumns : serializeValue;
-    const result = isText ? shareString(value, sparesOf(job)) : serialize(value, "result");
+    const result = isString ? shareString(value, sparesOf(job)) : serialize(value, "result");
     const stop = now();
     job.fn?.ran(stop - job.start);
     this.#outcomes.success(job, ended, stop, typenameOf(value), result);

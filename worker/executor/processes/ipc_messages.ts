@@ -11,7 +11,7 @@ import type { SerializedHeader } from "../../../protocol/msgpack/serialized.ts";
 import type { LineLevel, ProcessUsage } from "../executor.ts";
 import type { PackedCalls, RunTasks, ThreadCommand, ThreadReport } from "../channel/messages.ts";
 import { OutcomeKind, type PackedOutcome } from "../channel/batch_format.ts";
-import type { LinkMessage } from "../connection_proxy.ts";
+import type { ProxyMessage } from "../connection_proxy.ts";
 import type { CacheUpdate, KeptFrames, PipedFrames } from "./frame_cache.ts";
 import { encodeIpcMessage, IpcKind, type IpcMessage, recordOf } from "./ipc_framing.ts";
 
@@ -74,8 +74,8 @@ export function encodeCommand(command: Exclude<ThreadCommand, { op: "run" | "cal
 }
 
 /** Splits a proxied connection's message into its fields and its data buffer. */
-function linkParts(message: LinkMessage): { record: Record<string, unknown>; buffers: ArrayBuffer[] } {
-  const { bytes, ...rest } = message as LinkMessage & { readonly bytes?: ArrayBuffer };
+function linkParts(message: ProxyMessage): { record: Record<string, unknown>; buffers: ArrayBuffer[] } {
+  const { bytes, ...rest } = message as ProxyMessage & { readonly bytes?: ArrayBuffer };
   return { record: { op: "link", message: rest }, buffers: bytes === undefined ? [] : [bytes] };
 }
 
@@ -105,7 +105,7 @@ export function commandFrom(given: IpcMessage, frames: KeptFrames): ThreadComman
     const [bytes] = given.buffers;
     return bytes === undefined
       ? record
-      : { op: "link", message: { ...record.message, bytes } as LinkMessage };
+      : { op: "link", message: { ...record.message, bytes } as ProxyMessage };
   }
   if (!("text" in record)) return record;
   const { op, text, headers, keeping } = record;
@@ -169,13 +169,13 @@ function taskReport(
       check(isInteger(id));
       return { op, id };
     case "log":
-      check(isText(text) && isLevel(level) && typeof slot === "number");
+      check(isString(text) && isLevel(level) && typeof slot === "number");
       return { op, text, level, slot };
     case "stray":
-      check(isText(text));
+      check(isString(text));
       return { op, text };
     case "unusable":
-      check(isText(reason));
+      check(isString(reason));
       return {
         op,
         reason,
@@ -196,7 +196,7 @@ function taskReport(
 }
 
 /** Validates a task's message about a proxied connection. */
-function linkMessage(given: unknown, bytes: ArrayBuffer): LinkMessage {
+function linkMessage(given: unknown, bytes: ArrayBuffer): ProxyMessage {
   check(isRecord(given));
   const { kind, id, address, expect, error } = given;
   check(typeof id === "number");
@@ -225,7 +225,9 @@ function checkCalls(text: string, bytes: number): void {
   const request: unknown = JSON.parse(text);
   check(Array.isArray(request));
   const [id, worker, actor, rows] = request as readonly unknown[];
-  check(isInteger(id) && isName(worker) && isText(actor) && Array.isArray(rows) && rows.length <= CALLS_MAX);
+  check(
+    isInteger(id) && isName(worker) && isString(actor) && Array.isArray(rows) && rows.length <= CALLS_MAX,
+  );
   for (const row of rows as readonly unknown[]) {
     check(Array.isArray(row) && row.length % 2 === 1 && row.every(isInteger));
     for (let at = 2; at < row.length; at += 2) {
@@ -242,7 +244,7 @@ export function outcomesFrom(text: string): readonly PackedOutcome[] {
   check(Array.isArray(rows));
   for (let i = 0; i < rows.length; i++) { // hot: per task
     const row: unknown = rows[i];
-    check(Array.isArray(row) && isText(row[4]) && isText(row[5]));
+    check(Array.isArray(row) && isString(row[4]) && isString(row[5]));
     check(row[1] !== OutcomeKind.declined); // processes run no series
     check(row[1] !== OutcomeKind.selfContained); // processes get no spare buffers
     check(row[1] !== OutcomeKind.success || isName(row[4]));
@@ -258,7 +260,7 @@ export function outcomesFrom(text: string): readonly PackedOutcome[] {
  */
 const TEXT_MAX = 2 ** 20;
 
-function isText(value: unknown): value is string {
+function isString(value: unknown): value is string {
   return typeof value === "string" && value.length <= TEXT_MAX;
 }
 

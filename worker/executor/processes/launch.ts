@@ -16,9 +16,9 @@ import {
   permissionsText,
 } from "../../../protocol/messages/types/permissions.ts";
 import { NPM_HOST } from "../guest/guards/missing_permission.ts";
-import type { TaskRules } from "../task_settings.ts";
+import type { TaskSettings } from "../task_settings.ts";
 import type { CallActor } from "../executor.ts";
-import type { ServeLinks } from "../connection_proxy.ts";
+import type { StartProxy } from "../connection_proxy.ts";
 import type {} from "./sandbox_entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 import type { StartPermissions } from "./start_permissions.ts";
 import { flagsWithoutNpm, mayUseNpm } from "./without_npm.ts";
@@ -29,7 +29,7 @@ import { flagsWithoutNpm, mayUseNpm } from "./without_npm.ts";
  */
 export interface EntryArguments extends StartPermissions {
   /** Settings for running tasks. */
-  readonly settings: TaskRules;
+  readonly settings: TaskSettings;
   /** Memory limit of the process in bytes; 0 for none. */
   readonly memoryBytes: number;
 }
@@ -45,7 +45,7 @@ export interface ProcessOptions extends EntryArguments {
   /** Size in bytes of a process's cache of input frames. */
   readonly keptBytes: number;
   /** Proxies connections for tasks. Absent if tasks can't have clients. */
-  readonly serveLinks?: ServeLinks | undefined;
+  readonly startProxy?: StartProxy | undefined;
   /** Calls actors on behalf of tasks. */
   readonly callActor?: CallActor | undefined;
 }

@@ -115,7 +115,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       heapMib: heapMibOf(options),
       memoryBytes: options.memoryBytes ?? 0,
       keptBytes: keptBytesOf(options.memoryBytes ?? 0, this.nthreads),
-      serveLinks: options.serveLinks,
+      startProxy: options.startProxy,
       callActor: options.callActor,
       settings: settingsOf(options),
     };

@@ -9,7 +9,7 @@ import { runtime } from "../../../internal/runtime.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
 import type { Permissions } from "../../../protocol/messages/types/permissions.ts";
 import type { ExecutionOutcome, ExecutionRequest, LineLevel, ProcessUsage, StopReason } from "../executor.ts";
-import { type LinkMessage, type LinkServer, NO_LINKS, type ServeLinks } from "../connection_proxy.ts";
+import { NO_PROXY_ERROR, type ProxyMessage, type ProxyServer, type StartProxy } from "../connection_proxy.ts";
 import { isRegistered } from "../../../runtime/telemetry/api.ts";
 import { TaskPacker, unpackOutcome } from "../channel/task_packer.ts";
 import { CallServer } from "../channel/actor_calls.ts";
@@ -188,8 +188,8 @@ export class TaskProcess {
   readonly #seceded = new Set<Entry>();
   /** The crash suspect that is running alone, until it ends or secedes. */
   #suspect: Entry | undefined = undefined;
-  readonly #serveLinks: ServeLinks | undefined;
-  #links: LinkServer | undefined = undefined;
+  readonly #startProxy: StartProxy | undefined;
+  #links: ProxyServer | undefined = undefined;
   readonly #calls: CallServer<Frame>;
   /** Entries that were asked to stop. */
   readonly #stopped = new Set<Entry>();
@@ -223,7 +223,7 @@ export class TaskProcess {
     this.number = number;
     this.sandbox = sandbox;
     this.#listener = listener;
-    this.#serveLinks = options.serveLinks;
+    this.#startProxy = options.startProxy;
     this.#calls = new CallServer(
       { large: (frame) => frame, post: (part) => this.#pipes.write(encodeCallReply(part)) },
       options.callActor,
@@ -547,11 +547,11 @@ export class TaskProcess {
   }
 
   /** Passes a message to the proxy for the connections of tasks' clients. */
-  #onLink(message: LinkMessage): void {
-    const answer = (given: LinkMessage) => this.#send({ op: "link", message: given });
-    this.#links ??= this.#serveLinks?.(answer, this.sandbox.permissions);
+  #onLink(message: ProxyMessage): void {
+    const answer = (given: ProxyMessage) => this.#send({ op: "link", message: given });
+    this.#links ??= this.#startProxy?.(answer, this.sandbox.permissions);
     if (this.#links !== undefined) return this.#links.handle(message);
-    if (message.kind === "open") answer({ kind: "end", id: message.id, error: NO_LINKS });
+    if (message.kind === "open") answer({ kind: "end", id: message.id, error: NO_PROXY_ERROR });
   }
 
   #unpack(text: string, bytes: PackedBytes): ExecutionOutcome[] {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { IndexedLine } from "../../../internal/collections/intrusive_ordered_set.ts";
+import { IntrusiveOrderedSet } from "../../../internal/collections/intrusive_ordered_set.ts";
 import type { ExecutionRequest, StopReason } from "../executor.ts";
 import { SLOTS } from "../channel/slots.ts";
 import type { ExecutorThread } from "./thread.ts";
@@ -47,7 +47,7 @@ export class Entry {
 }
 
 /** The entries of one thread, in the order in which they were added. */
-export class Entries extends IndexedLine<Entry> {
+export class Entries extends IntrusiveOrderedSet<Entry> {
   readonly #bySlot = new Array<Entry | undefined>(SLOTS).fill(undefined);
 
   /** Returns the entry that has a slot, if any. */

@@ -278,8 +278,10 @@ Deno.test("A thread decodes an operand for few of the tasks that only read it", 
 Deno.test("A thread keeps a table that tasks go on using over collections of garbage, unless memory is scarce", async () => {
   await using harness = await Harness.start();
   const collect = ofModule(
-    "async () => (await new Promise((resolve) => setTimeout(resolve)), collectAtOnce())",
-    `import { collectAtOnce } from "${import.meta.resolve("../../../internal/v8/garbage_collection.ts")}"`,
+    "async () => (await new Promise((resolve) => setTimeout(resolve)), collectGarbageSync())",
+    `import { collectGarbageSync } from "${
+      import.meta.resolve("../../../internal/v8/garbage_collection.ts")
+    }"`,
   );
   const count = countUses(harness, serializeValue({ text: "x".repeat(SIZE) }));
   const use = () => harness.run(collect).then(count);

@@ -15,7 +15,7 @@ import type {} from "../guest/entry.ts"; // for `deno install`: see `internal/mo
 import { CHANNEL_BYTES } from "../channel/thread_channel.ts";
 import type { ThreadData } from "../channel/messages.ts";
 import { Slots } from "../channel/slots.ts";
-import { heapMibOf, type TaskRules } from "../task_settings.ts";
+import { heapMibOf, type TaskSettings } from "../task_settings.ts";
 
 /** URL of the module that threads run. */
 export const ENTRY: string = new URL("worker/executor/guest/entry.ts", PACKAGE).href;
@@ -40,7 +40,7 @@ export interface LaunchedThread {
 const waiting = new Set<LaunchedThread>();
 
 /** Returns a thread that runs tasks with these settings: a matching pre-started thread, or else a new one. */
-export function launchThread(entry: string, heapMib: number, settings: TaskRules): LaunchedThread {
+export function launchThread(entry: string, heapMib: number, settings: TaskSettings): LaunchedThread {
   const [thread] = waiting;
   if (thread === undefined || entry !== ENTRY || thread.heapMib !== heapMib) {
     return start(entry, heapMib, settings);
@@ -70,7 +70,7 @@ async function endWaiting(): Promise<void> {
   await Promise.all(unused.map(({ worker }) => worker.terminate()));
 }
 
-function start(entry: string, heapMib: number, settings: TaskRules | undefined): LaunchedThread {
+function start(entry: string, heapMib: number, settings: TaskSettings | undefined): LaunchedThread {
   const startedAt = performance.now();
   const { port1, port2 } = new MessageChannel();
   const slots = new Slots();

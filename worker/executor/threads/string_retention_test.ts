@@ -14,8 +14,8 @@ const ROOT = PACKAGE.href;
  */
 async function keepsAll(input: string[], root: string): Promise<boolean[]> {
   const values = await import(`${root}protocol/values/values.ts`);
-  const { collectAtOnce } = await import(`${root}internal/v8/garbage_collection.ts`);
-  const heap = () => (collectAtOnce(), Deno.memoryUsage().heapUsed);
+  const { collectGarbageSync } = await import(`${root}internal/v8/garbage_collection.ts`);
+  const heap = () => (collectGarbageSync(), Deno.memoryUsage().heapUsed);
   const fetched: string[] = values.deserializeValue(values.serializeValue(input)); // as its client would
   return [input, fetched].map((lines) => {
     const before = heap();

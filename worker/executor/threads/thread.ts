@@ -10,7 +10,7 @@ import { messageOf } from "../../../internal/errors.ts";
 import type { FunctionHash } from "../../../protocol/messages/types/fields.ts";
 import type { Profile } from "../../../protocol/messages/types/profile.ts";
 import type { CallActor, ExecutionOutcome, ExecutionRequest, LineLevel, StopReason } from "../executor.ts";
-import { type LinkMessage, type LinkServer, NO_LINKS, type ServeLinks } from "../connection_proxy.ts";
+import { NO_PROXY_ERROR, type ProxyMessage, type ProxyServer, type StartProxy } from "../connection_proxy.ts";
 import { TaskPacker, unpackOutcome } from "../channel/task_packer.ts";
 import { ThreadChannel } from "../channel/thread_channel.ts";
 import { CallServer } from "../channel/actor_calls.ts";
@@ -23,7 +23,7 @@ import {
 } from "../channel/messages.ts";
 import { movable, OutcomeKind, type PackedOutcome, shared, transferList } from "../channel/batch_format.ts";
 import { ALL, SLOTS, type Slots, SlotState, StopRequest } from "../channel/slots.ts";
-import type { TaskRules } from "../task_settings.ts";
+import type { TaskSettings } from "../task_settings.ts";
 import { Entries, type Entry } from "./entries.ts";
 import { launchThread } from "./launch.ts";
 
@@ -74,9 +74,9 @@ export interface ThreadOptions {
   /** Limit of its JavaScript heap in MiB. */
   readonly heapMib: number;
   /** Settings for running tasks. */
-  readonly settings: TaskRules;
+  readonly settings: TaskSettings;
   /** Proxies connections for tasks. Undefined if tasks can't have clients. */
-  readonly serveLinks: ServeLinks | undefined;
+  readonly startProxy: StartProxy | undefined;
   /** Calls actors on behalf of tasks. */
   readonly callActor: CallActor | undefined;
 }
@@ -107,8 +107,8 @@ export class ExecutorThread {
   #hasExited = false;
   /** Whether a seceded task seems to block the thread: a request is queued, and no other task is running. */
   #isHeld = false;
-  readonly #serveLinks: ServeLinks | undefined;
-  #links: LinkServer | undefined = undefined;
+  readonly #startProxy: StartProxy | undefined;
+  #links: ProxyServer | undefined = undefined;
   readonly #calls: CallServer<ArrayBufferLike>;
   readonly #ended = Promise.withResolvers<void>();
   /** Exit code, once it has exited; its last reports may still be on their way. */
@@ -141,7 +141,7 @@ export class ExecutorThread {
     this.number = number;
     this.#listener = listener;
     this.#keepsState = options.settings.keepsState;
-    this.#serveLinks = options.serveLinks;
+    this.#startProxy = options.startProxy;
     this.#calls = new CallServer({
       large: movable,
       post: (part) => this.#channel.post(part, transferList(part.bytes)),
@@ -330,7 +330,7 @@ export class ExecutorThread {
   }
 
   /** Closes the connections of the tasks' clients, so that the scheduler frees their locks and results. */
-  closeLinks(): void {
+  closeConnections(): void {
     this.#links?.close();
     this.#calls.close();
   }
@@ -444,16 +444,16 @@ export class ExecutorThread {
   }
 
   /** Passes a message to the proxy for the connections of tasks' clients. */
-  #onLink(message: LinkMessage): void {
-    const answer = (given: LinkMessage) => {
+  #onLink(message: ProxyMessage): void {
+    const answer = (given: ProxyMessage) => {
       if (this.#isEnded) return;
       const command: ThreadCommand = { op: "link", message: given };
       this.#channel.post(command, movedWith(given));
     };
-    this.#links ??= this.#serveLinks?.(answer);
+    this.#links ??= this.#startProxy?.(answer);
     if (this.#links !== undefined) return this.#links.handle(message);
     if (message.kind !== "open") return;
-    answer({ kind: "end", id: message.id, error: NO_LINKS });
+    answer({ kind: "end", id: message.id, error: NO_PROXY_ERROR });
   }
 
   #reportOutcomes(): void { // hot: per batch
@@ -505,7 +505,7 @@ export class ExecutorThread {
     this.#channel.take();
     this.#isEnded = true;
     this.#channel.close();
-    this.closeLinks();
+    this.closeConnections();
     this.#ended.resolve();
     const isOutOfMemory = this.#isOutOfMemory ||
       (this.#error as { code?: unknown } | undefined)?.code === "ERR_WORKER_OUT_OF_MEMORY";

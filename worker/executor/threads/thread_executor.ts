@@ -90,7 +90,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       entry: options.entry ?? ENTRY,
       heapMib: heapMibOf(options),
       settings: settingsOf(options),
-      serveLinks: options.serveLinks,
+      startProxy: options.startProxy,
       callActor: options.callActor,
     };
     this.#listener = {
@@ -278,7 +278,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
    * shrinks.
    */
   #onLost(thread: ExecutorThread, task: string): void {
-    thread.closeLinks();
+    thread.closeConnections();
     const left = this.#replaceAbandoned(this.#endStopped(thread));
     logger.error(
       `Thread ${thread.number} does not end: ${task} is in a synchronous call, which Deno can't stop. It keeps a ` +

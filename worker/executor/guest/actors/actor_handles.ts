@@ -173,7 +173,7 @@ function settle({ actor, worker }: Target, call: Call, reply: ActorReply | undef
   awaited?.delete(call);
   try {
     if (reply?.status === "OK") return answer.resolve(deserializeResult(reply.result));
-    const cause = reply?.exception && ERRORS.buildToPassOn(decodeError(reply.exception));
+    const cause = reply?.exception && ERRORS.buildForForwarding(decodeError(reply.exception));
     if (reply?.status === "error") return answer.reject(cause);
     answer.reject(
       new ActorLostError(actor, worker, reply && method, { cause: cause ?? new Error(WHY_LOST) }),

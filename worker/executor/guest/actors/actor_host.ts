@@ -5,7 +5,7 @@
  */
 
 import { isPromiseLike } from "../../../../internal/async/promise_like.ts";
-import { findPlace } from "../../../../internal/task_services.ts";
+import { findTaskServices } from "../../../../internal/task_services.ts";
 
 type TaskFunction = (...args: unknown[]) => unknown;
 
@@ -22,7 +22,7 @@ interface HostedActor {
 }
 
 /** The actors of one thread, by actor id. */
-export class ActorPlace {
+export class ActorHost {
   readonly #actors = new Map<string, HostedActor>();
   /** For each task that constructs an actor, a promise that resolves when the actor is dropped. */
   readonly #ends = new WeakMap<object, Promise<void>>();
@@ -37,7 +37,7 @@ export class ActorPlace {
         end: Promise.withResolvers(),
       };
       this.#actors.set(id, hosted);
-      const task = findPlace()?.task();
+      const task = findTaskServices()?.task();
       if (task !== undefined) this.#ends.set(task, hosted.end.promise);
       const made = await make(...args);
       if ((typeof made !== "object" && typeof made !== "function") || made === null) {
@@ -111,4 +111,4 @@ function callMethod(hosted: HostedActor, name: string, args: readonly unknown[])
 }
 
 /** The actors of this thread. A thread that hosts actors runs no ordinary tasks. */
-export const THREAD: ActorPlace = new ActorPlace();
+export const THREAD: ActorHost = new ActorHost();

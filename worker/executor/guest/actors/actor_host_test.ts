@@ -1,8 +1,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { ActorPlace } from "./actor_host.ts";
+import { ActorHost } from "./actor_host.ts";
 
-Deno.test("ActorPlace forgets a dropped actor, and starts none of its queued calls", async () => {
-  const place = new ActorPlace();
+Deno.test("ActorHost forgets a dropped actor, and starts none of its queued calls", async () => {
+  const place = new ActorHost();
   const door = Promise.withResolvers<string>();
   await place.makerOf("a", () => ({ wait: () => door.promise }))();
   const call = place.callerOf("a");

@@ -17,7 +17,7 @@ import {
   useOfChain,
 } from "../../../../protocol/messages/types/input_use.ts";
 import { decodeMsgpack } from "../../../../protocol/msgpack/msgpack.ts";
-import { type ActorPlace, THREAD } from "../actors/actor_host.ts";
+import { type ActorHost, THREAD } from "../actors/actor_host.ts";
 import { isStopPoints, type StopPoints } from "../../../../protocol/messages/types/stop_points.ts";
 import { currentTask } from "../../current_task.ts";
 import { Reschedule } from "../../reschedule.ts";
@@ -73,7 +73,7 @@ export class FunctionLoadError extends Error {
 export function loadFunction(
   body: Uint8Array,
   checks?: CheckSnippets,
-  place: ActorPlace = THREAD,
+  place: ActorHost = THREAD,
   hash?: string,
 ): TaskFunction {
   const fields = decodeBody(body);

@@ -6,9 +6,9 @@
  * @module
  */
 
-import { collectAtOnce } from "../../../../internal/v8/garbage_collection.ts";
+import { collectGarbageSync } from "../../../../internal/v8/garbage_collection.ts";
 import { droppedBytes } from "../../../../internal/v8/shared_memory.ts";
-import type { TaskRules } from "../../task_settings.ts";
+import type { TaskSettings } from "../../task_settings.ts";
 
 /** A task shorter than 10 ms is assumed to need little memory. */
 const SHORT_MS = 10;
@@ -24,7 +24,7 @@ const SCARCE_SHARE = 0.8;
 /** Captured at load time, because tasks can replace it. */
 const { memoryUsage } = Deno;
 
-type Settings = Pick<TaskRules, "garbageBytes" | "nthreads">;
+type Settings = Pick<TaskSettings, "garbageBytes" | "nthreads">;
 
 /** Bytes used by the thread's heap, by its off-heap buffers, and by the whole process. */
 type Sizes = Record<"heap" | "buffers" | "process", number>;
@@ -62,7 +62,7 @@ export class GcTrigger {
     const most = Math.max(garbageBytes, this.#least.heap / 2);
     const hasMuch = growth.heap > most || growth.buffers > Math.max(most, BUFFER_BYTES_MIN);
     if (!hasMuch && !this.#wouldBeScarce(growth, droppedBytes())) return;
-    collectAtOnce();
+    collectGarbageSync();
     this.#least = this.#measure();
   }
 
@@ -71,7 +71,7 @@ export class GcTrigger {
    */
   beforeResult(ms: number): void { // hot: per task
     if (ms < SHORT_MS || this.#settings.garbageBytes === 0) return;
-    if (this.#wouldBeScarce(this.#growth())) collectAtOnce();
+    if (this.#wouldBeScarce(this.#growth())) collectGarbageSync();
   }
 
   #growth(): Sizes {

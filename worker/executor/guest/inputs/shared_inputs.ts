@@ -23,7 +23,7 @@ import type { Job } from "../task/job.ts";
 import type { LoadedFunction } from "../functions/function_cache.ts";
 import { REUSED_BYTES_MIN } from "../../channel/batch_format.ts";
 import { RepeatedDecoding } from "./repeated_decoding.ts";
-import type { TaskRules } from "../../task_settings.ts";
+import type { TaskSettings } from "../../task_settings.ts";
 
 /** Part of the thread's heap that cached inputs may take. */
 const HEAP_PART = 1 / 4;
@@ -73,7 +73,7 @@ export class SharedInputs {
 
   /** @param warn Logs a line for the task in a slot. */
   constructor(
-    rules: Pick<TaskRules, "garbageBytes" | "validate">,
+    rules: Pick<TaskSettings, "garbageBytes" | "validate">,
     builtins: Pick<Builtins, "isIntact">,
     warn: (message: string, slot: number) => void,
   ) {

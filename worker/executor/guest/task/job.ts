@@ -10,7 +10,7 @@ import type { CurrentTask } from "../../current_task.ts";
 import type { LoadedFunction } from "../functions/function_cache.ts";
 import type { PackedBytes, PackedTask, PackedTasks, PackedValue } from "../../channel/batch_format.ts";
 import { type Slots, StopRequest } from "../../channel/slots.ts";
-import type { TaskRules } from "../../task_settings.ts";
+import type { TaskSettings } from "../../task_settings.ts";
 import { cancelledError, timeoutError } from "../../stop_errors.ts";
 
 /** Promises that notify a task's clients when the task must stop, and when it has ended. */
@@ -134,11 +134,11 @@ export class TaskInfo implements CurrentTask {
   readonly #job: Job;
   readonly #slots: Slots;
   readonly #controller = new AbortController();
-  readonly #settings: TaskRules;
+  readonly #settings: TaskSettings;
   readonly worker: Address;
 
   /** `slots` has the task's stop request. */
-  constructor(job: Job, slots: Slots, settings: TaskRules) {
+  constructor(job: Job, slots: Slots, settings: TaskSettings) {
     this.#job = job;
     this.#slots = slots;
     this.#settings = settings;
