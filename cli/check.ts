@@ -35,14 +35,14 @@ type Line = readonly [what: string, text: string];
 
 /** The `check` command. */
 export const CHECK: Subcommand = {
-  about: "Why a link works or fails: both certificates, TLS, policy, role",
+  about: "Why a connection works or fails: both certificates, TLS, policy, role",
   run: async (args) => {
     const question = await parseQuestion("check", `${CHECK.about}.`, args);
     if (question === undefined) return;
     const { lines, failure } = await examineLink(question);
     printText(`${lines.map(([what, text]) => `${what.padEnd(20)}${printable(text)}`).join("\n")}\n`);
     if (failure !== undefined) throw new Error(failure);
-    printText(`The link works\n`);
+    printText(`The connection works\n`);
   },
 };
 
@@ -69,7 +69,7 @@ export async function examineLink({ address, links, timeoutMs }: Question): Prom
     // Keep 30 % of the timeout for diagnosing a failure.
     const options = { ...links, timeout: timeoutMs * 0.7, tries: TRIES, signal };
     await using comm = await connect(address, options);
-    lines.push(["network", `${address} takes connections`]);
+    lines.push(["network", `${address} accepts connections`]);
     if (context !== undefined) describeChain([...context.links.chains()][0] ?? [], context.trust.cas, lines);
     describeTls(comm, lines);
     const { type, text } = await roleOf(comm, signal);
@@ -93,7 +93,7 @@ async function clientRefusal(comm: Comm, options: ConnectOptions): Promise<strin
     await own.write([{ op: "close-client" }]);
     return typeof error === "string" && error !== "" ? `A client would be refused: ${error}` : undefined;
   } catch (error) {
-    return `A client would not get on: ${messageOf(error)}`;
+    return `A client could not register: ${messageOf(error)}`;
   }
 }
 
@@ -111,7 +111,7 @@ async function whyFailed(
   } catch (unreachable) {
     return messageOf(unreachable);
   }
-  lines.push(["network", `${address} takes connections`]);
+  lines.push(["network", `${address} accepts connections`]);
   if (context === undefined) return messageOf(error);
   const { host, port } = addressHostPort(address);
   const { chain, failure } = await probe(host, port, context, signal);
@@ -126,7 +126,7 @@ async function whyFailed(
   const own = faultsOf(context);
   return own.length === 0
     ? messageOf(error)
-    : `${messageOf(error)}. Look at the own side first: ${own.join("; ")}`;
+    : `${messageOf(error)}. Check this client's own certificate first: ${own.join("; ")}`;
 }
 
 /** Opens a bare TCP connection, to see whether anything listens at `address`. */
@@ -137,8 +137,8 @@ async function reach(address: string, signal: AbortSignal): Promise<void> {
   } catch (cause) {
     if (runtime.faultOf(cause) === "unpermitted") throw cause; // its message says which flag to add
     throw new Error(
-      `Nobody takes connections at "${address}": ${messageOf(cause)}; ` +
-        `check that the role runs, its host and port, and firewalls between`,
+      `Nothing accepts connections at "${address}": ${messageOf(cause)}; ` +
+        `check that the role is running, its host and port, and any firewalls`,
       { cause },
     );
   }
@@ -184,7 +184,7 @@ function describeTls({ tls }: Comm, lines: Line[]): void {
 async function roleOf(comm: Comm, signal: AbortSignal): Promise<{ type: unknown; text: string }> {
   const identity: unknown = await call(comm, untyped("identity"), {}, signal);
   if (!isRecord(identity)) {
-    return { type: undefined, text: "speaks Dask's protocol, and does not say what it is" };
+    return { type: undefined, text: "speaks Dask's protocol, but does not identify itself" };
   }
   const { type, id, n_workers: workers } = identity;
   const more = typeof workers === "number" ? `, ${workers} ${workers === 1 ? "worker" : "workers"}` : "";

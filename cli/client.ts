@@ -32,10 +32,10 @@ export async function runClient(args: readonly string[]): Promise<RunningRole | 
   if (name === "--help") return void printText(help());
   if (name === "--version") return void printText(`${VERSION}\n`);
   const names = Object.keys(SUBCOMMANDS).join(", ");
-  if (name === undefined) throw new UsageError(`a command is missing; there is ${names}`);
+  if (name === undefined) throw new UsageError(`a command is missing; the commands are ${names}`);
   const subcommand = Object.hasOwn(SUBCOMMANDS, name) ? SUBCOMMANDS[name] : undefined;
   if (subcommand === undefined) {
-    throw new UsageError(`"${name}" is no command of the client; there is ${names}`);
+    throw new UsageError(`"${name}" is not a client command; the commands are ${names}`);
   }
   return await subcommand.run(rest) ?? undefined;
 }

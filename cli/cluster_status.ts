@@ -51,7 +51,7 @@ export async function askStatus(
   if (!isSchedulerIdentity(answer)) {
     const scheduler = isRecord(answer) ? answer["scheduler"] : undefined;
     const hint = typeof scheduler === "string" ? `; its scheduler is at ${scheduler}` : "";
-    throw new TypeError(`"${address}" is no scheduler: it says that it is ${kindOf(answer)}${hint}`);
+    throw new TypeError(`"${address}" is not a scheduler: it identifies itself as ${kindOf(answer)}${hint}`);
   }
   return {
     identity: camelCased(answer),

@@ -19,7 +19,7 @@ export const CONFIG_FLAGS: Flags = {
   "log-format": {
     type: "string",
     value: "text|json",
-    help: "How lines of the log are printed: as Dask's, or each as an object of JSON [text]",
+    help: "Log format: Dask's text format, or one JSON object per line [text]",
   },
 };
 

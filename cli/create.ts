@@ -44,9 +44,9 @@ export async function createCertificates(args: readonly string[]): Promise<undef
   needsDeno("security/create");
   const [folder, more] = flags.positional;
   if (folder === undefined) {
-    throw new UsageError("say in which folder to make the certificates, such as certs");
+    throw new UsageError("the output folder for the certificates is missing, such as certs");
   }
-  if (more !== undefined) throw new UsageError(`"${more}" is not expected: there is one folder`);
+  if (more !== undefined) throw new UsageError(`"${more}" is not expected: give only one folder`);
   const days = wholeNumber("days", flags.text["days"] ?? "365", 1, 36_500);
   const force = flags.on["force"] === true;
   const wanted = wantedPair(flags);
@@ -96,7 +96,7 @@ function wantedPair({ text, on }: ParsedFlags): WantedPair | undefined {
   }
   for (const flag of ["name", "shared"]) {
     if ((text[flag] ?? on[flag]) !== undefined) {
-      throw new UsageError(`--${flag} is for a new CA, and --pair is signed by the one that is there`);
+      throw new UsageError(`--${flag} is for a new CA, but --pair uses the existing CA`);
     }
   }
   if (!/^[\w.-]+$/.test(name) || name.toLowerCase() === "ca") {
@@ -152,7 +152,7 @@ async function authorityOf(folder: string, days: number): Promise<Authority> {
       return await Deno.readTextFile(`${folder}/${name}`);
     } catch (cause) {
       throw new Error(
-        `Cannot read "${folder}/${name}", which signs: make a CA first, without --pair`,
+        `Cannot read "${folder}/${name}", which is needed for signing: make a CA first, without --pair`,
         { cause },
       );
     }

@@ -49,13 +49,13 @@ export interface ClusterDump {
 
 /** The `dump` command. */
 export const DUMP: Subcommand = {
-  about: 'Writes all that the scheduler knows into a file (--allow-write=FILE), or with "-" to stdout',
+  about: 'Writes the state of the scheduler to a file (--allow-write=FILE), or with "-" to stdout',
   run: async (args) => {
     const question = await parseQuestion("dump", `${DUMP.about}.`, args, { operand: "FILE" });
     if (question === undefined) return;
     const { operand: path } = question;
     if (path !== "-" && !runtime.may({ name: "write", path })) {
-      throw runtime.notAllowed(`Cannot write "${path}": add --allow-write=${path}, or say - for stdout`);
+      throw runtime.notAllowed(`Cannot write "${path}": add --allow-write=${path}, or use - for stdout`);
     }
     const text = asciiJson(await fetchDump(question));
     if (path === "-") printText(text);
@@ -81,7 +81,7 @@ async function askState(comm: Comm, signal: AbortSignal | undefined): Promise<un
     return await ask([]);
   } catch (error) {
     if (!isTooLarge(error)) throw error;
-    logger.warning(`The dump has no tasks, as they are too many. ${messageOf(error)}`);
+    logger.warning(`The dump omits the tasks, because there are too many. ${messageOf(error)}`);
     return await ask(["tasks"]);
   }
 }
@@ -124,7 +124,7 @@ export async function readDump(path: string): Promise<ClusterDump> {
   const text = await runtime.readText(path);
   const isDump = text.slice(0, 100).includes(`"${FORMAT}"`);
   if (isDump) return JSON.parse(text);
-  throw new TypeError(`"${path}" is no dump of a cluster: make one by "client dump FILE ADDRESS"`);
+  throw new TypeError(`"${path}" is not a cluster dump: make one by "client dump FILE ADDRESS"`);
 }
 
 /** Returns the dump's transitions for a task key or stimulus id, in the format of `get_story`. */
@@ -151,7 +151,9 @@ export function keyIn({ state }: ClusterDump, typed: string): Key {
  */
 export function placeIn({ state }: ClusterDump, key: string): { state: string | null; holders: string[] } {
   if (isRecord(state["scheduler"]) && !("tasks" in state["scheduler"])) {
-    throw new Error("This dump has no tasks, as they were too many: ask the scheduler, without --from");
+    throw new Error(
+      "This dump omits the tasks, because there were too many: ask the scheduler, without --from",
+    );
   }
   const task = tasksIn(state)[keyText(key as Key)];
   const holders = Array.isArray(task?.["who_has"]) ? task["who_has"] : [];

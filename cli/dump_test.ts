@@ -38,7 +38,7 @@ Deno.test("status, story and explain work from a dump after the cluster is gone"
   assertEquals(explanationFrom(dump, done.slice(0, -1)), explanationFrom(dump, done));
   assertThrows(() => explanationFrom(dump, "typo"), Error, 'There is no task "typo"');
   await Deno.writeTextFile(path, "{}");
-  await assertRejects(() => readDump(path), TypeError, "is no dump of a cluster");
+  await assertRejects(() => readDump(path), TypeError, "is not a cluster dump");
   await Deno.remove(path);
 });
 
@@ -54,6 +54,6 @@ Deno.test("A dump can omit tasks, and the dump command does so if there are too 
   using log = new LogWatch();
   const dump = await fetchDump({ address: scheduler.address as Address, links, timeoutMs: 60_000 });
   assertEquals(fieldsOf(dump.state), ["workers"]);
-  assertThrows(() => explanationFrom(dump, futures[0]?.key ?? ""), Error, "This dump has no tasks");
-  assertMatch(log.lines.join("\n"), /The dump has no tasks.*distributed\.comm\.limits\.message-values/);
+  assertThrows(() => explanationFrom(dump, futures[0]?.key ?? ""), Error, "This dump omits the tasks");
+  assertMatch(log.lines.join("\n"), /The dump omits the tasks.*distributed\.comm\.limits\.message-values/);
 });

@@ -22,7 +22,7 @@ import { askNames, namesOf, type WorkerNames } from "./worker_names.ts";
 
 /** The `explain` command. */
 export const EXPLAIN: Subcommand = {
-  about: "Why a task does not run: what it waits for, and what is in the way of each worker",
+  about: "Why a task does not run: what it waits for, and why each worker can't run it",
   run: async (args) => {
     const look = await parseLook("explain", `${EXPLAIN.about}.`, args, { operand: "KEY" });
     if (look === undefined) return;
@@ -43,7 +43,7 @@ export async function fetchExplanation(question: Question, typed: string): Promi
   if (isPython(comm.peerInfo)) {
     throw new DistributedError(
       "PYTHON_SCHEDULER",
-      `The scheduler at "${comm.peerAddress}" is Dask's own, which can't explain a task: client story tells ` +
+      `The scheduler at "${comm.peerAddress}" is Dask's own, which can't explain a task: client story shows ` +
         "what happened to it",
     );
   }

@@ -34,7 +34,7 @@ export function hostFromFlags({ text }: ParsedFlags): string | undefined {
     return whole;
   }
   if (host !== undefined) {
-    throw new UsageError("--host and --interface both say where to listen: leave one out");
+    throw new UsageError("--host and --interface both specify where to listen: leave one out");
   }
   return interfaceAddress(name);
 }

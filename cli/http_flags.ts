@@ -10,22 +10,22 @@ import type { Flags, ParsedFlags } from "./flags.ts";
 /** Returns the HTTP flags. `port` describes the dashboard's default port in `--help`. */
 export function httpFlags(port: string): Flags {
   return {
-    dashboard: { type: "boolean", help: "Show this role to browsers and monitors [off]" },
+    dashboard: { type: "boolean", help: "Serve the dashboard and metrics over HTTP [off]" },
     "dashboard-address": {
       type: "string",
       value: "HOST:PORT",
-      help: `Where to show it [${port}]; with TLS, visitors need a certificate`,
+      help: `Address of the dashboard [${port}]; with TLS, browsers need a client certificate`,
     },
-    "dashboard-prefix": { type: "string", value: "PATH", help: "Path before those of the dashboard" },
+    "dashboard-prefix": { type: "string", value: "PATH", help: "URL path prefix of the dashboard" },
     "probe-address": {
       type: "string",
       value: "HOST:PORT",
-      help: "Where probes get /health without a certificate, and nothing else [off; port 8080]",
+      help: "Address that serves only /health, without a client certificate [off; port 8080]",
     },
     "probe-token-file": {
       type: "string",
       value: "FILE",
-      help: "File with the token with which monitors get /metrics there, too",
+      help: "File with a token that also gives access to /metrics at the probe address",
     },
   };
 }

@@ -14,7 +14,7 @@ export type Look =
   | { readonly dump: ClusterDump; readonly operand: string; readonly flags: ParsedFlags };
 
 const FROM: Flags = {
-  from: { type: "string", value: "FILE", help: 'Look at what "client dump" wrote, instead of ADDRESS' },
+  from: { type: "string", value: "FILE", help: 'Read a file written by "client dump", instead of ADDRESS' },
 };
 
 /** Like {@linkcode parseQuestion}, but also accepts `--from FILE` in place of an address. */
@@ -32,6 +32,6 @@ export async function parseLook(
   const flags = parseFlags(args, known);
   const [operand, ...rest] = own.operand === undefined ? ["", ...flags.positional] : flags.positional;
   if (operand === undefined) throw new UsageError(`${own.operand} is missing`);
-  if (rest[0] !== undefined) throw new UsageError(`"${rest[0]}" is not expected: --from says where to look`);
+  if (rest[0] !== undefined) throw new UsageError(`"${rest[0]}" is not expected: --from replaces ADDRESS`);
   return { dump: await readDump(flags.text["from"] ?? ""), operand, flags };
 }

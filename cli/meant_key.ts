@@ -12,7 +12,7 @@ import { call } from "../comm/rpc/call.ts";
 import { RpcError } from "../comm/rpc/errors.ts";
 
 /** Default end of the error message when no similar key exists. */
-const SEE_STORY = ' now. If it is gone, "client story" tells what became of it, by its whole key';
+const SEE_STORY = ' now. If it is gone, "client story" with its full key shows its history';
 
 /**
  * Asks the scheduler for the only task whose key starts with the prefix `typed`.

@@ -21,7 +21,7 @@ Deno.test("A command that takes a key explains the argument order if the address
   );
 });
 
-Deno.test("story tells what happened to a task, and where it is", async () => {
+Deno.test("story reports what happened to a task, and where it is", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const future = cluster.client.submit(() => 1);
   await future.result();
@@ -38,7 +38,7 @@ Deno.test("story of a key that the scheduler never saw says so", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const asked = await question(cluster);
   const nothing =
-    'There is no task "typo" now. If it is gone, "client story" tells what became of it, by its whole key';
+    'There is no task "typo" now. If it is gone, "client story" with its full key shows its history';
   await assertRejects(() => fetchStory(asked, "typo"), Error, 'no task "typo", and no story of one.');
   assertEquals((await assertRejects(() => fetchExplanation(asked, "typo"), Error)).message, nothing);
 });

@@ -38,7 +38,7 @@ export const SCHEDULER_FLAGS: Flags = {
   "contact-address": {
     type: "string",
     value: "ADDRESS",
-    help: "Address that others are told, such as scheduler.example, if they can't use the one to listen on",
+    help: "Address to advertise, such as scheduler.example, if peers can't use the listen address",
   },
   protocol: {
     type: "string",
@@ -65,7 +65,7 @@ export const SCHEDULER_FLAGS: Flags = {
   version: { type: "boolean", help: "Show the version and exit" },
   show: refusedFlag("boolean", "the log has the dashboard's address; open it in a browser"),
   jupyter: refusedFlag("boolean", "this scheduler has no Python"),
-  "use-xheaders": refusedFlag("string", "addresses of visitors are those of their connections", [
+  "use-xheaders": refusedFlag("string", "client addresses are always taken from the connection", [
     "false",
     "f",
     "no",

@@ -25,7 +25,7 @@ const STATES = ["released", "waiting", "no-worker", "queued", "processing", "mem
 
 /** The `status` command. */
 export const STATUS: Subcommand = {
-  about: "Workers, tasks by state, memory and links of a cluster",
+  about: "Workers, tasks by state, memory and connections of a cluster",
   run: async (args) => {
     const look = await parseLook("status", `${STATUS.about}.`, args, { flags: FLAGS });
     if (look === undefined) return;
@@ -37,7 +37,7 @@ export const STATUS: Subcommand = {
       return printText(toText(look.dump.status));
     }
     if (!isWatching) return printText(toText(await fetchStatus(look)));
-    if (on["json"] === true) throw new UsageError("--watch draws for people: leave out --json");
+    if (on["json"] === true) throw new UsageError("--watch can't be combined with --json");
     return watch(look, durationMs("interval", text["interval"] ?? "2s"), async (comm, signal) => {
       return statusText(await askStatus(comm, look.address, signal));
     });
@@ -45,7 +45,7 @@ export const STATUS: Subcommand = {
 };
 
 const FLAGS: Flags = {
-  json: { type: "boolean", help: "Print all of it as JSON, for programs" },
+  json: { type: "boolean", help: "Print the full status as JSON" },
   ...WATCH_FLAGS,
 };
 
@@ -68,7 +68,7 @@ export function statusText(status: ClusterStatus): string {
     ...heldThreads(identity),
     ...waiting(identity),
     ...tasks === undefined ? [] : [section("Tasks", taskTable(tasks))],
-    ...links === undefined ? [] : [section("Links of the scheduler", linkTable(links, identity))],
+    ...links === undefined ? [] : [section("Connections of the scheduler", linkTable(links, identity))],
   ];
   return `${sections.join("\n\n")}\n`;
 }
@@ -85,7 +85,7 @@ function head(identity: SchedulerInfo, tls: TlsInfo | undefined, now: number): s
   return [
     `Scheduler  ${address}, ${id}, up ${durationText(now - started)}`,
     `Workers    ${workers}, with ${threads} ${threads === 1 ? "thread" : "threads"}`,
-    `This link  ${security}`,
+    `Security   ${security}`,
   ].map(printable).join("\n");
 }
 
@@ -122,7 +122,7 @@ function heldThreads({ workers }: SchedulerInfo): string[] {
   const rows = Object.values(workers).flatMap(({ name, metrics }) =>
     Object.entries(metrics?.heldThreads ?? {}).map(([key, seconds]) => [
       String(name),
-      `held by a task that is to end, ${key}`,
+      `held by a task that should have stopped, ${key}`,
       `for ${durationText(Number(seconds))}`,
     ])
   );

@@ -32,7 +32,7 @@ Deno.test("status shows workers, tasks by state, and the connections with their 
   const expected = [
     new RegExp(`^Scheduler  ${scheduler.address}, Scheduler-\\S+, up \\d`, "m"),
     /^Workers {4}2, with 2 threads$/m,
-    /^This link {2}TLSv1\.3, TLS_\S+; \S*CN=scheduler\S*, signed by \S*CN=dask-internal-ca\S*$/m,
+    /^Security {3}TLSv1\.3, TLS_\S+; \S*CN=scheduler\S*, signed by \S*CN=dask-internal-ca\S*$/m,
     new RegExp(`^w0 +${workers[0]?.address} +running +1 `, "m"),
     new RegExp(`^w1 +${workers[1]?.address} +running +1 `, "m"),
     /^prefix +memory +erred$/m,
@@ -62,7 +62,7 @@ Deno.test("status shows what waits for a worker, and why", async () => {
 Deno.test("status reports a plain-text connection", async () => {
   await using cluster = await startCluster({ protocol: "tcp" });
   const text = statusText(await fetchStatus(await question(cluster.scheduler.address, undefined)));
-  assertMatch(text, /^This link {2}plain text, no certificates$/m);
+  assertMatch(text, /^Security {3}plain text, no certificates$/m);
   assertMatch(text, /^from +tcp:\S+ +plain text/m);
 });
 
@@ -136,7 +136,7 @@ Deno.test("client.ts status runs as a program with the client's TLS flags, and e
 
     const wrong = await clientProgram("state", scheduler.address);
     assertEquals(wrong.code, 2);
-    assertMatch(wrong.stderr, /"state" is no command of the client; there is .*status/);
+    assertMatch(wrong.stderr, /"state" is not a client command; the commands are .*status/);
 
     assertEquals((await clientProgram("status")).code, 2);
     const help = await clientProgram("--help");
@@ -158,5 +158,5 @@ Deno.test("status reports which role answered instead of a scheduler, and the sc
   };
   const dashboard = `tls://127.0.0.1:${scheduler.identity().services["dashboard"]}`;
   await refused(dashboard, /speaks HTTP, such as a dashboard: use the address of the scheduler/);
-  await refused(worker.address, new RegExp(`it is a Worker; its scheduler is at ${scheduler.address}$`));
+  await refused(worker.address, new RegExp(`itself as a Worker; its scheduler is at ${scheduler.address}$`));
 });

@@ -78,7 +78,7 @@ function storyText(
     : `${printable(keyText(key))} is in state "${state}"${
       holders.length === 0 ? "" : `, on ${holders.join(", ")}`
     }`;
-  if (rows.length === 0) return `${now}; the scheduler remembers no more of it\n`;
+  if (rows.length === 0) return `${now}; the scheduler has no transitions recorded for it\n`;
   const lines = rows.map(([, from, to, , cause, time]) => [
     new Date(time * 1000).toISOString(),
     from,

@@ -86,7 +86,7 @@ export async function parseQuestion(
     throw new UsageError(`"${operand}" is an address, and ${own.operand} comes before it`);
   }
   const [address, more] = rest;
-  if (more !== undefined) throw new UsageError(`"${more}" is not expected: ${name} asks at one address`);
+  if (more !== undefined) throw new UsageError(`"${more}" is not expected: ${name} takes only one address`);
   const config = configFromFlags(flags);
   announceConfig(config, "client");
   const timeoutMs = durationMs("timeout", flags.text["timeout"] ?? "10s");

@@ -15,8 +15,8 @@ import { type Question, searchOf } from "./subcommand.ts";
 
 /** Flags of commands that redraw their output. */
 export const WATCH_FLAGS: Flags = {
-  watch: { type: "boolean", help: "Draw it anew until Ctrl-C" },
-  interval: { type: "string", value: "TIME", help: "Time between two looks [2s]" },
+  watch: { type: "boolean", help: "Refresh the output until Ctrl-C" },
+  interval: { type: "string", value: "TIME", help: "Time between updates [2s]" },
 };
 
 /** ANSI sequences that switch to the alternate screen and hide the cursor, and that undo both. */

@@ -103,7 +103,7 @@ export const WORKER_FLAGS: Flags = {
     type: "string",
     value: "FOLDER",
     help:
-      "Folder for results that memory has no room for; needs --allow-read and --allow-write [the system's temporary folder]",
+      "Folder for results spilled to disk; needs --allow-read and --allow-write [the system's temporary folder]",
   },
   resources: {
     type: "string",
@@ -114,7 +114,7 @@ export const WORKER_FLAGS: Flags = {
   "death-timeout": {
     type: "string",
     value: "TIME",
-    help: "Time to wait for a scheduler, such as 60s [no limit], also after the link to it broke [30s]",
+    help: "Time to wait for a scheduler, such as 60s [no limit], also after a lost connection [30s]",
   },
   nanny: {
     type: "boolean",
@@ -134,11 +134,11 @@ export const WORKER_FLAGS: Flags = {
   "lifetime-stagger": {
     type: "string",
     value: "TIME",
-    help: "Maximum time by which it ends sooner or later than that, at random [0]",
+    help: "Maximum random offset added to or subtracted from --lifetime [0]",
   },
   "lifetime-restart": {
     type: "boolean",
-    help: "Start another worker after the lifetime of one; needs a nanny",
+    help: "Restart the worker when its lifetime ends; needs a nanny",
   },
   "deno-flags": {
     type: "string",
@@ -284,7 +284,9 @@ async function startEach(
   }
   const own = Object.entries(nannyFromFlags(flags, count));
   const useless = own.find(([, value]) => value !== false)?.[0];
-  if (useless !== undefined) throw new UsageError(`--${dashed(useless)} needs a nanny, and so --allow-run`);
+  if (useless !== undefined) {
+    throw new UsageError(`--${dashed(useless)} needs a nanny, which needs --allow-run`);
+  }
   announceOwnProcess();
   const start = (one: { name?: string }) => Worker.start(address, { ...options, ...one });
   return together(
@@ -391,7 +393,7 @@ function httpOfEach(flags: ParsedFlags, count: number): HttpOptions {
   const taken = isFixed(options.dashboardAddress) ? "dashboard-address" : "probe-address";
   if (count > 1 && (isFixed(options.dashboardAddress) || options.probeAddress !== undefined)) {
     throw new UsageError(
-      `--${taken} is one port, and --nworkers says ${count} workers: one worker can have all threads`,
+      `--${taken} is one port, and --nworkers says ${count} workers: use one worker with more threads`,
     );
   }
   return options;
@@ -405,11 +407,13 @@ function addressesFromFlags(
   const { "listen-address": listenAddress, "contact-address": contactAddress } = text;
   if (listenAddress === undefined) {
     if (contactAddress === undefined) return {};
-    throw new UsageError("--contact-address needs --listen-address beside it");
+    throw new UsageError("--contact-address needs --listen-address as well");
   }
   if (count > 1) throw new UsageError("--listen-address is for one worker, and --nworkers says more");
   const other = ["host", "interface", "worker-port", "protocol"].find((flag) => text[flag] !== undefined);
-  if (other !== undefined) throw new UsageError(`--listen-address says it all: leave --${other} out`);
+  if (other !== undefined) {
+    throw new UsageError(`--listen-address is a complete address: leave --${other} out`);
+  }
   for (const address of [listenAddress, contactAddress]) {
     if (address !== undefined) readableAddress(address, { strict: true });
   }

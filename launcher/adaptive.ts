@@ -203,7 +203,7 @@ export class AdaptiveLoop implements Adaptive {
   }
 
   #start(count: number, running: number): void {
-    logger.info(`Starting ${count} workers beside ${running}`);
+    logger.info(`Starting ${count} workers in addition to ${running}`);
     for (const member of this.#cluster.start(count)) {
       member.started.then(() => this.#state.onStarted(), (error) => {
         if (member.isLeaving || this.#stopped.signal.aborted) return;

@@ -113,7 +113,7 @@ export class ClusterRoles {
     this.checkOpen("scale");
     using deadline = new Deadline(
       { signal: this.untilClosed(options.signal), timeout: options.timeout },
-      (ms) => new TimeoutError(`The cluster did not come to ${nWorkers} workers within ${ms} ms`),
+      (ms) => new TimeoutError(`The cluster did not reach ${nWorkers} workers within ${ms} ms`),
       this.#platform.clock,
     );
     const signal = deadline.signal ?? this.#closed.signal;
@@ -180,7 +180,7 @@ export class ClusterRoles {
   #cannotGrow(): DistributedError {
     return new DistributedError(
       "CLUSTER_FIXED",
-      `This ${this.#plan.name} can't start more workers: "worker" says how, and was not given`,
+      `This ${this.#plan.name} can't start more workers: the option "worker" was not given`,
     );
   }
 

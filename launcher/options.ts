@@ -136,7 +136,7 @@ export function planOf(options: LocalClusterOptions): LocalPlan {
   const protocol = options.protocol ??
     (security === false || (record !== undefined && !asksForTls(record)) ? "tcp" : "tls");
   if (protocol === "tls" && security === false) {
-    throw wrongArgument('A LocalCluster over "tls" needs security: leave it out for throw-away certificates');
+    throw wrongArgument('A LocalCluster over "tls" needs security: leave it out for temporary certificates');
   }
   if (protocol !== "tls" && security === true) {
     throw wrongArgument(
@@ -150,7 +150,7 @@ export function planOf(options: LocalClusterOptions): LocalPlan {
   }
   if (dashboard && protocol === "tls" && record === undefined) {
     throw wrongArgument(
-      "A browser can't have the throw-away certificates that a dashboard would ask for: add security: false, " +
+      "A browser can't present the temporary certificates that the dashboard would require: add security: false, " +
         "or certificates of yours",
     );
   }

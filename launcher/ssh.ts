@@ -31,7 +31,7 @@ export const SSH_CONNECT_OPTIONS: Validators<SSHConnectOptions> = {
   port: whole(1, 65_535),
   clientKey: PATH,
   knownHosts: PATH,
-  settings: stringsByName("an object with a text for each setting of ssh_config"),
+  settings: stringsByName("an object with a string for each setting of ssh_config"),
 };
 
 /**

@@ -316,7 +316,7 @@ export class Engine {
     const named = waiting.slice(0, NAMED_MAX).map(({ key, state }) => `"${key}" is ${state}`);
     if (waiting.length > NAMED_MAX) named.push(`and ${waiting.length - NAMED_MAX} more`);
     const text =
-      `The program waits, and nothing has gone on for ${this.#options.limit} s of the cluster's time` +
+      `The program is waiting, but nothing has made progress for ${this.#options.limit} s of the cluster's time` +
       (named.length === 0 ? "" : `: ${named.join(", ")}`) +
       `. Workers: ${[...this.workers.keys()].join(", ") || "none"}. The option "patience" allows more`;
     this.#stalled.reject(new DistributedError("STALLED", text));

@@ -60,7 +60,7 @@ export const FAULT_WORDS: Readonly<Record<FaultKind, string>> = {
   vanish: "vanishes with its machine",
   freeze: "freezes",
   partition: "is cut off",
-  slow: "has slow links",
+  slow: "has a slow network",
 };
 
 const KINDS = Object.keys(FAULT_WORDS) as FaultKind[];

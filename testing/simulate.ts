@@ -131,11 +131,11 @@ async function withFewest(
 }
 
 function describe(faults: readonly Fault[]): string {
-  if (faults.length === 0) return "No fault is needed for that";
+  if (faults.length === 0) return "No fault is needed for the failure";
   const happened = faults.map(({ kind, worker, at }) =>
     `worker "${worker}" ${FAULT_WORDS[kind]} at ${at} ms`
   );
-  return `Enough for that: ${happened.join(", ")}`;
+  return `These faults suffice: ${happened.join(", ")}`;
 }
 
 /** Formats a value as JavaScript source. */

@@ -35,7 +35,7 @@ Deno.test("simulate finds a task that is not idempotent, and the one fault that 
   };
   const error = await assertRejects(() => simulate(pay, { faults: { every: "200ms" } }), SimulationError);
   assertEquals(error.faults.length, 1);
-  assertStringIncludes(error.message, `Enough for that: worker "${error.faults[0]?.worker}"`);
+  assertStringIncludes(error.message, `These faults suffice: worker "${error.faults[0]?.worker}"`);
 
   // The call that the message names.
   const [, options = ""] = /^Again: simulate\(program, (.*)\)$/m.exec(error.message) ?? [];

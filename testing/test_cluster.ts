@@ -92,7 +92,7 @@ export interface KillOptions {
 
 const SEED = whole(0, 2 ** 32 - 1);
 const BANDWIDTH: Validator = {
-  wanted: 'bytes per second, as a number above 0 or a text such as "1 MB"',
+  wanted: 'bytes per second, as a number above 0 or a string such as "1 MB"',
   accepts: (value) => {
     try {
       return parseBytes(value as string) > 0;
@@ -356,14 +356,14 @@ export class TestCluster implements AsyncDisposable {
     const bandwidth = way.bandwidth === undefined ? this.#way.bandwidth : parseBytes(way.bandwidth);
     const ways = this.#ways("slowDown", some, others);
     for (const [one, other] of ways) this.#engine.conditions.setWay(one, other, { latency, bandwidth });
-    this.#engine.note(`slow ways: ${ways.map((names) => names.join(" - ")).join(", ")}`);
+    this.#engine.note(`slow routes: ${ways.map((names) => names.join(" - ")).join(", ")}`);
   }
 
   /** Ends all partitions and slowdowns. Messages sent during a partition are delivered. */
   heal(): void {
     this.#engine.conditions.heal();
     this.#engine.sendAgain();
-    this.#engine.note("the network is whole");
+    this.#engine.note("the network is healed");
   }
 
   /** Advances virtual time by `time`: milliseconds, or a string such as `"10s"`. */

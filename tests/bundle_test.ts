@@ -1,4 +1,4 @@
-/** Programs that `deno bundle` made one file of, with this package in it. */
+/** Programs that `deno bundle` has bundled into one file together with this package. */
 
 import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";

@@ -1,7 +1,7 @@
 /**
- * What the running Deno's TLS can and can't do, as far as docs/decisions/0001-tls-on-node-tls.md and
- * 0018-certificates-that-deno-cant-read.md rest on it. Prints, and fails for nothing that it finds but what a
- * lock is made of: the day a line changes, those decisions are due for another look.
+ * Reports what the running Deno's TLS can and can't do, as far as this package's TLS design depends on it. It
+ * fails only for behaviour that security relies on; if any other line of its output changes, review the
+ * design.
  */
 
 import { assertEquals } from "@std/assert";
@@ -133,7 +133,7 @@ Deno.test("Canary: node:tls makes a server prove that it has its key", async () 
   );
 });
 
-Deno.test("Canary: node:tls looks at more than names where it can't read a certificate", async () => {
+Deno.test("Canary: node:tls checks more than names when it can't parse a certificate", async () => {
   const stranger = await OddCa.make("test-ca"); // the name of ours
   const { cert } = await stranger.issue();
   tell(
@@ -143,7 +143,7 @@ Deno.test("Canary: node:tls looks at more than names where it can't read a certi
   );
 });
 
-Deno.test("Canary: node:tls reads certificates in callbacks without an accident", async () => {
+Deno.test("Canary: node:tls reads certificates in callbacks without crashing", async () => {
   await using server = new RawServer(claim([unreadable, Uint8Array.of(1, 2, 3)]));
   let threw = false;
   const socket = await handshake({ host: "127.0.0.1", port: server.port }, (socket) => {
@@ -176,7 +176,7 @@ Deno.test("Canary: node:tls has the list of all certificates that a peer sent", 
 
 // The second lock of decision 0018: without it, who finds a gap in `security/x509/strict_der.ts` needs no
 // key.
-Deno.test("Canary: Deno.createHttpClient tells what webpki can read from what it can't", () => {
+Deno.test("Canary: Deno.createHttpClient reports what webpki can read from what it can't", () => {
   const others = { raw: unreadable };
   assertEquals([parsed, v1, others].map((one) => isReadable(one, parsed)), [true, false, false]);
   tell("Deno.createHttpClient tells what webpki can read", true, true);

@@ -58,7 +58,7 @@ function pixelsOf(file: Uint8Array): { width: number; height: number; rows: Uint
   return { width, height, rows };
 }
 
-Deno.test("demo ends with 0 after words, a picture, places, links and a refused intruder", async () => {
+Deno.test("demo ends with 0 after words, a picture, places, connections and a refused intruder", async () => {
   await using scratch = new Scratch();
   const out = `${scratch.path}/seahorses.png`;
   await using process = startDemo(scratch, "--out", out, sources);

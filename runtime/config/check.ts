@@ -43,7 +43,7 @@ function checkMisplaced(source: string, given: string): void {
     ? "distributed.comm.require-encryption"
     : "distributed.comm.tls";
   throw new ConfigError(
-    `Unknown setting "${given}" in ${source}, which would be without effect: TLS is set below "${wanted}"`,
+    `Unknown setting "${given}" in ${source}, which would have no effect: TLS is set below "${wanted}"`,
   );
 }
 
@@ -84,7 +84,7 @@ function refuseDottedKeys(
     const dotted = isDotted || key.includes(".");
     if (dotted && plainPath(path).startsWith(`${strict}.`)) {
       throw new ConfigError(
-        `Setting "${path}" in ${source} is written with dots, and would have no effect: nest it, a line for each part`,
+        `Setting "${path}" in ${source} is written with dots, and would have no effect: write it as nested keys`,
       );
     }
     if (isSection(value)) refuseDottedKeys(strict, source, value, `${path}.`, dotted);

@@ -119,9 +119,7 @@ export class Config {
   text(key: string): string | undefined {
     const value = this.#value(key);
     if (value === undefined) return undefined;
-    return typeof value === "string" && value !== ""
-      ? value
-      : this.#refuse(key, "text that is not empty", value);
+    return typeof value === "string" && value !== "" ? value : this.#refuse(key, "a non-empty string", value);
   }
 
   /**

@@ -36,7 +36,7 @@ export interface LoadOptions {
 }
 
 const ENVIRONMENT: Validator = {
-  wanted: "an object with texts, such as Deno.env.toObject() returns",
+  wanted: "an object of strings, such as Deno.env.toObject() returns",
   accepts: (value) =>
     typeof value === "object" && value !== null && !Array.isArray(value) &&
     Object.values(value).every((text) => typeof text === "string"),
@@ -116,7 +116,7 @@ export function freshConfig(config: Config): Config {
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     const logger = getLogger("distributed.security");
-    tellOnce(`Going on with the configuration as it was: ${error.message}`, (line) => logger.warning(line));
+    tellOnce(`Keeping the previous configuration: ${error.message}`, (line) => logger.warning(line));
     return config;
   }
 }
@@ -195,7 +195,7 @@ export function announceConfig(config: Config, role: "client" | "scheduler" | "w
   if (useless !== undefined) tellOnce(useless, (text) => logger.warning(text));
   const unread = unreadPlaces(config);
   if (unread === undefined) return;
-  tellOnce(`Configuration not read, for want of permission: ${unread}`, (text) => logger.info(text));
+  tellOnce(`Configuration not read, because permission is missing: ${unread}`, (text) => logger.info(text));
 }
 
 /** Lists the sources that could not be read, with the flags to add; `undefined` if all were read. */

@@ -286,7 +286,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     } catch (error) {
       if (error instanceof RemovedEarly) return error;
       this.#logger.error(`${this.#role} plugin ${name} failed to ${what}: ${textOf(error)}`);
-      return error ?? new Error("it threw nothing");
+      return error ?? new Error("The plugin threw null or undefined");
     } finally {
       cancel();
     }
@@ -296,7 +296,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
 /** A plugin was removed or replaced before its setup finished. This is not a failure of the plugin. */
 class RemovedEarly extends Error {
   constructor() {
-    super("It was removed before it was set up");
+    super("The plugin was removed before it was set up");
   }
 }
 

@@ -101,8 +101,8 @@ Deno.test("PluginSet.add waits no longer for a plugin that is removed before it 
   const first = set.add({ setup: endless }, "a");
   const second = set.add({ setup: endless }, "a");
   await set.close();
-  assertEquals((await first as Error).message, "It was removed before it was set up");
-  assertEquals((await second as Error).message, "It was removed before it was set up");
+  assertEquals((await first as Error).message, "The plugin was removed before it was set up");
+  assertEquals((await second as Error).message, "The plugin was removed before it was set up");
 });
 
 Deno.test("PluginSet.close gives up on teardowns that never end, and tears the others down", async () => {

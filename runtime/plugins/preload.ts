@@ -50,7 +50,7 @@ export async function preloadPlugins<Host>(
   const modules = preloadsOf(options, config, section);
   const argv = options.preloadArgv ?? stringsOf(config, `${section}.preload-argv`);
   if (modules.length === 0 && (options.preloadArgv ?? []).length > 0) {
-    throw wrongArgument("There are arguments for modules, and no modules: leave them out, or add preload");
+    throw wrongArgument("There are preload arguments but no modules: leave them out, or add preload");
   }
   const plugins: AnyPlugin<Host>[] = [];
   for (const module of modules) { // in order: a module may depend on an earlier one
@@ -101,5 +101,5 @@ function stringsOf(config: Config, key: string): readonly string[] {
   const value = config.get(key) ?? [];
   const list = Array.isArray(value) ? value : [value];
   if (list.every((one) => typeof one === "string")) return list;
-  throw new ConfigError(`"${key}" must be a text or a list of texts (${config.origin(key)})`);
+  throw new ConfigError(`"${key}" must be a string or a list of strings (${config.origin(key)})`);
 }

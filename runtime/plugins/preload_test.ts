@@ -68,7 +68,11 @@ Deno.test("preloadPlugins falls back to settings: a string, or a list of strings
   assertEquals(await load({ preload: [] }, settings), []);
   assertEquals(await load({}), []);
   const wrong = () => load({}, { "distributed.worker.preload": [BOTH, 5] });
-  await assertRejects(wrong, ConfigError, `"distributed.worker.preload" must be a text or a list of texts`);
+  await assertRejects(
+    wrong,
+    ConfigError,
+    `"distributed.worker.preload" must be a string or a list of strings`,
+  );
 });
 
 Deno.test("preloadPlugins warns about dask_setup and dask_teardown, and gives the right names", async () => {

@@ -54,7 +54,7 @@ export async function ownFlags(
     const list = missing.map((kind) => `--allow-${kind}`).join(" and ");
     throw new DistributedError(
       "PERMISSION",
-      `A process of its own needs ${list}, which this process does not have as a whole: it can't pass on limits ` +
+      `A process of its own needs ${list}, which this process lacks or has only in part: it can't pass on limits ` +
         `that it can't see. Repeat them in "denoFlags" (--deno-flags) of a nanny. A LocalCluster has no such ` +
         `option: start it without "processes"`,
     );

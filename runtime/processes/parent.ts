@@ -41,9 +41,13 @@ export class Parent {
       endWithParent();
       return parent;
     } catch (cause) {
-      throw new DistributedError("PROCESS", "This module is started by others of its package, not by hand", {
-        cause,
-      });
+      throw new DistributedError(
+        "PROCESS",
+        "This module is started by its package as a child process, not by hand",
+        {
+          cause,
+        },
+      );
     }
   }
 

@@ -129,7 +129,7 @@ export class Role {
     );
     check(this.comms.size === 0, () => {
       const peers = Array.from(this.comms, (comm) => comm.peerAddress);
-      return `${this.name} ended, and its links to ${peers.join(", ")} are open`;
+      return `${this.name} ended, and its connections to ${peers.join(", ")} are open`;
     });
     check(
       this.listening.size === 0,

@@ -2,7 +2,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import { SerializationError, workerClient } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
-Deno.test("What Dask lets travel to tasks is refused with the way that works", async () => {
+Deno.test("Handles that Dask can pass to tasks are refused, with the alternative to use", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   await using queue = await client.queue("q");

@@ -1,6 +1,6 @@
 /**
- * Calls with more than fits into one message. Each role tells how much it takes; here they take little, so
- * that the tests are short.
+ * Calls that don't fit in one message. Each role announces its limits; here they are low, to keep the tests
+ * short.
  */
 
 import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
@@ -89,7 +89,7 @@ Deno.test("results go between workers in parts, too", async () => {
   assertEquals(await total.result(), 200);
 });
 
-Deno.test("graphs, cancellations and questions with more values than a message can have are sent in parts", async () => {
+Deno.test("graphs, cancellations and queries with more values than a message can hold are sent in parts", async () => {
   await using cluster = await startSmall({ messageValues: 100_000 });
   const { client, kept } = cluster;
   const add = (a: number, b: number, c: number) => a + b + c;
@@ -167,7 +167,7 @@ Deno.test("Dataset.get reads a dataset that has one Future more often than a mes
   assertEquals((await dataset.get()).length, 100_001);
 });
 
-Deno.test("a task that is too large for any message fails alone, with its size, the limit and the cure", async () => {
+Deno.test("a task that is too large for any message fails alone, with its size, the limit and the fix", async () => {
   await using cluster = await startSmall({ messageFrames: 16, messageBytes: 500_000 });
   const { client, kept } = cluster;
   const many = Array.from({ length: 16 }, () => new Uint8Array(1500));
@@ -196,7 +196,7 @@ Deno.test("a task that is too large for any message fails alone, with its size, 
   assertEquals(await client.submit(inc, kept).result(), 43);
 });
 
-Deno.test("a task that only its worker does not take fails alone", async () => {
+Deno.test("a task that exceeds only its worker's limit fails alone", async () => {
   await using cluster = await startSmall({}, { worker: { messageFrames: 16 } });
   const { client, kept } = cluster;
   const many = Array.from({ length: 16 }, () => new Uint8Array(1500));

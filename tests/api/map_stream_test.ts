@@ -1,4 +1,4 @@
-/** `mapStream`: results over time, with bounds on both sides. */
+/** `mapStream`: streams results, with back-pressure on both input and output. */
 
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { type Client, LocalCluster, TaskError } from "../../mod.ts";
@@ -41,7 +41,7 @@ Deno.test("Client.mapStream yields results in order, of arrays, async iterables 
   });
 });
 
-Deno.test("Client.mapStream takes no more elements than may be under way, and frees what was read", async () => {
+Deno.test("Client.mapStream limits the elements in flight, and frees results once read", async () => {
   await withClient(async (client) => {
     const numbers = new Numbers();
     const results = client.with({ pure: false }).mapStream(double, numbers, { concurrency: 3 });
@@ -90,7 +90,7 @@ Deno.test("Client.mapStream ends with the error of a task, of the source, or of 
   });
 });
 
-Deno.test("Client.mapStream refuses what it can't work with at once", async () => {
+Deno.test("Client.mapStream refuses invalid arguments at once", async () => {
   await withClient(async (client) => {
     assertThrows(() => client.mapStream(double, 5 as unknown as number[]), TypeError, "takes iterables");
     assertThrows(() => client.mapStream(double, [1], { concurrency: 0 }), RangeError, "concurrency");

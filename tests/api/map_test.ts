@@ -1,4 +1,4 @@
-/** What `map` takes: everything that can be iterated, also over time, and nothing else. */
+/** The inputs of `map`: any synchronous or asynchronous iterable, and nothing else. */
 
 import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { type Client, type Future, LocalCluster, SchedulerClosed, SerializationError } from "../../mod.ts";
@@ -124,7 +124,7 @@ Deno.test("Client.map of an asynchronous iterable passes errors on, and stops re
   });
 });
 
-Deno.test("Client.with carries gather and scatter, with its options", async () => {
+Deno.test("Client.with applies its options to gather and scatter", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 2, protocol: "inproc" });
   await using client = await cluster.connectClient();
   const controller = new AbortController();

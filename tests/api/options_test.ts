@@ -1,6 +1,6 @@
 /**
- * Every public function that takes options refuses those that it does not know, and wrong values. The list of
- * functions comes from the documentation, so that a new one can't be forgotten.
+ * Every public function that takes options refuses unknown options and invalid values. The list of functions
+ * comes from the documentation, so that a new one can't be forgotten.
  */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";

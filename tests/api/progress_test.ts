@@ -58,7 +58,7 @@ Deno.test("progress draws bars that replace each other in a terminal, and lines 
   assert(!log.lines.join("").includes("\x1b"), "nothing was there to be replaced");
 });
 
-Deno.test("progressOf ends with its tasks, where it would next report in an hour", async () => {
+Deno.test("progressOf ends with its tasks, without waiting for the next report interval", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   const { client } = cluster;
   const stuck = client.with({ workers: ["absent"] }).submit(square, 1);
@@ -79,7 +79,7 @@ Deno.test("progressOf ends with its tasks, where it would next report in an hour
   }
 });
 
-Deno.test("progressOf opens no link for each of very many calls, which count only their own tasks then", async () => {
+Deno.test("progressOf does not open a connection for each of very many calls, which then count only their own tasks", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client } = cluster;
   const total = client.submit(sum, client.map(square, [1, 2]));

@@ -1,5 +1,5 @@
 /**
- * A call with something that can't be sent fails with words, and alone: the session goes on, and so do all
+ * A call with an argument that can't be sent fails with a clear error, and affects neither the session nor
  * other Futures.
  */
 
@@ -162,7 +162,7 @@ Deno.test("names that only decorate a task are shortened, not refused", async ()
   }
 });
 
-Deno.test("Scheduler.start and LocalCluster.start refuse what can't be, by name", async () => {
+Deno.test("Scheduler.start and LocalCluster.start refuse invalid options by name", async () => {
   const calls: readonly (readonly [() => Promise<AsyncDisposable>, RegExp])[] = [
     [
       () => Scheduler.start({ port: 99_999 }),

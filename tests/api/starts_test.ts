@@ -1,4 +1,4 @@
-/** Starts of roles and clusters that are given up, or that get something wrong. */
+/** Start-up of roles and clusters that is aborted, or has invalid options. */
 
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import {
@@ -85,7 +85,7 @@ Deno.test("A port in the host of a nanny is that of its worker", async () => {
   assertEquals(nanny.workerAddress, `tcp://${host}`);
 });
 
-Deno.test("What can't work fails the start, and is named", async () => {
+Deno.test("An invalid option fails start-up, and is named", async () => {
   await using scheduler = await Scheduler.start(PLAIN);
   const { address } = scheduler;
   await assertRejects(
@@ -119,7 +119,7 @@ Deno.test("A LocalCluster does not take the contact address of another cluster",
   assertThrows(() => cluster.adapt({ minimum: 10_000 }), RangeError, 'give "maximum"');
 });
 
-Deno.test("Cluster.scale obeys its limits while it waits behind another, which keeps its turn", async () => {
+Deno.test("Cluster.scale honours its timeout and signal while queued behind another call, which is not affected", async () => {
   const queued = Promise.withResolvers<void>();
   await using cluster = await SpecCluster.start({
     scheduler: () => Scheduler.start(PLAIN),

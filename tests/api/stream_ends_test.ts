@@ -1,4 +1,4 @@
-/** What waits for a source that never goes on ends when the program, its signal or its client says so. */
+/** A wait for a stalled source ends when user code leaves the loop, a signal aborts, or the client closes. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { asCompleted, type Client, LocalCluster, progressOf, SchedulerClosed } from "../../mod.ts";
@@ -126,7 +126,7 @@ Deno.test("asCompleted ends when it is left in a wait, and when its signal is ab
   });
 });
 
-Deno.test("A client that closes fails what waits, and nothing ends as if it was complete", async () => {
+Deno.test("A client that closes fails pending streams, and none ends as if it was complete", async () => {
   await withClient(0, async (client) => {
     const futures = client.map(double, [5]);
     const waits: Promise<unknown>[] = [
@@ -168,7 +168,7 @@ Deno.test("A stream that is left while a result is waited for ends that wait wit
   });
 });
 
-Deno.test("A stream ends with a source whose promises are those of a library", async () => {
+Deno.test("A stream ends with a source that returns non-native promises", async () => {
   await withClient(1, async (client) => {
     const elements = [1, 2].values();
     const next = () => ({ then: (resolve: (step: unknown) => void) => resolve(elements.next()) });

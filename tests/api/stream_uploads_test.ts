@@ -1,4 +1,4 @@
-/** How fast streams read elements that are large. */
+/** Back-pressure when streams read large elements. */
 
 import { assert, assertEquals } from "@std/assert";
 import { startCluster } from "../support/clusters/cluster.ts";

@@ -1,4 +1,4 @@
-/** What has no effect, or another one than it seems, is told once in the client's log, with what to do. */
+/** Usage that has no effect, or a surprising one, gets one warning in the client's log, with advice. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { type Client, LocalCluster } from "../../mod.ts";
@@ -13,7 +13,7 @@ async function warningsOf(act: (client: Client) => void): Promise<string[]> {
   return captureLog(() => act(client)).filter((line) => line.includes("distributed.client - WARNING"));
 }
 
-Deno.test("Client.submit warns once of a function that depends on time or chance", async () => {
+Deno.test("Client.submit warns once of a function that depends on time or randomness", async () => {
   const impure: Readonly<Record<string, (x: number) => unknown>> = {
     "Math.random()": (x) => x * Math.random(),
     "Date.now()": (x) => x + Date.now(),
@@ -35,7 +35,7 @@ Deno.test("Client.submit warns once of a function that depends on time or chance
   }
 });
 
-Deno.test("Client.submit notices time and chance however they are written", async () => {
+Deno.test("Client.submit detects time and randomness however they are written", async () => {
   const impure: readonly ((x: number) => unknown)[] = [
     (x) => x + Math["random"](),
     (x) => x + globalThis.Math.random(),
@@ -59,7 +59,7 @@ Deno.test("Client.submit notices time and chance however they are written", asyn
   }
 });
 
-Deno.test("Client.submit does not warn of functions that only look impure, nor if pure is said", async () => {
+Deno.test("Client.submit does not warn of functions that only look impure, nor if pure is set", async () => {
   const random = (x: number) => x + Math.random();
   assertEquals(
     await warningsOf((client) => {

@@ -233,7 +233,7 @@ test("The dashboard shows what the scheduler knows", async (t) => {
       assert(contrast > 128, `In ${colorScheme}, text has brightness ${text} on ${background}`);
     }
   });
-  await t.step("for everybody: axe finds nothing, in light and in dark", async () => {
+  await t.step("accessibility: axe finds no violations, in light and in dark", async () => {
     for (const colorScheme of ["light", "dark"] as const) {
       await page.emulateMedia({ colorScheme });
       for (const name of ["Overview", "Workers", "Tasks", "Graph", "Log", "Connections"]) {
@@ -362,7 +362,7 @@ test("The dashboard's other parts are up to date without a visit to the overview
   await shows(page, "#found p", ["No such task"]);
   await page.getByRole("button", { name: "Find" }).click();
   const future = client.with({ resources: { GPU: 1 } }).submit(() => 1);
-  await t.step("what can't run", async () => {
+  await t.step("tasks that can't run", async () => {
     await shows(page, "#waiting li", [`1 task can't run: no worker has the resources {"GPU":1}`]);
   });
   await t.step("the same search again", async () => {

@@ -46,7 +46,7 @@ Deno.test("checkEncryption names the certificate that a server shows without hav
   );
 });
 
-Deno.test("client.ts check tells why a link works, and why it does not", async (t) => {
+Deno.test("client.ts check explains why a connection works or fails", async (t) => {
   const folder = await Deno.makeTempDir({ prefix: "check-test-" });
   try {
     const security = await Security.temporary();
@@ -55,7 +55,7 @@ Deno.test("client.ts check tells why a link works, and why it does not", async (
     await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
     await using plain = await Scheduler.start({ host: "127.0.0.1", port: 0 });
 
-    await t.step("a good link", async () => {
+    await t.step("a good connection", async () => {
       const { code, stdout, stderr } = await check(scheduler.address, ...flags);
       assertEquals(code, 0, stderr);
       assertMatch(
@@ -65,7 +65,7 @@ Deno.test("client.ts check tells why a link works, and why it does not", async (
       assertMatch(stdout, /peer's certificate +CN=scheduler,/);
       assertMatch(stdout, /TLS +TLSv1\.3, TLS_AES_256_GCM_SHA384/);
       assertMatch(stdout, /peer +Scheduler Scheduler-.*, 0 workers/);
-      assertMatch(stdout, /The link works/);
+      assertMatch(stdout, /The connection works/);
     });
     await t.step("another CA: both certificates are shown, and what differs", async () => {
       const { code, stdout, stderr } = await check(scheduler.address, ...foreign);
@@ -84,12 +84,12 @@ Deno.test("client.ts check tells why a link works, and why it does not", async (
       assertMatch(stdout, /peer's certificate +none: the TLS handshake failed/);
       assertMatch(stderr, /TLS/);
     });
-    await t.step("nobody there", async () => {
+    await t.step("nothing listens", async () => {
       const { code, stderr } = await check("tls://127.0.0.1:1", ...flags);
       assertEquals(code, 1);
-      assertMatch(stderr, /Nobody takes connections at "tls:\/\/127\.0\.0\.1:1"/);
+      assertMatch(stderr, /Nothing accepts connections at "tls:\/\/127\.0\.0\.1:1"/);
     });
-    await t.step("own files that can't be used", async () => {
+    await t.step("invalid certificate files of the client", async () => {
       const { code, stderr } = await check(
         scheduler.address,
         ...flags.slice(0, 4),
@@ -99,7 +99,7 @@ Deno.test("client.ts check tells why a link works, and why it does not", async (
       assertEquals(code, 1);
       assertMatch(stderr, /^client: --tls-key file ".*own-ca.pem" holds no private key/m);
     });
-    await t.step("somebody takes connections, and says nothing", async () => {
+    await t.step("the peer accepts connections, but sends nothing", async () => {
       using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
       const { code, stdout, stderr } = await check(
         `tls://127.0.0.1:${(silent.addr as Deno.NetAddr).port}`,
@@ -108,10 +108,10 @@ Deno.test("client.ts check tells why a link works, and why it does not", async (
         "2s",
       );
       assertEquals(code, 1);
-      assertMatch(stdout, /network +tls:\/\/127\.0\.0\.1:\d+ takes connections/);
+      assertMatch(stdout, /network +tls:\/\/127\.0\.0\.1:\d+ accepts connections/);
       assertMatch(stderr, /Timed out trying to connect|no answer/);
     });
-    await t.step("plain text is called so", async () => {
+    await t.step("plain text is reported", async () => {
       const { code, stdout } = await check(plain.address);
       assertEquals(code, 0);
       assertMatch(stdout, /TLS +no: plain text/);
@@ -151,7 +151,7 @@ Deno.test("client.ts check judges both ends by rules, as a client would find out
     });
     const led = await check(impostor.address, ...await flags("users"), "--config", config);
     assertEquals(led.code, 1);
-    assertMatch(led.stderr, /A client would not get on: .* is a worker, and a scheduler was expected/);
+    assertMatch(led.stderr, /A client could not register: .* is a worker, and a scheduler was expected/);
   } finally {
     await Deno.remove(folder, { recursive: true });
   }

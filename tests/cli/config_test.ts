@@ -66,7 +66,7 @@ Deno.test("a cluster runs on one file of settings, given by --config to each rol
   assertEquals([status.code, status.stderr], [0, ""]);
 });
 
-Deno.test("settings count in Dask's order: flag, variable, file", async () => {
+Deno.test("settings take precedence in Dask's order: flag, variable, file", async () => {
   await using certificates = await Certificates.make();
   const file = await write(certificates, "a.yaml", "distributed: {scheduler: {idle-timeout: 700ms}}\n");
   const env = { DASK_DISTRIBUTED__SCHEDULER__IDLE_TIMEOUT: "600ms", DASK_CONFIG: file };
@@ -105,7 +105,7 @@ Deno.test("variables with rules and with whole sections count if only Dask's var
   }
 });
 
-Deno.test("a role says once what it may not read, with the flags to add, and asks for nothing", async () => {
+Deno.test("a role logs once which sources it may not read, with the flags to add, and never prompts", async () => {
   const args = [...LISTEN, "--protocol", "tcp", "--idle-timeout", "1ms"];
   const without = await ending({ module: "scheduler.ts", args });
   const lines = without.stderr.split("\n").filter((line) => line.includes("Configuration not read"));
@@ -301,7 +301,7 @@ Deno.test({
   },
 });
 
-Deno.test("--scheduler-file: the scheduler writes it for its account alone, workers and clients find it, and it goes", async () => {
+Deno.test("--scheduler-file: the scheduler writes it for its own user only, workers and clients find it, and it is removed", async () => {
   await using certificates = await Certificates.make();
   const { folder } = certificates;
   const file = `${folder}/scheduler.json`;

@@ -108,7 +108,7 @@ Deno.test("security/create makes a CA that outlives its pairs and signs no other
   });
 });
 
-Deno.test("security/create keeps keys to their owner", async () => {
+Deno.test("security/create makes keys readable only by their owner", async () => {
   await inFolder(async (folder) => {
     await create(folder, folder);
     for (const name of ["ca", "scheduler", "worker", "client"]) {
@@ -217,7 +217,7 @@ Deno.test("security/create --shared makes one pair that all roles of a cluster s
   });
 });
 
-Deno.test("security/create --pair signs one more by the CA that is there, which rules tell from the others", async () => {
+Deno.test("security/create --pair signs another certificate with the existing CA, which rules can distinguish from the others", async () => {
   await inFolder(async (folder) => {
     const at = (name: string) => `${folder}/${name}`;
     await create(folder, folder, "--days", "30");
@@ -305,7 +305,12 @@ Deno.test("security/create --pair refuses what it can't do, with the reason", as
       assertEquals(ended.code, code, ended.stderr);
       assertMatch(ended.stderr, said);
     };
-    await attempt(1, /Cannot read ".*ca\.pem", which signs: make a CA first/, "--pair", "worker");
+    await attempt(
+      1,
+      /Cannot read ".*ca\.pem", which is needed for signing: make a CA first/,
+      "--pair",
+      "worker",
+    );
     await attempt(2, /--role must be scheduler, worker or client: what is "x" for\?/, "--pair", "x");
     await attempt(2, /--role must be .*, not "nanny"/, "--pair", "x", "--role", "nanny");
     await attempt(2, /--pair must be a name for files/, "--pair", "../x", "--role", "worker");

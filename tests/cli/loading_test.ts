@@ -1,4 +1,4 @@
-/** What programs load before their first line runs. Each module costs each start a third of a millisecond. */
+/** Which modules each entry point loads at start-up. Each module adds a third of a millisecond. */
 
 import { assert, assertEquals } from "@std/assert";
 import { runToEnd } from "../support/processes.ts";
@@ -49,7 +49,7 @@ const ENTRIES: Readonly<Record<string, readonly [needed: string, ...unneeded: st
 };
 
 for (const [entry, [needed, ...unneeded]] of Object.entries(ENTRIES)) {
-  Deno.test(`${entry} does not load what its start does without`, async () => {
+  Deno.test(`${entry} loads no modules that its start-up does not need`, async () => {
     const loaded = await loadedBy(entry);
     assert(loaded.includes(needed), loaded.join());
     assertEquals(loaded.filter((module) => unneeded.some((start) => module.startsWith(start))), []);

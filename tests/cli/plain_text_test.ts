@@ -1,4 +1,4 @@
-/** Plain text needs to be asked for by name: by flags, addresses, options or settings. */
+/** Plain text must be requested explicitly: by flags, addresses, options or settings. */
 
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { Client, DistributedError, Scheduler, Security, Worker } from "../../mod.ts";
@@ -27,7 +27,7 @@ Deno.test("scheduler.ts without certificates serves this machine only, and says 
   assertMatch(notice, /DASK_… variables.*--allow-env=DASK_\*/); // certificates may be named there
 });
 
-Deno.test("scheduler.ts without certificates says where it listens, not what it is to be called", async () => {
+Deno.test("scheduler.ts without certificates logs its listen address, not its contact address", async () => {
   const contact = ["--contact-address", "tcp://192.0.2.1:8786"];
   const { stderr } = await run("scheduler.ts", "--port", "0", "--idle-timeout", "1ms", ...contact);
   assertMatch(stderr, /Scheduler at: +tcp:\/\/192\.0\.2\.1:8786$/m);
@@ -50,7 +50,7 @@ const REFUSED: readonly (readonly [module: string, ...args: string[]])[] = [
 ];
 
 for (const [module, ...args] of REFUSED) {
-  Deno.test(`${module} ${args.join(" ")} ends with 2, and says both ways`, async () => {
+  Deno.test(`${module} ${args.join(" ")} ends with 2, and names both alternatives`, async () => {
     const { code, stderr } = await run(module, ...args);
     assertEquals(code, 2, stderr);
     const last = stderr.trimEnd().split("\n").at(-1) ?? "";

@@ -174,7 +174,7 @@ for (const [what, flag, text, reason] of badFiles) {
   });
 }
 
-Deno.test("A role's log calls what is odd about its TLS by the flag that was typed", async () => {
+Deno.test("A role's log names a TLS problem by the flag that was given", async () => {
   await using certificates = await Certificates.make();
   const [scheduler] = await startScheduler(certificates, "--tls-ciphers", "ECDHE+AESGCM:NONSENSE");
   await using _ = scheduler;

@@ -55,7 +55,7 @@ Deno.test("--interface listens on the address of a network interface", async () 
   await assertRejects(() => Deno.connect({ hostname: "127.0.0.2", port }), Deno.errors.ConnectionRefused);
 });
 
-Deno.test("--interface that is unknown, not allowed, or beside --host is refused in words", async () => {
+Deno.test("--interface that is unknown, not allowed, or combined with --host is refused with a clear message", async () => {
   const start = (flags: string[], ...more: string[]) =>
     startRole("scheduler.ts", ["--port", "0", ...flags], more);
   await using forbidden = start(["--interface", "lo"]);
@@ -66,10 +66,10 @@ Deno.test("--interface that is unknown, not allowed, or beside --host is refused
   assert(last.includes('There is no interface "eth99"') && last.includes(LOOPBACK), last);
   await using double = start(["--interface", "lo", "--host", "127.0.0.1"]);
   assertEquals((await double.ended).code, 2);
-  assertMatch(double.stderr, /--host and --interface both say where to listen/);
+  assertMatch(double.stderr, /--host and --interface both specify where to listen/);
 });
 
-Deno.test("scheduler.ts --contact-address is what others are told, with the port and scheme of the listener", async () => {
+Deno.test("scheduler.ts --contact-address is advertised, with the port and scheme of the listener", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-contact-" });
   try {
     const file = `${folder}/scheduler.json`;

@@ -21,7 +21,7 @@ Deno.test("client dump names the flag that it lacks, and writes to stdout withou
   await using refused = startRole("client.ts", ["dump", "/tmp/x.json", address]);
   await using dumped = startRole("client.ts", ["dump", "-", address]);
   assertEquals((await refused.ended).code, 1);
-  assertMatch(refused.stderr, /add --allow-write=\/tmp\/x\.json, or say - for stdout/);
+  assertMatch(refused.stderr, /add --allow-write=\/tmp\/x\.json, or use - for stdout/);
   assertEquals((await dumped.ended).code, 0);
   assertEquals(JSON.parse(dumped.stdout).status.identity.address, address);
 });

@@ -96,7 +96,7 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
       }
     });
 
-    await t.step("equal tasks all run, unless they are said to be pure", async () => {
+    await t.step("equal tasks all run, unless they are marked as pure", async () => {
       assertEquals(new Set(await client.gather(client.map(addOne, [notes, notes]))), new Set([1, 2]));
       assertEquals(await client.gather(client.with({ pure: true }).map(addOne, [notes, notes])), [3, 3]);
       const [first, second, ...plain] = client.map((_: object) => 1, [
@@ -200,7 +200,7 @@ Deno.test("Tasks wait for an actor whose machine has vanished only until the sch
   assert(cluster.now - known < 1000); // virtual time
 });
 
-Deno.test("Nested calls of actors end, also if more are open than a pool has links by default", async () => {
+Deno.test("Nested calls of actors end, also if more are open than a pool has connections by default", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 2, threadsPerWorker: 1 });
   const [here = "", there = ""] = cluster.workers.keys();
   type Relay = { pass(): Promise<number> };
@@ -271,7 +271,7 @@ Deno.test("A task that garbles its calls by changing built-ins fails, and its wo
   assertEquals(await cluster.client.submit(addOne, notes).result(), 1);
 });
 
-Deno.test("An operand that a task hands to a busy actor keeps its numbers, though the task does not wait", async () => {
+Deno.test("An input that a task passes to a busy actor keeps its contents, though the task does not wait", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   await using notes = await client.actor(() => {

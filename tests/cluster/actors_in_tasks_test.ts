@@ -19,7 +19,7 @@ const CLUSTERS: Readonly<Record<string, () => Promise<AsyncDisposable & { readon
 };
 
 for (const [name, start] of Object.entries(CLUSTERS)) {
-  Deno.test(`workerClient keeps the place of a task that does not secede, until it does (${name})`, async () => {
+  Deno.test(`workerClient keeps the slot of a task until the task secedes (${name})`, async () => {
     await using cluster = await start();
     const { client } = cluster;
     using _room = await client.with({ key: "room" }).actor(
@@ -84,7 +84,7 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
   });
 }
 
-Deno.test("workerClient gives up the place of its task when the client is open, not sooner", async () => {
+Deno.test("workerClient frees the slot of its task when the client is open, not sooner", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const open = async (_: number) => {
     const thread = globalThis as { opening?: number };

@@ -116,7 +116,7 @@ Deno.test("An actor's errors have the lines of its class, or those of the calls 
   ]);
 });
 
-Deno.test("An actor whose thread ends is lost, and is made anew if retries allow it", async () => {
+Deno.test("An actor whose thread ends is lost, and is made again if retries allow it", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   using counter = await cluster.client.with({ retries: 1 }).actor(Counter, 3);
   await counter.add(1);
@@ -192,7 +192,7 @@ Deno.test("Programs that name the same key share an actor", async () => {
   assertEquals([await first.add(1), await second.add(2)], [1, 3]);
 });
 
-Deno.test("To show an actor as text or JSON calls none of its methods", async () => {
+Deno.test("Converting an actor to a string or JSON calls none of its methods", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   using counter = await cluster.client.with({ key: "counter" }).actor(Counter);
   assertEquals(JSON.stringify({ counter }), '{"counter":{"key":"counter"}}');
@@ -209,7 +209,7 @@ Deno.test("An actor whose thread ended says why, also to later calls", async () 
   }
 });
 
-Deno.test("The loss of an actor that a call has told is not logged as one that nobody saw", async () => {
+Deno.test("The loss of an actor that a call has reported is not logged as unobserved", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const counter = await cluster.client.actor(Counter);
   await assertRejects(() => counter.exit(), ActorLostError);

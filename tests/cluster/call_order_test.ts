@@ -1,4 +1,7 @@
-/** Requests go by other links than a client's stream. They keep their order also behind a large graph. */
+/**
+ * Requests use other connections than a client's stream, but stay in order with it, even behind a large
+ * graph.
+ */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { type Client, type Future, TimeoutError } from "../../mod.ts";

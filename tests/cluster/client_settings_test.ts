@@ -1,4 +1,4 @@
-/** Settings of clients that count for a whole cluster. */
+/** Client settings that affect how the whole cluster is used. */
 
 import { assertEquals } from "@std/assert";
 import { Client, type ClientOptions, Config, Scheduler, Worker } from "../../mod.ts";

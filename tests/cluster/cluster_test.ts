@@ -239,7 +239,7 @@ Deno.test("A client without certificates of the cluster's CA is refused", async 
   assertInstanceOf(error, CommAuthError);
 });
 
-Deno.test("Client.links tells who is at the other end, and how it proved it", async () => {
+Deno.test("Client.links reports each peer, and how it was authenticated", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const [link] = await cluster.client.links();
   assertEquals([link?.peer, link?.dialled, link?.tls?.protocol], [
@@ -256,7 +256,7 @@ Deno.test("Worker.start refuses a name that is taken", async () => {
   await assertRejects(() => cluster.addWorker({ name: "w0" }), Error, "name taken, w0");
 });
 
-Deno.test("Tasks that log, that call the console and that use timers leave the worker well", async () => {
+Deno.test("Tasks that log, call the console and use timers do not harm the worker", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const slow = client.submit(async (ms: number) => {

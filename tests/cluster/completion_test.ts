@@ -19,7 +19,7 @@ const failsFirst = (name: string): number => {
   return tries;
 };
 
-Deno.test("asCompleted yields in the order of the ends, failed ones too", async () => {
+Deno.test("asCompleted yields in order of completion, including failed Futures", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const first = client.submit((x: number) => x, 1);
@@ -36,7 +36,7 @@ Deno.test("asCompleted yields in the order of the ends, failed ones too", async 
   assertEquals(order.map((future) => future.status), ["finished", "error", "finished"]);
 });
 
-Deno.test("asCompleted yields a Future as often as it was given, and nothing for nothing", async () => {
+Deno.test("asCompleted yields a Future as often as it was given, and nothing for an empty list", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const future = cluster.client.submit(() => 1);
   assertEquals((await Array.fromAsync(asCompleted([future, future]))).length, 2);
@@ -125,7 +125,7 @@ Deno.test("gather skips a value that turns out to be lost for good while it is f
   assertEquals(await client.gather(futures, { errors: "skip" }), ["stays".repeat(1000)]);
 });
 
-Deno.test("Future.cancel ends what waits and what depends, and a new submit begins anew", async () => {
+Deno.test("Future.cancel cancels waits and dependents, and a new submit starts again", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   const inc = (x: number) => x + 1;
@@ -177,7 +177,7 @@ Deno.test("Future.retry runs a failed task again, from a dependent too", async (
   assertEquals(await client.gather([dependent, root]), [20, 2]);
 });
 
-Deno.test("Future.retry of what the scheduler does not run again is told again", async () => {
+Deno.test("Future.retry of a task that the scheduler does not rerun reports its state again", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const failed = client.submit((): number => {
@@ -211,7 +211,7 @@ Deno.test("Client.cancel and Client.retry refuse Futures of another client", asy
   await assertRejects(() => cluster.client.retry([theirs]), TypeError, "belongs to another client");
 });
 
-Deno.test("Client.nthreads, hasWhat and processing tell of each worker", async () => {
+Deno.test("Client.nthreads, hasWhat and processing report on each worker", async () => {
   await using cluster = await startCluster({ nWorkers: 1, nthreads: 2 });
   const { client } = cluster;
   const [worker] = cluster.workers;
@@ -261,7 +261,7 @@ Deno.test("Future.exception goes on if the task is retried just as it has failed
   assertEquals(await future.exception(), undefined);
 });
 
-Deno.test("Waits for a Future end with its release, also if a twin of it is kept", async () => {
+Deno.test("Waits for a Future end with its release, even if another Future with its key is kept", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 0 });
   const [released, twin] = cluster.client.map((x: number) => x, [1, 1]) as [Future<number>, Future<number>];
   const options = { timeout: "1m" };

@@ -1,4 +1,4 @@
-/** Calls, values and listeners in numbers at which quadratic work would stall a program. */
+/** So many calls, values and listeners that quadratic work would stall a program. */
 
 import { assertEquals, assertThrows } from "@std/assert";
 import { getEventListeners } from "node:events";
@@ -23,7 +23,7 @@ function linkedList<T>(length: number, value: T): Link<T> | undefined {
   return next;
 }
 
-Deno.test("compute and gather take a long linked list with a task in each link", async () => {
+Deno.test("compute and gather take a long linked list with a task in each node", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   const futures: unknown = cluster.client.compute<unknown>(linkedList(50_000, delayed(inc)(1)));
   let sum = 0;

@@ -16,7 +16,7 @@ Deno.test("Graphs of delayed tasks", async (t) => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
 
-  await t.step("compute runs a graph, and keeps the results alone that were asked for", async () => {
+  await t.step("compute runs a graph, and keeps only the requested results", async () => {
     const parts = [inc(1), inc(2)];
     const total = sum([...parts, add(parts[0] ?? 0, 10)]);
     const { first, total: future } = client.compute({ first: parts[0], total });
@@ -32,7 +32,7 @@ Deno.test("Graphs of delayed tasks", async (t) => {
     assertNotEquals(client.compute(once).key, client.compute(delayed(count, { pure: false })()).key);
   });
 
-  await t.step("graph names its tasks, and refuses what is none", async () => {
+  await t.step("graph names its tasks, and refuses values that are not tasks", async () => {
     const a = inc(1);
     const { a: first, b } = client.graph({ a, b: add(a, 2) });
     assertEquals([first.key.startsWith("a-"), b.key.startsWith("b-"), await b.result()], [true, true, 4]);
@@ -56,7 +56,7 @@ Deno.test("Graphs of delayed tasks", async (t) => {
     assertEquals(calls, before + 1);
   });
 
-  await t.step("compute takes options of tasks, which count more than those of the client", async () => {
+  await t.step("compute takes options of tasks, which override those of the client", async () => {
     const flaky = delayed((from: number) => {
       const runs = globalThis as { runs?: number };
       runs.runs = (runs.runs ?? from) + 1;
@@ -88,7 +88,7 @@ Deno.test("Graphs of delayed tasks", async (t) => {
     assertEquals([next.status, other.status], ["error", "finished"]);
   });
 
-  await t.step("Client.current is the client around, else the one that was opened last", async () => {
+  await t.step("Client.current is the enclosing client, else the one that was opened last", async () => {
     assertEquals(Client.current, client);
     const other = await cluster.connect();
     assertEquals([Client.current, client.asCurrent(() => Client.current)], [other, client]);
@@ -115,7 +115,7 @@ Deno.test("compute refuses different calls with one key", async () => {
   assertEquals(await client.gather(client.compute([load(5), load(5)])), [6, 6]);
 });
 
-Deno.test("compute submits inputs anew while their Futures are held: they may be out of date", async () => {
+Deno.test("compute submits inputs again while their Futures are held: they may be out of date", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const numbers = [1, 2];

@@ -55,7 +55,7 @@ for (const [name, task] of Object.entries({ waits, spins })) {
   });
 }
 
-Deno.test("Status, log and count of threads tell of a cancelled task that can't be stopped, until it ends", async () => {
+Deno.test("Status, log and thread count report a cancelled task that can't be stopped, until it ends", async () => {
   using log = new LogWatch();
   await using cluster = await startCluster({ nWorkers: 1, nthreads: 2 });
   const endless = new EndlessTasks();
@@ -70,7 +70,7 @@ Deno.test("Status, log and count of threads tell of a cancelled task that can't 
   );
   const tls = undefined;
   // It comes with a heartbeat.
-  for (let text = ""; !/held by a task that is to end, spins-\w+ +for \d/.test(text);) {
+  for (let text = ""; !/held by a task that should have stopped, spins-\w+ +for \d/.test(text);) {
     const identity = await client.schedulerInfo();
     text = statusText({ identity, tasks: undefined, links: undefined, tls, now: Date.now() / 1000 });
   }

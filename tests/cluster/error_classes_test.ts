@@ -1,4 +1,4 @@
-/** Every class of errors in the published source is either one that programs can import, or stays inside. */
+/** Every error class in the published source is either exported, or never reaches user code. */
 
 import { assert, assertEquals } from "@std/assert";
 import * as client from "../../client.ts";

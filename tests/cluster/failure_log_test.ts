@@ -41,7 +41,7 @@ Deno.test("The failure of a forgotten Future is logged, unless the program has s
   assertMatch(told?.[0] ?? "", /^Task "unseen-.*RangeError: unseen$/);
 });
 
-Deno.test("A client that closes logs what failed and was never looked at, once for all that followed", async () => {
+Deno.test("A client that closes logs unobserved failures, once for all their dependents", async () => {
   using log = new LogWatch();
   {
     await using cluster = await startCluster({ nWorkers: 1 });
@@ -61,7 +61,7 @@ Deno.test("A client that closes logs what failed and was never looked at, once f
   assertMatch(told[0] ?? "", /RangeError: unseen$/);
 });
 
-Deno.test("A Future that is released tells of a failure that the program did not see, not even by its status", async () => {
+Deno.test("A released Future logs a failure that user code never observed, not even by its status", async () => {
   using log = new LogWatch();
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const fail = (name: string) => {

@@ -1,4 +1,4 @@
-/** What a program sees of this package before it looks into the documentation. */
+/** First impressions of the package: inspection output, default logging, and error messages. */
 
 import {
   assert,
@@ -58,7 +58,7 @@ Deno.test("Deno.inspect shows a cluster that was shut down as closed", async () 
   assertMatch(Deno.inspect(cluster), /^LocalCluster \{ status: closed, /);
 });
 
-Deno.test("LocalCluster says nothing of its life, unless asked to", async () => {
+Deno.test("LocalCluster logs nothing about its lifecycle, unless asked to", async () => {
   using log = new LogWatch();
   await (await LocalCluster.start({ nWorkers: 1 })).close();
   // A slow machine is worth a warning: a thread that takes a second to end, a link that takes three.
@@ -121,7 +121,7 @@ Deno.test("asCompleted takes more Futures while it goes on", async () => {
   assertEquals(seen.sort((a, b) => a - b), [1, 2, 10, 20]);
 });
 
-Deno.test("A large argument is warned about once, with the cure", async () => {
+Deno.test("A large argument is warned about once, with the fix", async () => {
   await using client = await Client.connect(undefined, { security: {} });
   using log = new LogWatch();
   const length = (x: Float64Array) => x.length;
@@ -144,7 +144,7 @@ Deno.test("loadConfig takes old names of settings as Dask does, with its warning
   );
 });
 
-Deno.test("loadConfig lets the old name of a setting count more than the new one, as Dask does", async () => {
+Deno.test("loadConfig lets the old name of a setting override the new one, as Dask does", async () => {
   const folder = await Deno.makeTempDir();
   try {
     const text = "allowed-failures: 7\ndistributed: { scheduler: { allowed-failures: 3 } }";

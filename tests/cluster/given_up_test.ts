@@ -1,4 +1,4 @@
-/** Answers that come just when nobody waits for them any more: nothing in them may get lost. */
+/** Replies that arrive just after their wait was aborted: the locks and items in them must not be lost. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { Session } from "../../client/session/session.ts";

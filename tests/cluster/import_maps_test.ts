@@ -1,4 +1,4 @@
-/** A worker that has no import map runs what the program's own import of a module gives. */
+/** A worker without an import map runs the same modules that the client program's imports resolve to. */
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { dirname } from "node:path";

@@ -41,7 +41,7 @@ Deno.test("Client.retireWorkers moves scattered values, which nobody could compu
   assertEquals(await client.submit(({ table }: { table: Uint8Array }) => table[4999], future).result(), 7);
 });
 
-Deno.test("Scheduler.retireWorkers by name empties two of three at once into the third", async () => {
+Deno.test("Scheduler.retireWorkers by name drains two of three workers at once into the third", async () => {
   await using cluster = await startCluster({ nWorkers: 3 });
   const { client, scheduler } = cluster;
   const futures = unrepeatable(client, 200);
@@ -75,7 +75,7 @@ Deno.test("Scheduler.retireWorkers by number takes a worker that holds least", a
   await idle.finished;
 });
 
-Deno.test("Scheduler.retireWorkers without closing leaves the worker outside, until its heartbeat tells it", async () => {
+Deno.test("Scheduler.retireWorkers without closing removes the worker, which learns of it by its heartbeat", async () => {
   await using cluster = await startCluster();
   const { client, scheduler, workers: [first, second] } = cluster;
   assert(first !== undefined && second !== undefined);
@@ -106,7 +106,7 @@ Deno.test("Worker.closeGracefully closes within its time although the results co
   assert(after.every((value, i) => value !== before[i]), "they were computed again");
 });
 
-Deno.test("Worker.close ends a closeGracefully that is under way", async () => {
+Deno.test("Worker.close ends a closeGracefully that is in flight", async () => {
   await using cluster = await startCluster();
   const [first] = cluster.workers;
   assert(first !== undefined);

@@ -1,4 +1,4 @@
-/** Tasks that take many small results, which come with them. */
+/** Tasks with many small inputs, which are sent inline with the task. */
 
 import { assertEquals } from "@std/assert";
 import { delayed, wait } from "../../mod.ts";

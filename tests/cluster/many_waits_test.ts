@@ -1,4 +1,4 @@
-/** Waits that find no link, because a client has more than 512 of one kind. Time is virtual. */
+/** Waits that get no connection, because a client has more than 512 of one kind. Time is virtual. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { type Client, TimeoutError } from "../../mod.ts";
@@ -12,7 +12,7 @@ const WAITS: Record<string, (client: Client, timeout: number) => Promise<unknown
 };
 
 for (const [name, wait] of Object.entries(WAITS)) {
-  Deno.test(`${name} counts the wait for a link towards its time-out`, async () => {
+  Deno.test(`${name} counts the wait for a connection towards its time-out`, async () => {
     await using cluster = await TestCluster.start({ nWorkers: 0 });
     const { client } = cluster;
     await using _locks = await client.multiLock(["taken"]).acquire();

@@ -1,4 +1,4 @@
-/** Tasks that travel together, or have something in common, keep what is their own. */
+/** Tasks that are batched together, or share a function or input, keep their own options and values. */
 
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { CancelledError, currentTask, delayed, remoteModule, SerializationError, span } from "../../mod.ts";
@@ -44,7 +44,7 @@ Deno.test("A Future is found in a long sparse array", async () => {
   assertEquals(await cluster.client.submit((all: unknown[]) => all[5], sparse).result(), 1);
 });
 
-Deno.test("A policy for retries counts as it was given", async () => {
+Deno.test("A retry policy applies as it was given", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const retries = { times: 2, delay: 0 };
   const retrying = cluster.client.with({ retries });
@@ -55,7 +55,7 @@ Deno.test("A policy for retries counts as it was given", async () => {
   await retrying.compute(third()).result();
 });
 
-Deno.test("Text that the wire would take for a key or a payload fails the call that gave it", async () => {
+Deno.test("A string that the wire would mistake for a key or a payload fails the call that passed it", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client } = cluster;
   const one = client.submit(() => 1);

@@ -1,5 +1,5 @@
-// The tables of operations against roles that run: what a row promises is served, and what is marked as
-// lacking is not.
+// Checks the operation tables against running roles: each implemented operation is served, and each one
+// marked as lacking is refused.
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { connect } from "../../comm/core/connect.ts";
 import { CommClosed } from "../../comm/core/errors.ts";
@@ -42,7 +42,7 @@ async function checkServed(address: string, table: OperationTable): Promise<void
   assertEquals(await answerOf(address, ENDS_ROLE), "OK");
 }
 
-Deno.test("Roles serve every row of their tables, and refuse in words those that are marked as lacking", async () => {
+Deno.test("Roles serve every operation in their tables, and refuse with a message those marked as lacking", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { scheduler, workers: [worker] } = cluster;
   assert(worker !== undefined);
@@ -74,7 +74,7 @@ Deno.test("Roles raise an exception at Python's peers for what they lack", async
   }
 });
 
-Deno.test("Roles answer what the rows can read", async () => {
+Deno.test("The replies of roles match the parsers in the operation tables", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client, scheduler, workers: [worker] } = cluster;
   assert(worker !== undefined);

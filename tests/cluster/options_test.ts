@@ -22,7 +22,7 @@ Deno.test("Client.submit computes the same function with the same arguments once
   assertNotEquals(await client.submit(random, 1).result(), value);
 });
 
-Deno.test("Client.with makes keys that are not pure, or given, or begin as given", async () => {
+Deno.test("Client.with makes impure keys, explicit keys, and keys with a given prefix", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const inc = (x: number) => x + 1;

@@ -102,7 +102,7 @@ Deno.test("Tasks that become ready together begin in the order of their submissi
   assertEquals(begun, TWELVE);
 });
 
-Deno.test("Tasks begin in the order of their submission if the thread is fed ahead", async () => {
+Deno.test("Tasks start in the order of their submission if the thread prefetches tasks", async () => {
   const names = Array.from({ length: 1000 }, (_, i) => i);
   const begun = await begunAfter((client) => Promise.resolve(client.map(note, names)));
   assertEquals(begun, names);

@@ -1,4 +1,4 @@
-/** Plugins and preloaded modules on real roles: what they see, what they may break, and what they may not. */
+/** Plugins and preload modules on real roles: which events they get, and what their failures affect. */
 
 import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import {
@@ -63,7 +63,7 @@ class Cluster implements AsyncDisposable {
   }
 }
 
-Deno.test("A worker's plugins see it come, its tasks, and it go; one that throws harms none of that", async () => {
+Deno.test("A worker's plugins see its start, its tasks and its close; one that throws affects none of these", async () => {
   const seen: string[] = [];
   const watcher: WorkerPlugin = {
     name: "watcher",
@@ -156,7 +156,7 @@ Deno.test("Client.registerPlugin of one name several times at once fails in none
   await news.return?.();
 });
 
-Deno.test("Client.registerPlugin tells where a plugin failed, and its worker goes on", async () => {
+Deno.test("Client.registerPlugin reports where a plugin failed, and its worker goes on", async () => {
   await using cluster = await Cluster.start();
   const { client } = cluster;
   await cluster.worker("w");
@@ -189,7 +189,7 @@ Deno.test("A plugin's event is what it was when it was logged, and one with a wr
   await news.return?.();
 });
 
-Deno.test("A worker that joins later logs a plugin that can't be made, as no client hears of it", async () => {
+Deno.test("A worker that joins later logs a plugin that can't be created, as no client gets the error", async () => {
   using log = new LogWatch();
   await using cluster = await Cluster.start();
   await cluster.client.registerPlugin(workerPlugin("unmade", () => {

@@ -285,7 +285,7 @@ for (let i = 0; i < 2; i++) remoteModule("${modules.url}");`,
   }
 });
 
-Deno.test("remoteModule: a worker refuses a version that it does not have, and a mended mistake stays mended", async () => {
+Deno.test("remoteModule: a worker refuses a version that it does not have, and a fixed mistake stays fixed", async () => {
   await using modules = await makeModules('export const version: string = "v1 ";');
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
@@ -444,7 +444,7 @@ Deno.test("remoteModule with upload: workers need no file, and a changed module 
   assertEquals(results, ["onetrue", "twotrue"]);
 });
 
-Deno.test("remoteModule with upload: its texts count before and after a job that sent none", async () => {
+Deno.test("remoteModule with upload: its sources are used before and after a job that sent none", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await using modules = await makeModules('export const version: string = "late";');
   const write = (name: string, text: string) => Deno.writeTextFileSync(new URL(name, modules.url), text);
@@ -495,13 +495,13 @@ Deno.test("remoteModule with upload: errors name the line of the file", async ()
   assertMatch(cause.stack ?? "", /at file:\S+\/helper\.ts:2:49/);
 });
 
-Deno.test("remoteModule refuses to upload what is no file that can be read", () => {
+Deno.test("remoteModule refuses to upload anything but a readable file", () => {
   const upload = (url: string) => () => remoteModule(url, { upload: true });
   assertThrows(upload("npm:acorn@8.19.0"), TypeError, "it must be a file that this program can read");
   assertThrows(upload("file:///nowhere/tasks.ts"), TypeError, "it must be a file that this program can read");
 });
 
-Deno.test("A function that imports a name which its worker does not know fails with what helps", async () => {
+Deno.test("A function that imports a name unknown to its worker fails with advice", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const future = cluster.client.submit(async (name: string) => await import(name), "no-such-name");
   const { message } = await assertRejects(() => future.result(), Error);

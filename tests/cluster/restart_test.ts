@@ -12,7 +12,7 @@ import { FalseWorker } from "../support/false_worker.ts";
 import { METRICS } from "../support/scheduler_fixture.ts";
 import { linkTo } from "../support/scripted_peer.ts";
 
-Deno.test("Client.restart cancels the tasks of all clients, also endless ones, and workers begin anew", async () => {
+Deno.test("Client.restart cancels the tasks of all clients, also endless ones, and workers begin again", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });
   const { client, scheduler, security } = cluster;
   await using other = await Client.connect(scheduler.address, { ...security !== undefined && { security } });

@@ -1,4 +1,4 @@
-/** After which errors a task runs again. */
+/** Which errors make a task run again. */
 
 import { assertEquals } from "@std/assert";
 import type { RetryPolicy, TaskError } from "../../mod.ts";

@@ -1,4 +1,4 @@
-/** What is done on workers outside of tasks, and what is asked of them. */
+/** Running functions on workers outside of tasks, and querying workers. */
 
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { fireAndForget, RunError, TimeoutError } from "../../mod.ts";
@@ -25,7 +25,7 @@ const waitFor = async (gate: string, mark?: string) => {
   }
 };
 
-Deno.test("run calls a function on each worker, whatever runs there, and tells what failed where", async () => {
+Deno.test("run calls a function on each worker, whatever runs there, and reports what failed where", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });
   const { client, workers } = cluster;
   const folder = await Deno.makeTempDir();
@@ -54,7 +54,7 @@ Deno.test("run calls a function on each worker, whatever runs there, and tells w
   await Deno.remove(folder, { recursive: true });
 });
 
-Deno.test("run gives up after its timeout, and refuses what it can't promise", async () => {
+Deno.test("run gives up after its timeout, and refuses options that it can't honour", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const endless = () => new Promise(() => {});

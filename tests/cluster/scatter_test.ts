@@ -98,7 +98,7 @@ Deno.test("Client.scatter of an equal value gives the same key, and sends it onc
   );
 });
 
-Deno.test("Client.scatter chooses workers by name, gives to many, and takes turns", async () => {
+Deno.test("Client.scatter chooses workers by name, broadcasts, and goes round-robin", async () => {
   await using cluster = await startCluster({ nWorkers: 3 });
   const { client, workers } = cluster;
   await client.memoryManager("stop"); // it would drop the copies that are counted
@@ -201,7 +201,7 @@ Deno.test("Client.scatter that fails at one worker leaves nothing on those that 
   assertEquals(await call(comm, WORKER_OPERATIONS.keys, {}), [after.key]);
 });
 
-Deno.test("Client.scatter of many values at once has a few on their way, whose time runs", async () => {
+Deno.test("Client.scatter of many values at once keeps a few in flight, and times only those", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   await using stack = new AsyncDisposableStack();
   const session = stack.adopt(await Session.open(cluster.scheduler.address, {}), (open) => open.close());

@@ -239,7 +239,7 @@ for (const executor of ["threads", "processes"] as const) {
     assertEquals(await neighbour.add(), 1);
   });
 
-  Deno.test(`An actor whose making takes too long leaves its neighbours alive (${executor})`, async () => {
+  Deno.test(`An actor whose constructor takes too long leaves its neighbours alive (${executor})`, async () => {
     await using cluster = await startSharing(executor);
     using neighbour = await cluster.client.actor(Guest);
     assertEquals(await neighbour.add(), 1);
@@ -252,7 +252,7 @@ for (const executor of ["threads", "processes"] as const) {
     assertEquals(await neighbour.add(), 2);
   });
 
-  Deno.test(`Actors are lost with the one that ends their thread, and made anew (${executor})`, async () => {
+  Deno.test(`Actors are lost with the one that ends their thread, and made again (${executor})`, async () => {
     await using cluster = await startSharing(executor);
     using culprit = await cluster.client.actor(Guest);
     using neighbour = await cluster.client.with({ retries: 1 }).actor(Guest);

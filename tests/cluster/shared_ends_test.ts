@@ -1,4 +1,4 @@
-/** What programs share, when values change, waits pile up, and clients or queues are closed. */
+/** Coordination primitives when values change, waits pile up, and clients or queues are closed. */
 
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { SharedEvent } from "../../client/shared/event.ts";
@@ -109,7 +109,7 @@ Deno.test("SharedEvent.wait and MultiLock.acquire time out while the scheduler i
   ]);
 });
 
-Deno.test("Topic.subscribe rejects a topic more than a client can have, until it has left one", async () => {
+Deno.test("Topic.subscribe rejects a topic beyond the client's limit, until it has left one", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const topic = (i: number) => cluster.client.topic<number>(`t${i}`);
   const all = await Promise.all(Array.from({ length: 100 }, (_, i) => topic(i).subscribe()));
@@ -145,7 +145,7 @@ Deno.test("SharedEvent.wait takes an answer that waited while the program comput
   await waiting;
 });
 
-Deno.test("Queue.close leaves a put that is under way to the scheduler, which says what became of it", async () => {
+Deno.test("Queue.close leaves a put in flight to the scheduler, which reports its outcome", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   await using open = await cluster.client.queue<number>("q");
   const queue = await cluster.client.queue<number>("q");
@@ -226,7 +226,7 @@ Deno.test("The holder of a lock that is cut off is told before another program g
   cluster.heal();
 });
 
-Deno.test("The holder of a lock is told before its client says goodbye", async () => {
+Deno.test("The holder of a lock is notified before its client closes", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 0 });
   const holder = await cluster.connectClient();
   const leases = [await holder.lock("l").acquire(), await holder.multiLock(["m"]).acquire()];

@@ -36,7 +36,7 @@ Deno.test("Client.lock: one program has a lock at a time, the next gets it when 
   await assertRejects(() => given, Error, "enough");
 });
 
-Deno.test("Client.semaphore serves more callers of one program than it may have links, in their order", async () => {
+Deno.test("Client.semaphore serves more callers of one program than it may have connections, in their order", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   const numbers = Array.from({ length: 700 }, (_, i) => i);
@@ -59,7 +59,7 @@ Deno.test("Client.lock with a time-out of 0 takes a lock that is free, and no ot
   await assertRejects(() => cluster.client.lock("l").acquire({ timeout: 0 }), TimeoutError, `"l" after 0 ms`);
 });
 
-Deno.test("Client.queue takes items from a program that waits for more than it may have links", async () => {
+Deno.test("Client.queue takes items from a program that waits for more than it may have connections", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   await using queue = await cluster.client.queue<number>("q");
   const numbers = Array.from({ length: 600 }, (_, i) => i);
@@ -217,7 +217,7 @@ Deno.test("Client.replicate, rebalance, nbytes and story", async () => {
   await assertRejects(() => client.replicate([failed]), TaskError, "no");
 });
 
-Deno.test("Client.lock has errors that speak of a lock, and Client.semaphore of a semaphore", async () => {
+Deno.test("Errors of Client.lock mention a lock, and those of Client.semaphore a semaphore", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   for (const [one, kind] of [[client.lock("a"), "Lock"], [client.semaphore("b", 1), "Semaphore"]] as const) {

@@ -1,4 +1,4 @@
-/** Whose tasks a signal cancels. */
+/** Which tasks an abort signal cancels. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { getEventListeners } from "node:events";
@@ -34,7 +34,7 @@ Deno.test("Signals in a graph", async (t) => {
   const { client } = cluster;
   const patience = { timeout: "20s" };
 
-  await t.step("that of a task inside cancels what needs it", async () => {
+  await t.step("the signal of an inner task cancels its dependents", async () => {
     const end = new AbortController();
     const outer = client.compute(delayed(inc)(delayed(inc, { signal: end.signal })(1)));
     await client.schedulerInfo();
@@ -42,7 +42,7 @@ Deno.test("Signals in a graph", async (t) => {
     await assertRejects(() => outer.result(patience), CancelledError);
   });
 
-  await t.step("that of the client counts beside that of a task", async () => {
+  await t.step("the client's signal applies in addition to a task's", async () => {
     const end = new AbortController();
     const task = delayed(inc, { signal: new AbortController().signal })(2);
     const future = client.with({ signal: end.signal }).compute(task);

@@ -15,7 +15,7 @@ function block(i: number): Uint8Array {
   return new Uint8Array(10e6).fill(i);
 }
 
-Deno.test("a worker writes results to disk that memory has no room for, and gives them to tasks and clients", async () => {
+Deno.test("a worker spills results to disk, and serves them to tasks and clients", async () => {
   await using stack = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir({ prefix: "dask-spill-" });
   stack.defer(() => Deno.remove(folder, { recursive: true }));

@@ -43,7 +43,7 @@ Deno.test("Client.with({ timeout }) leaves tasks alone that are fast enough, whe
   assertEquals(await cluster.client.gather(futures, PATIENCE), numbers.map((x) => x + 1));
 });
 
-Deno.test("Client.with refuses a time-out that is none, and one for Python's functions", async () => {
+Deno.test("Client.with refuses an invalid time-out, and one for Python's functions", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   for (const timeout of [0, -1, NaN, "soon", "0s"]) {

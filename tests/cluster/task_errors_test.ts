@@ -153,7 +153,7 @@ Deno.test("A task's stack has the lines of the program's files, and no frame of 
   assertMatch(stack, /sent; first submitted at \S+_test\.ts:(\d+):\d+ or \S+_test\.ts:(?!\1)\d+:\d+\)$/m);
 });
 
-Deno.test("A task's stack names no line if two modules submit the same text", async () => {
+Deno.test("A task's stack names no line if two modules submit the same source", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const twinA = await import("../support/fixtures/twin_a.js");
   const twinB = await import("../support/fixtures/twin_b.js");

@@ -60,7 +60,7 @@ Deno.test("A worker at whose address another one answers is refused", async () =
   assertMatch(message, /another worker answers there, "other"/);
 });
 
-Deno.test("What is on a worker that nobody can reach is computed elsewhere, or it is said why that can't be", async () => {
+Deno.test("Results on an unreachable worker are computed elsewhere, or the error says why they can't be", async () => {
   using log = new LogWatch();
   await using stack = new AsyncDisposableStack();
   const security = await (await TestCa.make()).security();
@@ -135,7 +135,7 @@ Deno.test("A client gets a result that nobody can fetch any more from where it i
   assert(message.includes(`the scheduler says that "${address}" holds it, but neither`), message);
 });
 
-Deno.test("Workers that refuse each other's certificates: results are made all the same, or it is said why not", async () => {
+Deno.test("Workers that refuse each other's certificates still compute results, or the error says why not", async () => {
   using log = new LogWatch();
   await using stack = new AsyncDisposableStack();
   const [ours, theirs] = [await TestCa.make("ours"), await TestCa.make("theirs")];

@@ -1,4 +1,4 @@
-/** Roles of other versions: they work, or are told in words why not. */
+/** Roles of other versions either work, or get an error that says why not. */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { handshakeInfo, WIRE_VERSION } from "../../comm/core/handshake.ts";

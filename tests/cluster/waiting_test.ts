@@ -92,7 +92,7 @@ Deno.test("Session.open gives up by the clock that it is given if nobody answers
   await assertRejects(() => opening, TimeoutError, "did not answer");
 });
 
-Deno.test("Client.gather tells of a failure although another of its results was lost meanwhile", async () => {
+Deno.test("Client.gather reports a failure although another of its results was lost meanwhile", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client } = cluster;
   const fail = (): never => {

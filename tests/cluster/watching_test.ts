@@ -1,4 +1,4 @@
-/** What a program can watch for a while: task streams, memory, reports. */
+/** Diagnostics that record over a period: task streams, memory samples and performance reports. */
 
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import {
@@ -12,7 +12,7 @@ import {
 } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
-Deno.test("getTaskStream has the runs between its begin and its end", async () => {
+Deno.test("getTaskStream has the runs between its start and its end", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });
   const { client } = cluster;
   await client.submit((x: number) => x, 0).result();
@@ -103,7 +103,7 @@ Deno.test("performanceReport gives the page to a function, once", async () => {
   await assertRejects(() => performanceReport("", { client }), TypeError, "performanceReport");
 });
 
-Deno.test("performanceReport fails at its begin if the folder of the file is not there", async () => {
+Deno.test("performanceReport fails at its start if the file's folder does not exist", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const folder = await Deno.makeTempDir();
   await Deno.remove(folder);

@@ -1,4 +1,4 @@
-/** What modules from the Web import in turn is as in the program's lock file, too. */
+/** The transitive imports of remote modules must match the client program's lock file too. */
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { createHash } from "node:crypto";
@@ -167,7 +167,7 @@ Deno.test("remoteModule: only WebAssembly by name and by content is exempt from 
   for (const line of others) assertMatch(line, /differs on this worker from the hash in/);
 });
 
-Deno.test("remoteModule: a module from the Web with another text fails only what imports it", async () => {
+Deno.test("remoteModule: a module from the Web with changed source fails only its importers", async () => {
   const changed = 'globalThis.changed = "ran"; export const version = () => "new";';
   const lines = await linesOf(
     `lock({});
@@ -226,7 +226,7 @@ Deno.test("remoteModule: --reload helps a worker whose cache is older than the l
   assertEquals(await linesOf(program, texts("new"), {}, texts("old")), ["new new 1.1.0"]);
 });
 
-Deno.test("remoteModule: the text that a thread has counts, also when the cache has changed since", async () => {
+Deno.test("remoteModule: the source that a thread has loaded is checked, even if the cache has changed since", async () => {
   const changed = 'export const version = () => "new";';
   const lines = await linesOf(
     `lock({});

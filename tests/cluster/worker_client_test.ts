@@ -131,7 +131,7 @@ Deno.test("workerClient is closed with its task, and is refused to programs", as
   assertEquals(error.code, "NO_TASK");
 });
 
-Deno.test("A task that may do nothing reaches nobody by way of its worker either", async () => {
+Deno.test("A task without permissions can't connect through its worker either", async () => {
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
   const sandbox = { executor: "processes", taskPermissions: "none" } as const;
   await using _worker = await Worker.start(scheduler.address, { nthreads: 1, ...sandbox });
@@ -184,7 +184,7 @@ async function beginWaiting(client: Client, count: number) {
   return futures;
 }
 
-Deno.test("workerClient: the tasks of a thread share a link, so far more can wait than there may be links", async () => {
+Deno.test("workerClient: the tasks of a thread share a connection, so far more can wait than there may be connections", async () => {
   const config = new Config().with({ "distributed.comm.limits.links": 20 }, "a test");
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp", config });
   await using _worker = await Worker.start(scheduler.address, { nthreads: 1, config });
@@ -203,7 +203,7 @@ Deno.test("workerClient: the tasks of a thread share a link, so far more can wai
   assertEquals(await client.gather(lengths), futures.map((_, x) => [x, x]));
 });
 
-Deno.test("workerClient: the deeper a task is in a recursion, the earlier is its place", async () => {
+Deno.test("workerClient: the deeper a task is in a recursion, the higher its priority", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const descend = async function descend(depth: number): Promise<unknown> {
     await using own = await workerClient();
@@ -262,7 +262,7 @@ Deno.test("workerClient: a task that is stopped keeps its locks until it has end
   await using _lease = await client.lock("held").acquire();
 });
 
-Deno.test("workerClient: a task that is stopped tidies up, also when its heap is looked at", async () => {
+Deno.test("workerClient: a stopped task cleans up, even while its heap is being checked", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   await cluster.addWorker({ config: LONG_GRACE });
@@ -350,7 +350,7 @@ Deno.test("workerClient: a task that has its signal keeps its client for the gra
 });
 
 for (const executor of ["threads", "processes"] as const) {
-  Deno.test(`A worker says so if waiting tasks take all room, and goes on when they end, in ${executor}`, async () => {
+  Deno.test(`A worker warns if waiting tasks fill all slots, and goes on when they end, in ${executor}`, async () => {
     using log = new LogWatch();
     await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
     await using _worker = await Worker.start(scheduler.address, { nthreads: 1, executor });
@@ -368,7 +368,7 @@ for (const executor of ["threads", "processes"] as const) {
   });
 }
 
-Deno.test("workerClient connects though its thread is busy for longer than the scheduler waits for a greeting", async () => {
+Deno.test("workerClient connects though its thread is busy for longer than the handshake timeout", async () => {
   const config = new Config().with({ "distributed.comm.limits.handshake-timeout": "2s" }, "a test");
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp", config });
   await using _worker = await Worker.start(scheduler.address, { nthreads: 1 });
@@ -389,7 +389,7 @@ Deno.test("workerClient connects though its thread is busy for longer than the s
 });
 
 for (const executor of ["threads", "processes"] as const) {
-  Deno.test(`workerClient: those that wait outlive tasks that end their place, in ${executor}`, async () => {
+  Deno.test(`workerClient: waiting tasks outlive tasks that end their thread or process, in ${executor}`, async () => {
     await using cluster = await startCluster({ nWorkers: 0 });
     const { client } = cluster;
     await cluster.addWorker({ executor, config: SMALL_HEAP });

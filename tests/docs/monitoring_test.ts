@@ -1,4 +1,4 @@
-/** The files of docs/deploy/monitoring/: they name what roles serve, and Prometheus' own tool is content. */
+/** The files of docs/deploy/monitoring/ name only metrics that roles serve, and pass `promtool`. */
 
 import { assert, assertEquals } from "@std/assert";
 import { parse } from "@std/yaml/parse";

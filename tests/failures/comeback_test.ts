@@ -1,4 +1,4 @@
-/** Clients whose links break, and that go on with the same scheduler. */
+/** Clients whose connections break, and that reconnect to the same scheduler. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { connect } from "../../comm/core/connect.ts";
@@ -41,7 +41,7 @@ async function start(settings: Readonly<Record<string, string>> = {}): Promise<C
   return { scheduler, proxy, security, [Symbol.asyncDispose]: () => stack.disposeAsync() };
 }
 
-Deno.test("A client whose link breaks keeps its Futures; no task is lost or runs twice", async () => {
+Deno.test("A client whose connection breaks keeps its Futures; no task is lost or runs twice", async () => {
   using log = new LogWatch();
   await using cluster = await start();
   const { proxy, security } = cluster;
@@ -69,7 +69,7 @@ Deno.test("A client whose link breaks keeps its Futures; no task is lost or runs
   assertEquals(before.map(({ status }) => status), ["finished", "finished", "finished"]);
 });
 
-Deno.test("A client is not taken up with a wrong secret, nor with another certificate", async () => {
+Deno.test("A client can't resume its session with a wrong secret, nor with another certificate", async () => {
   using log = new LogWatch();
   const ca = await TestCa.make("comeback");
   const security = await ca.security();
@@ -102,7 +102,7 @@ Deno.test("A client is not taken up with a wrong secret, nor with another certif
   back.comm.abort();
 });
 
-Deno.test("A client tells that its scheduler was started again", async () => {
+Deno.test("A client reports that its scheduler was restarted", async () => {
   await using cluster = await start();
   const { security } = cluster;
   const options = { host: "127.0.0.1", security };
@@ -117,7 +117,7 @@ Deno.test("A client tells that its scheduler was started again", async () => {
   await first.close();
 });
 
-Deno.test("A client gives up after its time, and the scheduler lets go of what it wanted", async () => {
+Deno.test("A client gives up after its reconnect timeout, and the scheduler releases its keys", async () => {
   using log = new LogWatch();
   await using cluster = await start({ "distributed.scheduler.client-ttl": "0.2s" });
   const { security, scheduler } = cluster;
@@ -133,7 +133,7 @@ Deno.test("A client gives up after its time, and the scheduler lets go of what i
   await client.close();
 });
 
-Deno.test("A client that closes while its link is broken first hands over what was fired and forgotten", async () => {
+Deno.test("A client that closes while its connection is broken first hands over what was fired and forgotten", async () => {
   await using cluster = await start();
   const { proxy, security, scheduler } = cluster;
   await using client = await Client.connect(proxy.address, { security });
@@ -144,7 +144,7 @@ Deno.test("A client that closes while its link is broken first hands over what w
   await other.event("ran").wait({ timeout: "20s" });
 });
 
-Deno.test("A client that closes does not look for a scheduler that has all that was fired", async () => {
+Deno.test("A closing client does not reconnect if the scheduler has all its fire-and-forget tasks", async () => {
   using log = new LogWatch();
   await using cluster = await start();
   const { proxy, security } = cluster;

@@ -1,4 +1,4 @@
-/** Schedulers that die while somebody registers with them, as in the middle of an upgrade. */
+/** Schedulers that die while a client or worker registers, as in the middle of an upgrade. */
 
 import { assertEquals } from "@std/assert";
 import { listen } from "../../comm/core/listen.ts";

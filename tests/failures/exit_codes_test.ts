@@ -1,4 +1,4 @@
-/** What happens to workers that lose their scheduler, and the exit codes that supervisors go by. */
+/** Workers that lose their scheduler, and the exit codes that supervisors rely on. */
 
 import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import { Client, DistributedError, Scheduler, SchedulerClosed, Worker } from "../../mod.ts";
@@ -36,7 +36,7 @@ async function checkWorks(address: string, { security }: Certificates): Promise<
   assertEquals(await client.submit((x: number) => x + 1, 1).result(), 2);
 }
 
-Deno.test("A question to a scheduler that dies fails with its loss, not after a while with none", async () => {
+Deno.test("A request to a scheduler that dies fails with the lost connection, not with a later timeout", async () => {
   await using certificates = await Certificates.make();
   const { process: scheduler, address } = await startScheduler(certificates);
   await using _ = scheduler;

@@ -154,7 +154,7 @@ Deno.test("A task that kills its workers fails as KilledWorker and names the las
   assertEquals(await client.submit(() => "well").result(), "well");
 });
 
-Deno.test("A worker that stands still is removed after its time-to-live, and registers again when it wakes", async () => {
+Deno.test("A frozen worker is removed after its time-to-live, and registers again when it wakes", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;
   await using scheduler = await Scheduler.start({

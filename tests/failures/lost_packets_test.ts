@@ -117,7 +117,7 @@ Deno.test("Worker and client give up a scheduler behind a silent proxy within th
   for (const [line, seconds] of lines) assert(Number(seconds) <= limit, line);
 });
 
-Deno.test("A program in synchronous code and a worker that stands still are not taken for gone", async () => {
+Deno.test("A program in synchronous code and a frozen worker are not mistaken for gone", async () => {
   await using certificates = await Certificates.make();
   await using scheduler = startRole("scheduler.ts", [
     ...["--host", "127.0.0.1", "--port", "0"],

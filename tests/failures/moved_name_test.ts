@@ -1,4 +1,4 @@
-/** A scheduler whose name leads elsewhere while its workers and clients are connected. */
+/** A scheduler whose host name resolves to another machine while its workers and clients are connected. */
 
 import { assert, assertEquals } from "@std/assert";
 import { Client, Scheduler, Worker, workerClient } from "../../mod.ts";

@@ -1,6 +1,4 @@
-/**
- * Workers that die, hang, use too much memory or come to the end of their time, and what their nannies do.
- */
+/** How nannies handle workers that die, hang, use too much memory or reach the end of their lifetime. */
 
 import { assert, assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import process from "node:process";
@@ -103,7 +101,7 @@ Deno.test(
   },
 );
 
-Deno.test("Nanny replaces a worker that uses more memory than it may, and its scheduler hears of it", async () => {
+Deno.test("Nanny replaces a worker that exceeds its memory limit, and reports it to the scheduler", async () => {
   await using nursery = await Nursery.start({ memoryLimit: "600MB" });
   const { client } = nursery;
   const first = await nursery.pid();
@@ -191,7 +189,7 @@ Deno.test("Nanny's worker has no threads with a permission that its preload has 
   }
 });
 
-Deno.test("Nanny tries again if the system has no room for another process just now", async () => {
+Deno.test("Nanny retries if the system temporarily can't start another process", async () => {
   await using nursery = await Nursery.start();
   const first = await nursery.pid();
   const { spawn } = Deno.Command.prototype;

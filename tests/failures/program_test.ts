@@ -165,13 +165,13 @@ Deno.test("worker.ts ends as its worker does that loses its scheduler, and does 
   assertEquals((await nanny.ended).code, 3, nanny.stderr);
 });
 
-Deno.test("worker.ts --no-nanny refuses what needs one", async () => {
+Deno.test("worker.ts --no-nanny refuses flags that need a nanny", async () => {
   for (const flags of [["--lifetime-restart"], ["--nanny-port", "0"], ["--deno-flags=--allow-ffi"]]) {
     await using refused = startRole("worker.ts", ["tcp://127.0.0.1:9", "--no-nanny", ...flags], [
       "--allow-run",
     ]);
     assertEquals((await refused.ended).code, 2);
-    assertMatch(refused.stderr, /needs a nanny, and so --allow-run/);
+    assertMatch(refused.stderr, /needs a nanny, which needs --allow-run/);
   }
 });
 
@@ -181,7 +181,7 @@ Deno.test("nanny.ts without --allow-run says what is missing", async () => {
   assertMatch(refused.stderr, /--allow-run/);
 });
 
-Deno.test("worker.ts has the process of its worker load while it looks for a scheduler, and takes it along", async () => {
+Deno.test("worker.ts pre-starts its worker's process while it looks for a scheduler, and ends it on exit", async () => {
   await using nanny = startRole("worker.ts", ["tcp://127.0.0.1:9", "--nthreads", "1"], ["--allow-run"]);
   await nanny.line(/Waiting to connect to:/);
   const pid = await childOf(nanny.pid);

@@ -1,4 +1,4 @@
-/** Links on which nothing arrives any more, although nobody ended them: both ends must notice. */
+/** Connections that silently stop delivering without being closed: both ends must notice. */
 
 import { assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import { Client, Config, DistributedError, Scheduler, SchedulerClosed, Security, Worker } from "../../mod.ts";

@@ -1,4 +1,4 @@
-/** Workers in processes of their own, with a full disk, a small container, or slow links. */
+/** Workers in processes of their own, with a full disk, a small container, or slow connections. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Client, Scheduler, Worker } from "../../mod.ts";
@@ -106,7 +106,7 @@ Deno.test({
   },
 });
 
-Deno.test("A worker on a slow link is not taken for dead, and its results arrive", async () => {
+Deno.test("A worker on a slow connection is not taken for dead, and its results arrive", async () => {
   await using stack = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir({ prefix: "dask-slow-" });
   stack.defer(() => Deno.remove(folder, { recursive: true }));

@@ -24,14 +24,14 @@ import { STAGES, Targets } from "../support/fuzz/targets.ts";
 
 const SEEDS = corpus();
 
-Deno.test("Damaged input meets an error that is meant for it, and state machines stay valid", () => {
+Deno.test("Damaged input gets an expected error, and state machines stay valid", () => {
   const report = fuzz(SEEDS, 2, 10_000);
   Deno.stdout.writeSync(new TextEncoder().encode(`${describeReport(report)}\n`));
   assert(pastFraming(report) >= 0.3, "too much is refused by framing to test what is behind it");
   for (const [i, stage] of STAGES.entries()) assert((report.reached[i] ?? 0) > 0, `nothing was ${stage}`);
 });
 
-Deno.test("The fuzzer tells of what is no error for damaged input, and how to see it again", () => {
+Deno.test("The fuzzer reports an unexpected error, and how to reproduce it", () => {
   let fed = 0;
   const targets = {
     feed: () => {
@@ -61,7 +61,7 @@ Deno.test("The fuzzer's inputs are the same each time", () => {
   for (let i = 0; i < 50; i++) assertEquals(inputOf(SEEDS, 7, i), inputOf(SEEDS, 7, i));
 });
 
-Deno.test("The corpus has each short form, and a repeated text", () => {
+Deno.test("The corpus has each compact encoding, and a repeated string", () => {
   const has = (first: number, second: number) =>
     SEEDS.own.some(({ frames: [body] }) => body?.some((byte, i) => byte === first && body[i + 1] === second));
   for (let form = 0; COMPACT_FORMS.at(form) !== undefined; form++) {

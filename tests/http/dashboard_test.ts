@@ -1,4 +1,4 @@
-/** The scheduler's HTTP side: who may look, and what is seen. */
+/** The scheduler's HTTP server: who has access, and what it shows. */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client, Scheduler, Security, Worker } from "../../mod.ts";
@@ -41,7 +41,7 @@ function visit({ security, port }: Shown, as: "client" | "worker" | "nobody"): P
   });
 }
 
-Deno.test("The dashboard shows the cluster to who has a certificate, as Dask's paths do", async () => {
+Deno.test("The dashboard shows the cluster to a peer with a certificate, at Dask's paths", async () => {
   await using stack = new AsyncDisposableStack();
   const shown = await start(stack);
   const { scheduler: { address }, security } = shown;
@@ -63,7 +63,7 @@ Deno.test("The dashboard shows the cluster to who has a certificate, as Dask's p
   assertMatch((await ask("/nothing"))[0] ?? "", /^HTTP\/1.1 404 /);
 });
 
-Deno.test("The dashboard's port gives nothing to who has no certificate", async () => {
+Deno.test("The dashboard's port serves nothing without a certificate", async () => {
   await using stack = new AsyncDisposableStack();
   const shown = await start(stack);
   const heard = exchange(await visit(shown, "nobody"), get("/health"));
@@ -73,7 +73,7 @@ Deno.test("The dashboard's port gives nothing to who has no certificate", async 
   );
 });
 
-Deno.test("The dashboard keeps to the rules: who may only look changes nothing, and workers are no visitors", async () => {
+Deno.test("The dashboard enforces authorization: observers change nothing, and workers have no access", async () => {
   await using stack = new AsyncDisposableStack();
   const rules = [
     { cn: "scheduler", role: "scheduler" },
@@ -131,7 +131,7 @@ Deno.test("Without certificates the dashboard is for this machine, unless plain 
   }
 });
 
-Deno.test("The dashboard's page gets news as long as it is open", async () => {
+Deno.test("The dashboard's page gets updates as long as it is open", async () => {
   await using scheduler = await Scheduler.start({
     host: "127.0.0.1",
     port: 0,

@@ -49,7 +49,7 @@ Deno.test("The pages at /info show workers, tasks and errors, as text", async ()
   assertEquals((await ask("info/worker/none.html"))[0], 404);
 });
 
-Deno.test("The configuration has a template for the dashboard's link, and a name for metrics", async () => {
+Deno.test("The configuration has a template for the dashboard's URL, and a name for metrics", async () => {
   const config = new Config().with({
     "distributed.dashboard": { link: "/proxy/{port}/status", prometheus: { namespace: "lab" } },
   });
@@ -67,7 +67,7 @@ Deno.test("The configuration has a template for the dashboard's link, and a name
   assertEquals(metrics.includes("dask_"), false);
 });
 
-Deno.test("A link that can't be made costs the scheduler a warning, and not its dashboard", async () => {
+Deno.test("An invalid URL template causes a warning, and the dashboard still works", async () => {
   const config = new Config().with({ "distributed.dashboard.link": "{DASK_TEST_NONE}/status" });
   const options = { host: "127.0.0.1", port: 0, protocol: "tcp", dashboardAddress: ":0" } as const;
   await using scheduler = await Scheduler.start({ ...options, config });

@@ -1,4 +1,4 @@
-/** The port for probes: health for everybody who gets there, and nothing else. Asked by curl and openssl. */
+/** The probe port serves health checks to anyone, and nothing else. Tested with curl and openssl. */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Scheduler, Security } from "../../mod.ts";
@@ -52,7 +52,7 @@ async function curl(
   return [Number(stdout.slice(-3)), stdout.slice(0, -3)];
 }
 
-Deno.test("The port for probes gives health to everybody, metrics to who has the token, and nothing else", async () => {
+Deno.test("The probe port serves health to anyone, metrics with the token, and nothing else", async () => {
   await using stack = new AsyncDisposableStack();
   const { probes } = await start(stack);
   assertEquals(await curl(probes, "/health"), [200, "ok\n"]);
@@ -76,7 +76,7 @@ Deno.test("The port for probes gives health to everybody, metrics to who has the
   assertMatch(metrics, /^dask_scheduler_workers\{state="idle"\} 0$/m);
 });
 
-Deno.test("The dashboard gives nothing but a TLS alert to who has no certificate", async () => {
+Deno.test("The dashboard sends only a TLS alert to a peer without a certificate", async () => {
   await using stack = new AsyncDisposableStack();
   const { dashboard, folder, security } = await start(stack);
   const ask = async (...options: string[]) => {
@@ -125,7 +125,7 @@ Deno.test("A scheduler does not start with a token for probes that can be guesse
   }
 });
 
-Deno.test("Probes get through, however many strangers hold links and say nothing", async () => {
+Deno.test("Probes get through, however many unauthenticated peers hold idle connections", async () => {
   const probes = freePort();
   const plain = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
   await using _scheduler = await Scheduler.start({ ...plain, probeAddress: `127.0.0.1:${probes}` });

@@ -1,4 +1,4 @@
-/** A worker's HTTP side, with and without a scheduler. */
+/** A worker's HTTP server, with and without a scheduler. */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client, Scheduler, Security, SecurityError, Worker } from "../../mod.ts";

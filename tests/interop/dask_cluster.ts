@@ -116,7 +116,7 @@ Deno.test("with Dask 2025.4, programs of both languages call functions of TypeSc
   await spreadsRoots(client, address);
 });
 
-Deno.test("client explain says that Dask's own scheduler can't, and what can", async () => {
+Deno.test("client explain says that Dask's own scheduler can't explain tasks, and suggests story", async () => {
   const [scheduler, address] = await startDaskScheduler([]);
   await using _ = scheduler;
   const asked = {
@@ -414,7 +414,7 @@ Deno.test("Client.callStack names running functions on Dask's own scheduler", as
   assertMatch(String(own?.[running.key]), /^gated, attempt 1/);
 });
 
-Deno.test("Client refuses to tell of consoles and links, which Dask's own scheduler does not know", async () => {
+Deno.test("Client refuses consoleLines and links, which Dask's own scheduler does not support", async () => {
   const [scheduler, address] = await startDaskScheduler();
   await using _ = scheduler;
   await using client = await Client.connect(address);

@@ -1,5 +1,5 @@
 /**
- * The Python code that makes the tasks of graphs, by itself. Run by `deno task test:interop`.
+ * Tests the Python code that materializes graphs, in isolation. Run by `deno task test:interop`.
  *
  * @module
  */

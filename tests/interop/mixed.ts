@@ -206,7 +206,7 @@ Deno.test("programs of both languages share datasets, metadata, topics and locks
   await shareWithPython(client, address);
 });
 
-Deno.test("a link to Dask's own scheduler that breaks cancels the Futures, and the client goes on", async () => {
+Deno.test("a connection to Dask's own scheduler that breaks cancels the Futures, and the client goes on", async () => {
   const [scheduler, address] = await startDaskScheduler();
   await using _scheduler = scheduler;
   await using _worker = await startDaskWorker(address);

@@ -1,5 +1,5 @@
 /**
- * What `mixed.py` prints, whichever scheduler it has.
+ * The expected output of `mixed.py`, with either scheduler.
  *
  * @module
  */

@@ -1,4 +1,4 @@
-/** `docs/parity.md` tells of every public name that the installed Dask has. */
+/** `docs/parity.md` covers every public name of the installed Dask. */
 
 import { assertEquals } from "@std/assert";
 import { namesOf, parityPage } from "../../tools/parity.ts";
@@ -8,7 +8,7 @@ const page = await Deno.readTextFile(new URL("docs/parity.md", root));
 const names = await namesOf(Deno.env.get("DASK_PYTHON") ?? "python3");
 
 Deno.test({
-  name: "docs/parity.md tells of every name of the Dask that it names",
+  name: "docs/parity.md reports every name of the Dask that it names",
   ignore: !page.includes(`\`distributed\` ${names.version},`), // a newer one is installed
   fn: () => assertEquals(page, parityPage(names), "run deno task parity"),
 });

@@ -1,5 +1,5 @@
 /**
- * Checks of what programs share, for clusters with Dask's own scheduler that tests have started.
+ * Checks of coordination primitives, for test clusters with Dask's own scheduler.
  *
  * @module
  */

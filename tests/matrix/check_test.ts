@@ -1,4 +1,4 @@
-/** What `client.ts check` says of every kind of certificate, at either end of a link. */
+/** What `client.ts check` reports for every kind of certificate, at either end of a connection. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { examineLink } from "../../cli/check.ts";
@@ -24,18 +24,18 @@ const SAID: Readonly<Record<string, Readonly<Partial<Record<End, RegExp>>>>> = {
     listener:
       /^This client refuses "tls:.*": its certificate "O=matrix,CN=by-other.*" is signed by "O=matrix,CN=other-ca.*", which is not in/,
     dialler:
-      /Look at the own side first: certificate "O=matrix,CN=by-other.*" is signed by "O=matrix,CN=other-ca.*", which is not in/,
+      /Check this client's own certificate first: certificate "O=matrix,CN=by-other.*" is signed by "O=matrix,CN=other-ca.*", which is not in/,
   },
   "chain, incomplete": {
     listener:
       /refuses .*: its certificate "O=matrix,CN=by-middle.*" is signed by "O=matrix,CN=middle.*", which is not in "tlsCaFile" and was not sent along/,
     dialler:
-      /Look at the own .* is signed by "O=matrix,CN=middle.*", which is not in "tlsCaFile" and was not sent along/,
+      /Check this client's own .* is signed by "O=matrix,CN=middle.*", which is not in "tlsCaFile" and was not sent along/,
   },
   "self-signed": {
     listener:
       /refuses .*: its certificate "O=matrix,CN=self-signed.*" is self-signed, and not in "tlsCaFile"/,
-    dialler: /Look at the own .* "O=matrix,CN=self-signed.*" is self-signed, and not in "tlsCaFile"/,
+    dialler: /Check this client's own .* "O=matrix,CN=self-signed.*" is self-signed, and not in "tlsCaFile"/,
   },
   "expired": {
     listener: /refuses .*: its certificate "O=matrix,CN=expired.*" has expired on \d{4}-.*, and now is/,
@@ -45,13 +45,14 @@ const SAID: Readonly<Record<string, Readonly<Partial<Record<End, RegExp>>>>> = {
       /refuses .*: its certificate "O=matrix,CN=not-yet.*" is not valid before .*: compare the clocks/,
   },
   "key usage without digitalSignature": {
-    dialler: /Look at the own .* "O=matrix,CN=no-handshakes" may not sign handshakes: its key usage lacks/,
+    dialler:
+      /Check this client's own .* "O=matrix,CN=no-handshakes" may not sign handshakes: its key usage lacks/,
   },
   "wrong key usage": {
     listener:
       /refuses .*: its certificate "O=matrix,CN=client-only.*" may not be used as a server's: its extended key usage is a client's only/,
     dialler:
-      /Look at the own .* "O=matrix,CN=server-only.*" may not be used as a client's: its extended key usage is a server's only/,
+      /Check this client's own .* "O=matrix,CN=server-only.*" may not be used as a client's: its extended key usage is a server's only/,
   },
   "v1 leaf": {
     listener:
@@ -65,11 +66,11 @@ const SAID: Readonly<Record<string, Readonly<Partial<Record<End, RegExp>>>>> = {
     listener:
       /refuses .*: .* has "O=matrix,CN=sub.*" above it, which is signed by "O=matrix,CN=short-middle.*", which may have no CA below it/,
     dialler:
-      /Look at the own .* signed by "O=matrix,CN=short-middle.*", which may have no CA below it \(path length\)/,
+      /Check this client's own .* signed by "O=matrix,CN=short-middle.*", which may have no CA below it \(path length\)/,
   },
   "CA:FALSE issuer": {
     listener: /refuses .*: .* is signed by "O=matrix,CN=no-ca.*", which is not a CA \(CA:FALSE\)/,
-    dialler: /Look at the own .* is signed by "O=matrix,CN=no-ca.*", which is not a CA \(CA:FALSE\)/,
+    dialler: /Check this client's own .* is signed by "O=matrix,CN=no-ca.*", which is not a CA \(CA:FALSE\)/,
   },
   "forged key": {
     listener: /refused: its certificate leads to the CA in "tlsCaFile", but it did not prove that it has the/,
@@ -83,11 +84,11 @@ const SAID: Readonly<Record<string, Readonly<Partial<Record<End, RegExp>>>>> = {
     listener:
       /refuses .*: its certificate "O=matrix,CN=by-namesake" says that "O=matrix,CN=root" signed it, but not the one in "tlsCaFile"/,
     dialler:
-      /Look at the own .* "O=matrix,CN=by-namesake" says that "O=matrix,CN=root" signed it, but not the one in "tlsCaFile"/,
+      /Check this client's own .* "O=matrix,CN=by-namesake" says that "O=matrix,CN=root" signed it, but not the one in "tlsCaFile"/,
   },
   "expired CA in the chain": {
     listener: /refuses .*: .* is signed by "O=matrix,CN=old-middle", which has expired on/,
-    dialler: /Look at the own .* is signed by "O=matrix,CN=old-middle", which has expired on/,
+    dialler: /Check this client's own .* is signed by "O=matrix,CN=old-middle", which has expired on/,
   },
   "revoked by list": {
     listener: /refused: its certificate "O=matrix,CN=revoked" is revoked by its CA \(serial/,
@@ -146,11 +147,11 @@ function judging(pki: MatrixPki, { judge }: Kind, role: "Client" | "Scheduler"):
   };
 }
 
-Deno.test("There are words for every kind of certificate that is refused", () => {
+Deno.test("Every kind of refused certificate has an expected message", () => {
   for (const { name } of REFUSED) assert(Object.hasOwn(SAID, name), name);
 });
 
-Deno.test("check says what is wrong with the certificate of whom it dials", async (t) => {
+Deno.test("check says what is wrong with the peer's certificate", async (t) => {
   await withPki(async (pki) => {
     await using parties = new Parties(undefined);
     for (const [id, kind] of REFUSED.entries()) {
@@ -181,7 +182,7 @@ Deno.test("check says what is wrong with the certificate of whom it dials", asyn
   });
 });
 
-Deno.test("check says what is wrong with the own certificate", async (t) => {
+Deno.test("check says what is wrong with the client's own certificate", async (t) => {
   await withPki(async (pki) => {
     for (const kind of REFUSED) {
       const { ca, cert, key } = paths(pki, kind, "dialler");

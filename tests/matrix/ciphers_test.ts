@@ -1,4 +1,4 @@
-/** Cipher strings on real links with OpenSSL at the other end, which can be told what to negotiate. */
+/** Cipher strings on real connections with OpenSSL as the peer, whose negotiation the test controls. */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { TlsRefusedError } from "../../security/tls_errors.ts";

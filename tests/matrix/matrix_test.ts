@@ -1,6 +1,4 @@
-/**
- * A choice of the matrix in which all pairs of values occur; `deno task test:matrix` runs the whole product.
- */
+/** A pairwise subset of the TLS test matrix; `deno task test:matrix` runs all combinations. */
 
 import { assert, assertEquals } from "@std/assert";
 import { allCases, isLibrary, isProgram, pairwise, testedCases, titleOf } from "../support/matrix/cases.ts";
@@ -36,7 +34,7 @@ Deno.test("allCases tries scheduler, worker and client as programs with every ki
   }
 });
 
-Deno.test("Links with every kind of certificate and file, to every peer, end as the table says", async () => {
+Deno.test("Connections with every kind of certificate and file, to every peer, end as the table says", async () => {
   const cases = testedCases();
   await using matrix = await Matrix.start(undefined);
   const results = await matrix.run(cases);

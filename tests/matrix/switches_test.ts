@@ -79,7 +79,7 @@ for (const [name, given] of SWITCHES) {
     assertEquals((await comm.read() as { type: string }).type, "Scheduler");
   });
 
-  Deno.test(`Under ${name} a worker refuses a scheduler of another CA, and tells it nothing`, async () => {
+  Deno.test(`Under ${name} a worker refuses a scheduler of another CA, and sends it nothing`, async () => {
     await using files = await TwoCas.make();
     const start = filled(given, files.path("other-ca"));
     await using impostor = await TestListener.start(await files.other.security());
@@ -94,7 +94,7 @@ for (const [name, given] of SWITCHES) {
 }
 
 for (const [name, given] of SWITCHES) {
-  Deno.test(`Under ${name} a client's program refuses a scheduler of another CA, and tells it nothing`, async () => {
+  Deno.test(`Under ${name} a client's program refuses a scheduler of another CA, and sends it nothing`, async () => {
     await using files = await TwoCas.make();
     const start = filled(given, files.path("other-ca"));
     await using impostor = await TestListener.start(await files.other.security());

@@ -221,7 +221,7 @@ Deno.test("A bundler need not rename what workers know by its name", async () =>
   assertStringIncludes(stdout.slice(-200), "[currentTask, Reschedule, workerClient]", stderr);
 });
 
-Deno.test("On Node, the system is not made to end a link before its time-out", async () => {
+Deno.test("On Node, the system is not made to end a connection before its time-out", async () => {
   await using stack = new AsyncDisposableStack();
   const program = `import { Socket } from "node:net";
   import { Client } from "@dask/distributed";

@@ -44,7 +44,7 @@ const OWN: Readonly<Record<"Node" | "Bun", Readonly<Record<string, Attempt>>>> =
 
 for (const { name, program, folder } of installedRuntimes()) {
   for (const [what, { flags = [], env = {}, code = "" }] of Object.entries({ ...BOTH, ...OWN[name] })) {
-    Deno.test(`Under ${what} a client on ${name} refuses a scheduler of another CA, and tells it nothing`, async () => {
+    Deno.test(`Under ${what} a client on ${name} refuses a scheduler of another CA, and sends it nothing`, async () => {
       await using files = await TwoCas.make();
       const fill = (text: string): string => text.replace("OTHER", files.path("other-ca"));
       await using impostor = await TestListener.start(await files.other.security());

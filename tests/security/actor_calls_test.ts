@@ -45,7 +45,7 @@ for (const hasRules of [false, true]) {
       assertEquals(await counter.add(), ++count);
     }
 
-    await t.step("on its own worker they need no link", async () => {
+    await t.step("on its own worker they need no connection", async () => {
       assertEquals(await callOn(home.address), ++count);
       using logs = new LogWatch();
       await home.reloadSecurity({ ...security, tlsRevoked });

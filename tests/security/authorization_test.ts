@@ -69,7 +69,7 @@ Deno.test("authorization lets clients that may submit compute, with a worker and
   assert(grants.includes("client") && grants.includes("worker"), String(grants));
 });
 
-Deno.test("authorization refuses who matches no rule, at the TLS handshake, logged and counted", async () => {
+Deno.test("authorization refuses a peer that matches no rule at the TLS handshake, and logs and counts it", async () => {
   await using cluster = await ruledCluster();
   const error = await assertRejects(() => cluster.client("strangers"), CommAuthError);
   assertMatch(error.message, /strangers|refuse/);
@@ -111,7 +111,7 @@ Deno.test("authorization refuses results to an observer, at the scheduler and at
   );
 });
 
-Deno.test("authorization leaves what is not in the tables, and what ends roles, to administrators", async () => {
+Deno.test("authorization reserves unknown operations, and those that stop roles, for administrators", async () => {
   await using cluster = await ruledCluster();
   await using users = await poolOf(await cluster.pki.lenient("users"));
   await using admins = await poolOf(await cluster.pki.lenient("admins"));
@@ -204,7 +204,7 @@ Deno.test("authorization refuses values of an observer, and its announcements of
   assertEquals(await (await users.scatter("x")).result(), "x");
 });
 
-Deno.test("authorization lets a worker speak of a shuffle only where it runs the task in question", async () => {
+Deno.test("authorization lets a worker send shuffle requests only for a task that it runs", async () => {
   await using cluster = await ruledCluster();
   const client = await cluster.client("users");
   await using endless = new EndlessTasks();
@@ -225,7 +225,7 @@ Deno.test("authorization lets a worker speak of a shuffle only where it runs the
   );
 });
 
-Deno.test("authorization lets a worker speak for itself alone: it can't retire, sign off or beat for another", async () => {
+Deno.test("authorization lets a worker act only for itself: it can't retire, unregister or send heartbeats for another", async () => {
   await using cluster = await ruledCluster();
   const { scheduler, worker, pki } = cluster;
   await using other = await poolOf(await pki.lenient("workers", "another"));
@@ -419,7 +419,7 @@ Deno.test("authorization lets workers that share one certificate speak for each 
   assertEquals(Object.keys(retired), [one.address]);
 });
 
-Deno.test("authorization takes no large messages of who may only look", async () => {
+Deno.test("authorization refuses large messages from observers", async () => {
   await using cluster = await ruledCluster();
   const large = { op: "identity", n_workers: 0, padding: new Uint8Array(17 * 2 ** 20) };
   await using user = await linkAs(cluster, "users");
@@ -440,7 +440,7 @@ Deno.test("authorization keeps an observer from writing to a topic by taking its
   assertEquals((await news.next()).value?.message, "first");
 });
 
-Deno.test("authorization lets no client come back that was made an observer while it was away", async () => {
+Deno.test("authorization refuses the reconnect of a client that became an observer while disconnected", async () => {
   const pki = await RuledPki.make();
   const security = await pki.security("schedulers");
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });

@@ -1,4 +1,4 @@
-/** Certificates that end soon, and that ended, at real roles: log, `identity`, metrics, links. */
+/** Expiring and expired certificates on real roles: log, `identity`, metrics and connections. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Client, Scheduler, type Security, Worker } from "../../mod.ts";
@@ -27,7 +27,7 @@ async function securityOf(ca: TestCa, days: Readonly<Record<string, number>>): P
   };
 }
 
-Deno.test("Each role warns 30, 7 and 1 days before certificates end, its own and its peers', and tells the days left", async () => {
+Deno.test("Each role warns 30, 7 and 1 days before its own and its peers' certificates expire, and reports the days left", async () => {
   const ca = await TestCa.make("test-ca", inDays(400.5));
   const security = await securityOf(ca, { scheduler: 29.5, worker: 6.5, client: 0.5 });
   using log = new LogWatch();
@@ -65,14 +65,14 @@ Deno.test("Each role warns 30, 7 and 1 days before certificates end, its own and
   assertEquals(workers[worker.address]?.metrics?.certificateDaysLeft, 6);
 });
 
-Deno.test("A role warns of a CA that ends within 30 days", async () => {
+Deno.test("A role warns of a CA that expires within 30 days", async () => {
   const ca = await TestCa.make("test-ca", inDays(20.5));
   using log = new LogWatch();
   await using _ = await Scheduler.start({ ...local, security: await securityOf(ca, {}) });
   await log.line(/WARNING - The certificate of the CA "CN=test-ca" expires in 20 days, on .*: renew it/);
 });
 
-Deno.test("An expired certificate lets nobody new in, and ends no link that is up", async () => {
+Deno.test("An expired certificate is refused for new connections, and ends no open one", async () => {
   const ca = await TestCa.make();
   const { tlsClientCert: _cert, tlsClientKey: _key, ...security } = await ca.security();
   using log = new LogWatch();

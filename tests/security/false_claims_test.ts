@@ -1,4 +1,4 @@
-/** Workers that say what is not so: about results that they hold, and about who they are. */
+/** Workers that lie about the results that they hold, or about their identity. */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client, RpcError, Scheduler, Worker } from "../../mod.ts";

@@ -26,7 +26,7 @@ function errorText(answer: unknown): string {
   return isRecord(answer) ? String(answer["exception_text"]) : "no error";
 }
 
-Deno.test("A scheduler and a worker bear messages that say far more than their bytes", async () => {
+Deno.test("A scheduler and a worker withstand messages that expand to far more than their bytes", async () => {
   await using victims = await Victims.start({ scheme: "tcp" });
   const references = (index: number) =>
     encodeMsgpack({ op: "ncores", x: Array(2200).fill({ __Serialized__: index }) });

@@ -1,6 +1,6 @@
 /**
- * Peers that must be refused, at real roles: nothing that they say is heard, no task of theirs runs, the log
- * and the counters tell of each, and no socket is left open.
+ * Peers that real roles must refuse: none of their messages is handled, none of their tasks runs, each is
+ * logged and counted, and no socket is left open.
  */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
@@ -173,7 +173,7 @@ const BAD: readonly Bad[] = [
   ],
 ];
 
-Deno.test("A scheduler hears nothing of whom it must refuse: no task runs, each is logged and counted, no socket stays", async () => {
+Deno.test("A scheduler handles nothing from a refused peer: no task runs, each is logged and counted, no socket stays", async () => {
   using canary = new Canary();
   await using stack = new AsyncDisposableStack();
   const setting = await makeSetting();
@@ -242,7 +242,7 @@ Deno.test("A scheduler hears nothing of whom it must refuse: no task runs, each 
   await sockets.assertSame("clients came and went");
 });
 
-Deno.test("A worker gives no result to whom it must refuse, and leaves no socket open", async () => {
+Deno.test("A worker gives no result to a refused peer, and leaves no socket open", async () => {
   await using stack = new AsyncDisposableStack();
   const setting = await makeSetting();
   const { pki } = setting;
@@ -296,7 +296,7 @@ const BAD_SCHEDULERS: readonly (readonly [what: string, pair: (setting: Setting)
   ["a revoked certificate", ({ revoked }) => Promise.resolve(revoked.schedulers)],
 ];
 
-Deno.test("Clients and workers refuse a scheduler with a bad certificate, tell it nothing, and leave no socket open", async () => {
+Deno.test("Clients and workers refuse a scheduler with a bad certificate, send it nothing, and leave no socket open", async () => {
   const setting = await makeSetting();
   const { pki } = setting;
   const more = { tlsRevoked: serialsOf(setting) };

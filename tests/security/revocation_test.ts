@@ -65,7 +65,7 @@ function refusedBy({ scheduler }: Revocable) {
   return scheduler.identity().security?.refused;
 }
 
-Deno.test("tlsCrlFile keeps a revoked client out, and ends the link that it has", async () => {
+Deno.test("tlsCrlFile keeps a revoked client out, and ends the connection that it has", async () => {
   await using cluster = await revocable();
   const [bad, good] = await Promise.all([cluster.ca.issue("bad"), cluster.ca.issue("good")]);
   const connect = (pair: TestPair) =>
@@ -112,7 +112,7 @@ Deno.test("tlsRevoked keeps out by serial number and by fingerprint, wherever th
   );
 });
 
-Deno.test("tlsCrlFile: a revoked CA in the chain keeps out whom it signed", async () => {
+Deno.test("tlsCrlFile: a revoked CA in the chain keeps out the certificates that it signed", async () => {
   const ca = await TestCa.make();
   const department = await ca.intermediate("department");
   const { cert, key } = await department.issue("somebody");
@@ -135,7 +135,7 @@ Deno.test("tlsCrlFile: a revoked CA in the chain keeps out whom it signed", asyn
   await using _ = await Client.connect(trusting.address, { security: client });
 });
 
-Deno.test("tlsCrlFile ends the start if the list is forged, out of date or none", async () => {
+Deno.test("tlsCrlFile fails start-up if the list is forged, out of date or invalid", async () => {
   const impostor = await TestCa.make();
   const forged = await impostor.crl([]);
   await assertRejects(() => revocable({}, forged), SecurityError, "wrong signature");
@@ -207,7 +207,7 @@ Deno.test("A revoked worker is removed, and its tasks run on another one", async
   assertEquals(await after.result(), 12);
 });
 
-Deno.test("reloadSecurity takes another record, whose tlsRevoked and rules hold for living links, too", async () => {
+Deno.test("reloadSecurity takes another record, whose tlsRevoked and rules hold for living connections, too", async () => {
   const ca = await TestCa.make();
   const all = await ca.security();
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security: all });
@@ -235,7 +235,7 @@ Deno.test("reloadSecurity takes another record, whose tlsRevoked and rules hold 
   assertEquals(scheduler.identity().security?.reloads, 3);
 });
 
-Deno.test("A fingerprint that is added to tls.revoked in the configuration counts from the next look on", async () => {
+Deno.test("A fingerprint that is added to tls.revoked in the configuration applies from the next poll on", async () => {
   const folder = await Deno.makeTempDir();
   await using stack = new AsyncDisposableStack();
   stack.defer(() => Deno.remove(folder, { recursive: true }));
@@ -314,7 +314,7 @@ Deno.test("Worker.reloadSecurity counts also while the worker looks for a schedu
   await assertRejects(async () => (await dial(worker.address, links)).abort(), CommAuthError);
 });
 
-Deno.test("Client.reloadSecurity ends its links if the scheduler is not trusted any more", async () => {
+Deno.test("Client.reloadSecurity ends its connections if the scheduler is not trusted any more", async () => {
   const ca = await TestCa.make();
   const folder = await Deno.makeTempDir();
   await using stack = new AsyncDisposableStack();
@@ -332,7 +332,7 @@ Deno.test("Client.reloadSecurity ends its links if the scheduler is not trusted 
   assertMatch(error.message, /revoked|Lost the scheduler/);
 });
 
-Deno.test("A revocation ends all channels of a link, and no new one is opened", async () => {
+Deno.test("A revocation ends all channels of a connection, and no new one is opened", async () => {
   await using cluster = await revocable();
   const bad = await cluster.ca.issue("bad");
   const options = await commOptions(cluster.clientSecurity(bad), "client", await loadConfig());

@@ -59,7 +59,7 @@ async function folderIn(stack: AsyncDisposableStack): Promise<string> {
 
 const local = { host: "127.0.0.1", port: 0, validate: true };
 
-Deno.test("reloadSecurity shows the new certificate on new links, and leaves those that are up", async () => {
+Deno.test("reloadSecurity shows the new certificate on new connections, and leaves those that are up", async () => {
   await using stack = new AsyncDisposableStack();
   const files = new RoleFiles(await folderIn(stack), "all");
   const ca = await TestCa.make();

@@ -168,7 +168,7 @@ Deno.test("a client whose messages are too large is dropped, and the log says wh
   assertEquals(await cluster.client.submit((x: number) => x + 1, 41).result(), 42);
 });
 
-Deno.test("a client that reads gets large results through the scheduler, however little may wait", async () => {
+Deno.test("a client that reads gets large results through the scheduler, however low the queue limit", async () => {
   await using cluster = await ProcessCluster.start(
     1,
     "{comm: {limits: {queued-bytes: 64KiB, queued-bytes-per-host: 64KiB}}}",

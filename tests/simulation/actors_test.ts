@@ -12,7 +12,7 @@ Deno.test("Actors answer calls in order, or fail them by name, whatever happens 
   await simulateActors({ runs: SEEDS });
 });
 
-Deno.test("Actors that share threads do so, too", async () => {
+Deno.test("Actors that share threads also answer calls in order, or fail them by name", async () => {
   const config = new Config().with({ "distributed.worker.actor-threads": 0 });
   await simulateActors({ runs: SEEDS, nWorkers: 2, config });
 });
@@ -28,7 +28,7 @@ Deno.test("An actor that a program could not reach for a while answers again, an
 });
 
 for (const retries of [0, 1]) {
-  Deno.test(`An actor that is lost before its program hears of it, with ${retries} retries`, async () => {
+  Deno.test(`An actor that is lost before its client learns of it, with ${retries} retries`, async () => {
     await using cluster = await TestCluster.start({ nWorkers: 2 });
     const making = cluster.client.with({ retries, workers: ["w1"], allowOtherWorkers: true })
       .actor(async () => {

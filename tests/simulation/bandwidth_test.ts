@@ -1,4 +1,4 @@
-/** Clusters whose links carry few bytes per second. */
+/** Clusters whose connections carry few bytes per second. */
 
 import { assert, assertEquals } from "@std/assert";
 import { Config, wait } from "../../mod.ts";

@@ -62,7 +62,7 @@ Deno.test("A broadcast that is given up while it is passed on leaves no copy", a
   assertEquals(Object.values(workers).flatMap(({ metrics }) => Object.entries(metrics.taskCounts)), []);
 });
 
-Deno.test("A broadcast that is passed on leaves out a worker that stands still", async () => {
+Deno.test("A broadcast that is passed on leaves out a worker that is frozen", async () => {
   await using cluster = await TestCluster.start({ nWorkers: WORKERS });
   cluster.freezeWorker("w2");
   const scattering = cluster.client.scatter(new Uint8Array(LARGE), { broadcast: true, timeout: "40s" });

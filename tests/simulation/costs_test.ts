@@ -16,7 +16,7 @@ const MOST = {
   transitions: 7,
 } as const;
 
-Deno.test("A small task takes a few hundred bytes on its links, and few transitions", async () => {
+Deno.test("A small task takes a few hundred bytes on its connections, and few transitions", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 2, seed: 1 });
   const { client } = cluster;
   const transitions = async () =>

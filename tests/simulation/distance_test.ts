@@ -138,7 +138,7 @@ Deno.test("A value that overtakes its own release is not lost", async () => {
   }
 });
 
-Deno.test("A distant client opens more links for many calls at once", async () => {
+Deno.test("A distant client opens more connections for many calls at once", async () => {
   using _way = wayOf(TRIP_MS);
   await using cluster = await start();
   await using queue = await cluster.client.queue<number>("numbers");
@@ -214,7 +214,7 @@ Deno.test("An actor that is called through the scheduler may take minutes, also 
   assertEquals(await Promise.all([actor.one(), actor.one(), actor.nap()]), [1, 1, 2]);
 });
 
-Deno.test("A distant client's scatter leaves out a worker that stands still, and loses nothing by it", async () => {
+Deno.test("A distant client's scatter leaves out a worker that is frozen, and loses nothing by it", async () => {
   using _way = wayOf(TRIP_MS);
   await using cluster = await start();
   const value = bytesOf(2e6);
@@ -239,7 +239,7 @@ Deno.test("A distant client that gives a scatter up leaves no value behind", asy
   assertEquals(await copiesOn(cluster), 0);
 });
 
-Deno.test("A distant client's scatter waits until its link is back", async () => {
+Deno.test("A distant client's scatter waits until its connection is back", async () => {
   using _way = wayOf(TRIP_MS);
   const config = configWith({
     "distributed.client.reconnect": "5m",
@@ -340,7 +340,7 @@ Deno.test("Values that workers took from a client that is gone are freed, and no
   assertEquals((await held.result()).length, 1000);
 });
 
-Deno.test("A client that dials no worker stores a large value though one of them stands still", async () => {
+Deno.test("A client that dials no worker stores a large value though one of them is frozen", async () => {
   await using cluster = await start();
   const client = await cluster.connectClient({ directToWorkers: false });
   cluster.freezeWorker("w1");

@@ -1,4 +1,4 @@
-/** Clients act on the scheduler's reports of a loss when they come. All times are virtual. */
+/** Clients act on the scheduler's reports of a loss as soon as they arrive. All times are virtual. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { ActorLostError, CancelledError, Config } from "../../mod.ts";
@@ -66,7 +66,7 @@ Deno.test("An actor's answer counts although the report of its loss overtakes it
   assertEquals(await answer, 3);
 });
 
-Deno.test("The task in a variable is not kept for a get that was aborted while its answer was under way", async () => {
+Deno.test("The task in a variable is not kept for a get that was aborted while its answer was in flight", async () => {
   await using cluster = await TestCluster.start(OPTIONS);
   const { client } = cluster;
   const variable = client.variable("v");

@@ -1,6 +1,4 @@
-/**
- * Programs that cancel, release and submit again: each Future must end as an evaluation in one place says.
- */
+/** Programs that cancel, release and submit again: each Future must end as a local evaluation predicts. */
 
 import { assertEquals, assertThrows } from "@std/assert";
 import { startCluster } from "../support/clusters/cluster.ts";
@@ -39,7 +37,7 @@ Deno.test("A program's Futures are cancelled only by what came after they were s
   await runOnCluster({ ...AGAIN, steps }, { clients, loseWorker: () => Promise.resolve() });
 });
 
-Deno.test("A program that ends in another way is told with all its steps", () => {
+Deno.test("A program with an unexpected outcome is reported with all its steps", () => {
   const outcomes = new Map([[4, 6]]);
   assertThrows(() => runOnMachines({ ...AGAIN, outcomes }), Error, "Future 4 is 5");
 });

@@ -46,7 +46,7 @@ Deno.test("Hundreds of steps don't wait on one worker while the threads of other
   assert(cluster.now - began < 400, `It took ${cluster.now - began} ms`);
 });
 
-Deno.test("Steps with large inputs stay in a short backlog, as the link may be slower than assumed", async () => {
+Deno.test("Steps with large inputs stay in a short backlog, as the connection may be slower than assumed", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 3, threadsPerWorker: 1, taskDuration: 0 });
   const client = cluster.client.with({ pure: false });
   const use = (_input: unknown) => new Promise((done) => setTimeout(done, 10));

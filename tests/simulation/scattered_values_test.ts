@@ -1,7 +1,7 @@
 /**
  * Programs scatter, use and release the same few values, while copies are made, moved and dropped. A value
- * and an order to free it come to a worker by different links, so some ways are slow. No worker dies: nothing
- * may be lost, stall, or be left over.
+ * and an order to free it come to a worker by different connections, so some ways are slow. No worker dies:
+ * nothing may be lost, stall, or be left over.
  */
 
 import { assertEquals } from "@std/assert";

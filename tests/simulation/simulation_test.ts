@@ -53,7 +53,7 @@ function forbidMachine(): Disposable {
   };
 }
 
-Deno.test("Simulation asks the machine that it runs on for no time, no timer and no chance", async () => {
+Deno.test("Simulation uses no real clock, timer or randomness", async () => {
   for (let seed = 1; seed <= 30; seed++) {
     const simulation = new Simulation({ seed });
     using _forbidden = forbidMachine();
@@ -61,7 +61,7 @@ Deno.test("Simulation asks the machine that it runs on for no time, no timer and
   }
 });
 
-Deno.test("Simulation fails in the same way for the same seed, and tells how to see it again", async () => {
+Deno.test("Simulation fails in the same way for the same seed, and shows how to see it again", async () => {
   const fail = () => runSimulation({ seed: 6, steps: 30, parts: new LostOrders() });
   const { message } = await assertRejects(fail, SimulationFailure);
   assertEquals((await assertRejects(fail, SimulationFailure)).message, message);
@@ -69,7 +69,7 @@ Deno.test("Simulation fails in the same way for the same seed, and tells how to 
   assertMatch(message, /^Again: deno task simulate --seed 6 --runs 1 --steps 30$/m);
 });
 
-Deno.test("Simulation tells the profile with which it failed", async () => {
+Deno.test("Simulation reports the profile with which it failed", async () => {
   const profile = { churn: 0.5, workerSaturation: Infinity };
   const fail = () => runSimulation({ seed: 6, steps: 30, profile, parts: new LostOrders() });
   const { message } = await assertRejects(fail, SimulationFailure);

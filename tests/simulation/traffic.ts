@@ -1,4 +1,4 @@
-/** Counts what travels in test clusters, and sets how long it takes. */
+/** Counts the messages in test clusters, and sets their latency. */
 
 import { sum } from "../../internal/sum.ts";
 import { Conditions } from "../../testing/conditions.ts";

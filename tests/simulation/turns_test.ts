@@ -1,4 +1,6 @@
-/** A small program beside a large one whose tasks are not queued, but all on the workers. */
+/**
+ * Fair sharing: a small program beside a large one whose tasks are not queued, but all assigned to workers.
+ */
 
 import { assert } from "@std/assert";
 import { wait } from "../../mod.ts";

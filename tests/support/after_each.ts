@@ -1,5 +1,5 @@
 /**
- * Runs after each test when all tests run, before Deno looks for what a test left open.
+ * Runs after each test of the whole suite, before Deno checks for leaked resources.
  *
  * @module
  */

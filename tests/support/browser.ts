@@ -1,5 +1,5 @@
 /**
- * Chromium for tests and pictures: a browser that has a certificate, as people's have.
+ * Chromium for tests and screenshots, with a client certificate installed.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * What the system says of the processor time of a process: on a busy machine a clock tells nothing.
+ * Reads a process's CPU time from the operating system, because wall time is meaningless on a busy machine.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * A scheduler's state machine with all extensions, two clients and a worker, and short ways to ask it. For
- * tests.
+ * Test fixture: a scheduler's state machine with all extensions, two clients and a worker, and helpers for
+ * requests.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * A worker that registers as it should, and then says, answers and holds what a test wants.
+ * A fake worker that registers normally, and then sends, answers and holds whatever a test scripts.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Kinds of fields, for tests that go through whole tables of operations: for each kind, what is read as what,
- * and what is refused.
+ * Field types for tests that cover whole operation tables: for each type, accepted values with their parsed
+ * results, and refused values.
  *
  * @module
  */

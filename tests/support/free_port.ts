@@ -1,5 +1,5 @@
 /**
- * A port for what must know it before it listens.
+ * Finds a free port, for servers whose port must be known before they listen.
  *
  * @module
  */

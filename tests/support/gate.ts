@@ -1,5 +1,5 @@
 /**
- * A port that leads to another one until it is shut: a firewall rule that somebody changed.
+ * A TCP forwarder that can be shut, to simulate a changed firewall rule.
  *
  * @module
  */

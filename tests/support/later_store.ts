@@ -1,5 +1,6 @@
 /**
- * A store whose results are in a slower tier: it answers when a test says so, and knows what is held.
+ * A result store that simulates a slower tier: it answers when the test says so, and tracks which results are
+ * held.
  *
  * @module
  */

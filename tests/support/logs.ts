@@ -1,5 +1,5 @@
 /**
- * What is logged while a test does something.
+ * Captures log lines during a test.
  *
  * @module
  */

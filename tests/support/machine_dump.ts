@@ -1,5 +1,5 @@
 /**
- * Everything that a state machine holds, as text: two machines are in the same state if their dumps are
+ * Dumps a state machine's whole state as a string: two machines are in the same state if their dumps are
  * equal.
  *
  * @module

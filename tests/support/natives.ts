@@ -1,5 +1,5 @@
 /**
- * Runs programs that ask V8 how it stores a value.
+ * Runs programs that use V8's native syntax to inspect how a value is stored.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Tests of what holds for any input.
+ * Helpers for property-based tests.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Drives a scheduler's state machine through its door, one stimulus a call, and keeps what is to be sent
- * until it is taken. It looks into the machine, too. For tests.
+ * Drives a scheduler's state machine in tests, one stimulus per call, and buffers its outgoing messages until
+ * the test takes them. Also gives access to the machine's internals.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * A scheduler state with two clients, and short ways to say what happens to it. For tests.
+ * Test fixture: a scheduler state with two clients, and helpers that send it stimuli.
  *
  * @module
  */

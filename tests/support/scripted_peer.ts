@@ -1,5 +1,5 @@
 /**
- * A peer that says what a test wants: a scheduler that gives bad advice, for instance.
+ * A peer whose messages a test scripts, such as a scheduler that gives wrong information.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Operations that a test makes up, for servers of no role.
+ * Ad hoc operations for test servers that belong to no role.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Workers that only say that they work: hundreds of them fit into one process. They register over real links,
- * take tasks, and tell of results when the time of a task is over.
+ * Fake workers, hundreds of which fit in one process. They register over real connections, accept tasks, and
+ * report each as finished after its duration without running it.
  *
  * @module
  */

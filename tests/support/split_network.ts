@@ -1,6 +1,6 @@
 /**
- * Two machines on one: network namespaces of Linux with a router between them, which can stop forwarding.
- * Then packets are really lost, and no end is told.
+ * Simulates two machines with Linux network namespaces and a router that can stop forwarding. Packets are
+ * then really lost, and neither end is notified.
  *
  * @module
  */

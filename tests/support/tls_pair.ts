@@ -1,5 +1,5 @@
 /**
- * Both ends of real TLS links, for tests.
+ * Both ends of real TLS connections, for tests.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Two CAs, a cluster's and a stranger's, and a pair of each, as files: for attempts to have a stranger let
- * in.
+ * Two CAs, the cluster's and a foreign one, each with a certificate and key in files. For tests that a
+ * foreign peer is refused.
  *
  * @module
  */

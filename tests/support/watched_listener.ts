@@ -1,5 +1,5 @@
 /**
- * A listener for comms that tells what becomes of those who dial it.
+ * A comm listener that reports the outcome of each incoming connection.
  *
  * @module
  */

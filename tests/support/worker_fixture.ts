@@ -1,5 +1,5 @@
 /**
- * A worker's state machine, and short ways to say what happens to it. For tests.
+ * Test fixture: a worker's state machine, and helpers that send it stimuli.
  *
  * @module
  */

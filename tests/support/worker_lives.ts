@@ -1,5 +1,5 @@
 /**
- * Takes tasks through their whole life in a worker's state machine, to measure what that costs.
+ * Runs tasks through their whole lifecycle in a worker's state machine, to measure the cost.
  *
  * @module
  */

@@ -1,7 +1,6 @@
 /**
- * What a cluster does, over mutual TLS with a pair per role and with `authorization`: a feature that dials in
- * a way of its own must be let through, and nothing may go around. Dask's `test_tls_functional.py` has the
- * like.
+ * Cluster features over mutual TLS, with a certificate per role and `authorization`: every feature that opens
+ * its own connections must be allowed, and none may bypass TLS. Compare Dask's `test_tls_functional.py`.
  */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
@@ -49,7 +48,7 @@ async function ruledCluster(
 
 const inc = (x: number): number => x + 1;
 
-Deno.test("Over TLS with rules every link has both ends' certificates, each with its role", async () => {
+Deno.test("Over TLS with rules every connection has both ends' certificates, each with its role", async () => {
   await using cluster = await ruledCluster();
   const { client, scheduler, workers } = cluster;
   const parts = workers.map((_, i) =>
@@ -148,7 +147,7 @@ Deno.test("Over TLS with rules tasks are cancelled, and computed when they are w
   assertEquals(await again.result(), 2);
 });
 
-Deno.test("Over TLS with rules asCompleted and wait hear of every end", async () => {
+Deno.test("Over TLS with rules asCompleted and wait see every completion", async () => {
   await using cluster = await ruledCluster();
   const { client } = cluster;
   const fine = client.map(inc, [1, 2, 3]);
@@ -257,7 +256,7 @@ Deno.test("An empty record, and one that only says that encryption is not requir
   }
 });
 
-Deno.test("A LocalCluster runs on certificates and rules that it is given, and lets in who has a right one", async () => {
+Deno.test("A LocalCluster runs on given certificates and rules, and admits peers with a matching certificate", async () => {
   const ca = await TestCa.make();
   const security: Security = {
     ...await ca.security(),

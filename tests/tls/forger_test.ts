@@ -1,6 +1,6 @@
 /**
- * Somebody who has the scheduler's public certificate, or a worker's, and no key: whole roles and programs
- * that are led to them (decision 0018).
+ * Whole roles and programs against an impostor that has the scheduler's or a worker's certificate, but not
+ * its key.
  */
 
 import { assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
@@ -47,7 +47,7 @@ async function takenOffTheWire(port: number): Promise<Uint8Array> {
 }
 
 for (const version of ["1.2", "1.3"] as const) {
-  Deno.test(`A client and a worker refuse who took the scheduler's certificate off the wire, over TLS ${version}`, async () => {
+  Deno.test(`A client and a worker refuse a peer that copied the scheduler's certificate off the wire, over TLS ${version}`, async () => {
     const ca = await TestCa.make();
     const rules = (["scheduler", "worker", "client"] as const).map((role) => ({ cn: role, role }));
     const security = { ...await ca.security(), authorization: { rules } };

@@ -1,6 +1,6 @@
 /**
- * Kinds of keys and signatures beyond the usual ones, made by OpenSSL: they link, or a role says at its start
- * why not.
+ * Unusual kinds of keys and signatures, made by OpenSSL: they either connect, or a role says at start-up why
+ * not.
  */
 
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
@@ -60,7 +60,7 @@ for (
     ["P-521 with SHA-512", curve("P-521"), "sha512"],
   ] as const
 ) {
-  Deno.test(`Links are made with keys of ${what}, over TLS 1.2 and 1.3`, async () => {
+  Deno.test(`Connections are made with keys of ${what}, over TLS 1.2 and 1.3`, async () => {
     const security = await made(algorithm, digest);
     for (const version of ["1.2", "1.3"] as const) {
       const only = { ...security, tlsMinVersion: version, tlsMaxVersion: version };

@@ -1,4 +1,4 @@
-/** Promises of Dask's page on TLS that are about a whole cluster, or about what is on the wire. */
+/** The claims of Dask's TLS documentation that concern a whole cluster, or the bytes on the wire. */
 
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { Socket } from "node:net";
@@ -84,7 +84,7 @@ Deno.test("One cluster is set up in all ways: flags, a configuration file, varia
   assertEquals((await client.gather(futures)).at(-1), 20);
 });
 
-Deno.test("Names in certificates are not compared with where they are, by either side, and none is on the wire", async () => {
+Deno.test("Neither side compares names in certificates with host names, and none is on the wire", async () => {
   const ca = await TestCa.make();
   const elsewhere = await ca.issue("role", { dnsNames: ["elsewhere.example"] });
   const security = await ca.security(elsewhere);
@@ -108,7 +108,7 @@ Deno.test("Names in certificates are not compared with where they are, by either
   await dialling;
 });
 
-Deno.test("AES is what links are encrypted with unless the cipher string says otherwise", async () => {
+Deno.test("AES is what connections are encrypted with unless the cipher string says otherwise", async () => {
   const security = await (await TestCa.make()).security();
   for (const [version, suite] of [["1.2", /AES\d+-GCM/], ["1.3", /^TLS_AES_\d+_GCM/]] as const) {
     await using listener = await TestListener.start({ ...security, tlsMaxVersion: version });

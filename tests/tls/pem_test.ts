@@ -1,6 +1,6 @@
 /**
- * PEM of many forms, on every road into a role: what Python's `ssl` loads works, and Deno gets the same of
- * each form; what it refuses is refused with the file, the block and the reason
+ * PEM in many forms, through every way of passing it to a role. Whatever Python's `ssl` loads works, and is
+ * normalized for Deno; whatever it refuses is refused with the file, the block and the reason
  * (`tests/vectors/pem/generate.py`).
  */
 
@@ -81,7 +81,7 @@ function odd(text: string): string {
   }`;
 }
 
-Deno.test("Links are made with PEM that Deno itself does not read, from files, configuration and a reload", async () => {
+Deno.test("Connections are made with PEM that Deno itself does not read, from files, configuration and a reload", async () => {
   const names = ["ca", "cert", "key", "crl"] as const;
   const at = (name: Kind) => `${folder}/odd-${name}.pem`;
   for (const name of names) await Deno.writeTextFile(at(name), odd(good(name)));

@@ -1,4 +1,4 @@
-/** Links with peers that are not ours: OpenSSL's server and client, Deno's own TLS. */
+/** Connections with peers that are not ours: OpenSSL's server and client, Deno's own TLS. */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { TlsRefusedError } from "../../security/tls_errors.ts";
@@ -169,7 +169,7 @@ for (
   });
 }
 
-Deno.test("listen links with an independent client: Deno.connectTls with a client certificate", async () => {
+Deno.test("listen connects with an independent client: Deno.connectTls with a client certificate", async () => {
   const ca = await TestCa.make();
   const security = await ca.security(await ca.issue("role", { dnsNames: ["localhost"] }));
   await using listener = await TestListener.start(security);

@@ -1,6 +1,6 @@
 /**
- * Sessions that OpenSSL resumes with our listener: no certificate is shown, and Deno verifies nothing anew
- * (decision 0001).
+ * TLS sessions that OpenSSL resumes with our listener: no certificate is sent, and Deno does not verify
+ * again.
  */
 
 import { assertEquals, assertMatch } from "@std/assert";

@@ -1,4 +1,4 @@
-/** Sockets and memory after peers that misbehave, and after roles that ended: all is as it was. */
+/** No sockets or memory leak after misbehaving peers, or after roles have closed. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { connect, type TLSSocket } from "node:tls";
@@ -120,7 +120,7 @@ async function throughMiddle(security: Security, listener: TestListener) {
   return { dialled, accepted, outer, inner, close };
 }
 
-Deno.test("Bytes that somebody in the middle puts in end the link of whom they reach, and none of them is read", async () => {
+Deno.test("Bytes injected by a man in the middle close the receiver's connection, and none of them is read", async () => {
   const security = await (await TestCa.make()).security();
   await using listener = await TestListener.start(security);
   const sockets = new SocketCount();
@@ -224,7 +224,7 @@ const FIRST_MESSAGES: readonly (readonly [what: string, bytes: Uint8Array, said:
   ["nothing", new Uint8Array(), /no handshake message within 0\.3 s/],
 ];
 
-Deno.test("Peers whose certificate is good and whose first message is none are refused, and leave sockets and memory as they were", async () => {
+Deno.test("Peers with a good certificate and an invalid first message are refused, and leak no sockets or memory", async () => {
   const security = await (await TestCa.make()).security();
   const { listener, port, comms, refused, until } = await commListener(security);
   try {
@@ -246,7 +246,7 @@ Deno.test("Peers whose certificate is good and whose first message is none are r
   }
 });
 
-Deno.test("Impossible lengths behind the first message end their link, and leave no socket open", async () => {
+Deno.test("Impossible lengths behind the first message end their connection, and leave no socket open", async () => {
   const security = await (await TestCa.make()).security();
   const { listener, port, comms, until } = await commListener(security);
   try {

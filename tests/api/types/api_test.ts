@@ -1,6 +1,6 @@
 /**
- * What the types promise. It is checked by the compiler: a line that should not compile, and does, fails
- * `deno check` by its `@ts-expect-error`.
+ * Type-level tests of the public API. The compiler checks them: a line that wrongly compiles fails `deno
+ * check` through its `@ts-expect-error`.
  */
 
 import { assertEquals } from "@std/assert";

@@ -1,6 +1,6 @@
 import type { Faults } from "./fault.ts";
 
-/** Calls with wrong arguments, which must fail alone. */
+/** Known faults in calls with wrong arguments, which must fail without affecting other calls. */
 export const CALLS: Faults = {
   C1: {
     what:
@@ -19,11 +19,11 @@ export const CALLS: Faults = {
       ],
       [
         "tests/api/large_test.ts",
-        "graphs, cancellations and questions with more values than a message can have are sent in parts",
+        "graphs, cancellations and queries with more values than a message can hold are sent in parts",
       ],
       [
         "tests/api/large_test.ts",
-        "a task that is too large for any message fails alone, with its size, the limit and the cure",
+        "a task that is too large for any message fails alone, with its size, the limit and the fix",
       ],
       [
         "scheduler/shell_test.ts",

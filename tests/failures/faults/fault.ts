@@ -1,5 +1,6 @@
 /**
- * Faults that real use found, and the tests that would find them again. There is a file for each kind.
+ * The type of a known fault: a bug found in real use, with its regression tests. Each kind of fault has a
+ * file.
  *
  * @module
  */

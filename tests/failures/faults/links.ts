@@ -1,12 +1,15 @@
 import type { Faults } from "./fault.ts";
 
-/** Links, and peers that vanish. */
+/** Known faults with connections, and with peers that vanish. */
 export const LINKS: Faults = {
   L1: {
     what: "A peer that vanished without ending its links was never missed, whatever the time-out said.",
     tests: [
       ["tests/failures/lost_packets_test.ts", "notice that the network between them is gone"],
-      ["tests/failures/lost_packets_test.ts", "a worker that stands still are not taken for gone"],
+      [
+        "tests/failures/lost_packets_test.ts",
+        "A program in synchronous code and a frozen worker are not mistaken for gone",
+      ],
       ["tests/failures/silent_links_test.ts", "An idle client and its scheduler notice"],
       ["tests/failures/silent_links_test.ts", "A client that waits for a result is told"],
       ["tests/failures/silent_links_test.ts", "A worker and its scheduler notice"],
@@ -20,7 +23,7 @@ export const LINKS: Faults = {
       ["tests/cluster/unreachable_test.ts", "A worker that can't be reached at its address is refused"],
       [
         "tests/cluster/unreachable_test.ts",
-        "What is on a worker that nobody can reach is computed elsewhere",
+        "Results on an unreachable worker are computed elsewhere",
       ],
       ["tests/cluster/unreachable_test.ts", "Scattered values on a worker that others can't reach any more"],
       ["scheduler/state/placement/rerouting_test.ts", "retire of a worker that others can't reach"],
@@ -56,11 +59,11 @@ export const LINKS: Faults = {
     tests: [
       [
         "scheduler/state/handlers/scattered_data_test.ts",
-        "a value that is lost is cancelled, with all that waits for it",
+        "updateData: a lost value is cancelled, with all tasks that wait for it",
       ],
       [
         "scheduler/state/handlers/worker_membership_test.ts",
-        "takes results with it that can't be computed again",
+        "Results on a removed worker are cancelled if a lost input prevents recomputing them",
       ],
     ],
   },

@@ -1,6 +1,6 @@
 import type { Faults } from "./fault.ts";
 
-/** Python's Dask at the other end. */
+/** Known faults with Python's Dask as the peer. */
 export const PYTHON: Faults = {
   M1: {
     what:

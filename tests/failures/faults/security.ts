@@ -1,6 +1,6 @@
 import type { Faults } from "./fault.ts";
 
-/** Hostile peers, certificates, plain text. */
+/** Known faults with hostile peers, certificates and plain text. */
 export const SECURITY: Faults = {
   S1: {
     what: "A message of 72 KB ended a scheduler or a worker: it referred to one header again and again.",
@@ -15,7 +15,10 @@ export const SECURITY: Faults = {
         "protocol/values/hostile_values_test.ts",
         "deserializeValue rejects values that expand through repeated references",
       ],
-      ["tests/security/hostile_messages_test.ts", "bear messages that say far more than their bytes"],
+      [
+        "tests/security/hostile_messages_test.ts",
+        "A scheduler and a worker withstand messages that expand to far more than their bytes",
+      ],
     ],
   },
   S2: {
@@ -29,10 +32,16 @@ export const SECURITY: Faults = {
       ["tests/security/hostile_messages_test.ts", "keeps nothing of a registration that it does not use"],
       ["protocol/messages/types/fields_test.ts", "checkNames removes duplicate workers"],
       ["scheduler/state/scenarios/queries_test.ts", "SchedulerState lists what a worker has once"],
-      ["scheduler/state/scenarios/queries_test.ts", "keeps names that a peer chose to collide as others"],
+      [
+        "scheduler/state/scenarios/queries_test.ts",
+        "SchedulerState handles names that a peer chose for hash collisions like any others",
+      ],
       ["comm/rpc/yielding_test.ts", "handleStream yields to the event loop in the middle of a large message"],
       ["comm/rpc/yielding_test.ts", "answers other peers while it encodes a very long reply"],
-      ["tests/fuzz/fairness_test.ts", "a modest peer between the expensive questions of another one"],
+      [
+        "tests/fuzz/fairness_test.ts",
+        "A Server answers a modest peer between the expensive requests of another one",
+      ],
     ],
   },
   S3: {
@@ -76,7 +85,7 @@ export const SECURITY: Faults = {
       ],
       [
         "scheduler/state/handlers/worker_stimuli_test.ts",
-        "is not believed of a worker that was not to make it",
+        "An unassigned worker does not become a holder by reporting a result",
       ],
       ["tests/cluster/silent_holder_test.ts", "from the next holder if the first does not answer"],
       ["tests/cluster/silent_holder_test.ts", "A worker whose only source does not answer"],
@@ -86,7 +95,7 @@ export const SECURITY: Faults = {
     what: "A worker could be named by the address of another one, and got the tasks that were meant for it.",
     tests: [[
       "scheduler/state/handlers/worker_membership_test.ts",
-      "is refused whose name is an address of others",
+      "A worker is refused if its name could be another worker's address, in any spelling",
     ]],
   },
   S8: {
@@ -123,7 +132,7 @@ export const SECURITY: Faults = {
       "A scheduler without certificates served all interfaces in plain text, although nobody had said so.",
     tests: [
       ["tests/cli/plain_text_test.ts", "scheduler.ts without certificates serves this machine only"],
-      ["tests/cli/plain_text_test.ts", "ends with 2, and says both ways"],
+      ["tests/cli/plain_text_test.ts", "ends with 2, and names both alternatives"],
       ["tests/cli/plain_text_test.ts", "refuse it with the code PLAIN_TEXT"],
       ["comm/core/plaintext_policy_test.ts", "plain text by default listens on loopback only"],
     ],
@@ -141,7 +150,7 @@ export const SECURITY: Faults = {
         "internal/printable_test.ts",
         "printable escapes invisible and bidirectional control characters",
       ],
-      ["cli/status_test.ts", "statusText lets no name of a peer steer the terminal"],
+      ["cli/status_test.ts", "statusText escapes terminal control characters in the names of peers"],
       ["protocol/messages/messages_test.ts", "checkNumber shows the rejected value"],
     ],
   },

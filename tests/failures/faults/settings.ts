@@ -1,12 +1,15 @@
 import type { Faults } from "./fault.ts";
 
-/** PEM, hosts, flags and settings. */
+/** Known faults with PEM files, hosts, flags and settings. */
 export const SETTINGS: Faults = {
   P1: {
     what: "PEM that Python and OpenSSL load was refused, or started a role whose links all failed.",
     tests: [
       ["tests/tls/pem_test.ts", 'loadTlsContext reads PEM of "${FIELDS[kind]}" as OpenSSL does'],
-      ["tests/tls/pem_test.ts", "Links are made with PEM that Deno itself does not read"],
+      [
+        "tests/tls/pem_test.ts",
+        "Connections are made with PEM that Deno itself does not read, from files, configuration and a reload",
+      ],
     ],
   },
   P2: {
@@ -21,7 +24,7 @@ export const SETTINGS: Faults = {
       "Flags that ask for what is so were refused, values were not shown as given, and filters were ignored.",
     tests: [
       ["cli/dask_flags_test.ts", "is accepted, or refused by name with the reason"],
-      ["cli/worker_test.ts", "shows what it can't use as it was given"],
+      ["cli/worker_test.ts", "sizesFromFlags quotes invalid input"],
       ["runtime/config/config_test.ts", "Booleans in files are those of PyYAML"],
       ["tests/cluster/operations_test.ts", "answer for the workers that a request names"],
     ],

@@ -1,6 +1,6 @@
 import type { Faults } from "./fault.ts";
 
-/** Tasks: cancelled, failed, in the wrong order. */
+/** Known faults with cancelled, failed or misordered tasks. */
 export const TASKS: Faults = {
   T1: {
     what: "A cancelled task that does not end made its worker a black hole, with idle workers beside it.",
@@ -29,7 +29,7 @@ export const TASKS: Faults = {
       ],
       [
         "tests/cluster/order_test.ts",
-        "Tasks begin in the order of their submission if the thread is fed ahead",
+        "Tasks start in the order of their submission if the thread prefetches tasks",
       ],
       [
         "tests/cluster/order_test.ts",
@@ -98,7 +98,7 @@ export const TASKS: Faults = {
     tests: [
       [
         "tests/api/warnings_test.ts",
-        "Client.submit warns once of a function that depends on time or chance",
+        "Client.submit warns once of a function that depends on time or randomness",
       ],
       [
         "tests/api/warnings_test.ts",

@@ -1,6 +1,6 @@
 import type { Faults } from "./fault.ts";
 
-/** What users missed. */
+/** Known usability faults: features and messages that users missed. */
 export const USE: Faults = {
   U1: {
     what: "How to run programs from a clone was not documented, and the narrow permissions failed there.",

@@ -1,5 +1,5 @@
 /**
- * Whole clusters inside a test: real links, real threads, states validated after every stimulus.
+ * Whole clusters inside a test: real connections, real threads, states validated after every stimulus.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Hostile peers of a live role, as a process: opens links in every way, sends damaged input on them, and
- * tells how many got how far. Started by `live.ts`; its one argument is an {@linkcode Attack} as JSON, its
+ * A process of hostile peers for a live role: opens connections in every way, sends damaged input, and
+ * reports how far each got. Started by `live.ts`; its one argument is an {@linkcode Attack} as JSON, its
  * output a {@linkcode AttackReport}.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * What the fuzzer damages: every message that was captured from Dask, and those of our own roles.
+ * The fuzzer's corpus: every message captured from Dask, and those of our own roles.
  *
  * @module
  */

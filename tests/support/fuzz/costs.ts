@@ -1,6 +1,6 @@
 /**
- * Measures what input costs a role: values that are made of it, bytes of the heap, and what is kept as long
- * as a peer stays. All is counted, so that a busy machine makes no difference.
+ * Measures what input costs a role: decoded values, heap bytes, and memory retained while a peer stays
+ * connected. Everything is counted rather than timed, so that a busy machine makes no difference.
  *
  * @module
  */

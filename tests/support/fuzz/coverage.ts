@@ -1,5 +1,5 @@
 /**
- * Which code the fuzzer ran: lines and branches of what a peer's bytes reach, as a table.
+ * Reports the fuzzer's line and branch coverage of the code that a peer's bytes reach, as a table.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Seeded damage to bytes and to messages.
+ * Seeded mutations of bytes and messages.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * The part of the fuzzer that runs in one process, as a program: `offline.ts SEED INPUTS`. Its output is a
- * {@linkcode FuzzReport}, or what was found; then it ends with 1.
+ * The single-process part of the fuzzer, as a program: `offline.ts SEED INPUTS`. It prints a
+ * {@linkcode FuzzReport}, or prints a finding and exits with 1.
  *
  * @module
  */

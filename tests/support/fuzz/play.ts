@@ -1,6 +1,6 @@
 /**
- * Lets damaged messages get on: keys and runs that fit what a state machine knows are put in the place of
- * recorded ones, and what a worker's machine asks for comes to an end. Without that, everything is late or
+ * Helps mutated messages reach deep code: replaces recorded keys and run ids by ones that the state machine
+ * knows, and completes the instructions of a worker's machine. Otherwise every message would be stale or
  * unknown.
  *
  * @module

@@ -1,6 +1,6 @@
 /**
- * Messages that try to make a role do or keep far more than their bytes: references to the same frame, fields
- * that are too large, and values that say more than they have.
+ * Amplification messages, which try to make a role do or keep far more than their size: repeated references
+ * to one frame, oversized fields, and values that declare more data than they contain.
  *
  * @module
  */

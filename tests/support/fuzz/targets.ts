@@ -1,5 +1,5 @@
 /**
- * What damaged input is thrown at: everything between the socket and the state machines, in one process.
+ * The fuzzer's targets: everything between the socket and the state machines, in one process.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Roles to be attacked: a scheduler and a worker as processes, looked at from outside.
+ * The roles that the live fuzzer targets: a scheduler and a worker as processes, monitored from outside.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Our ends of the matrix's links, in a process of its own: takes orders as lines of JSON, and tells what
- * happens as lines of JSON.
+ * Runs our ends of the TLS matrix's connections in a separate process: reads commands and reports events as
+ * lines of JSON.
  *
  * @module
  */

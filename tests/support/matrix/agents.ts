@@ -1,5 +1,5 @@
 /**
- * Processes that take orders and tell what happens, both as lines of JSON.
+ * Controls processes that read commands and report events as lines of JSON.
  *
  * @module
  */

@@ -97,7 +97,7 @@ export function expectedOf({ kind, odd, parties, version }: Case): Readonly<Reco
   if (kind.refused === undefined) {
     const text = (party: Party): RegExp => {
       if (party === "program") {
-        return /^TLSv1\.3$|^This link +TLSv1\.3, |^Register|^Registered to: +tls:\/\//m;
+        return /^TLSv1\.3$|^Security +TLSv1\.3, |^Register|^Registered to: +tls:\/\//m;
       }
       return party !== "openssl" && party !== "deno" ? new RegExp(`^TLSv${version}$`) : /./;
     };

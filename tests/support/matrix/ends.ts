@@ -1,5 +1,5 @@
 /**
- * What an end of a link is given, and what is seen of it.
+ * Types for one end of a connection in the TLS matrix: its credentials, and the observed outcome.
  *
  * @module
  */

@@ -1,6 +1,5 @@
 /**
- * What must happen in each case of the matrix, written down before it is run: a table of facts, no code that
- * decides.
+ * The expected outcome of each case of the TLS matrix, as a table without logic.
  *
  * @module
  */

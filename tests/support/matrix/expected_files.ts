@@ -1,6 +1,6 @@
 /**
- * What must happen with good certificates and keys in files of all forms, written down before it is run. Only
- * our own roles read them, and the link behind it is between two of ours.
+ * The expected outcomes for valid certificates and keys in every file format. Only our own roles read these
+ * files, so both ends of the connection are ours.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * An independent dialler: Deno's own TLS with a client certificate. Takes orders as `agent.ts` does.
+ * An independent dialler: Deno's own TLS with a client certificate. Reads commands as `agent.ts` does.
  *
  * @module
  */

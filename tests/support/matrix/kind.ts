@@ -1,5 +1,5 @@
 /**
- * What a row of the matrix says: who holds which credentials, and what must become of them.
+ * The type of a row of the TLS matrix: who holds which credentials, and the expected outcome.
  *
  * @module
  */

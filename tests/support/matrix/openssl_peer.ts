@@ -1,5 +1,5 @@
 /**
- * `openssl s_client` and `s_server` at an end of a link.
+ * `openssl s_client` and `s_server` at an end of a connection.
  *
  * @module
  */

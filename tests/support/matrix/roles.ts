@@ -1,10 +1,10 @@
 /**
- * Our roles at the ends of the matrix's links: the public classes, started as a program would, and what they
- * tell their user.
+ * Our roles at the ends of the TLS matrix's connections: the public classes, started as user code would, and
+ * the errors and log lines that they give.
  *
- * A link to a worker has a cluster around it that the case is not about, on `inproc://`, so that the odd
- * credentials are used on the one link only. Its scheduler believes that the other end is one of its workers
- * and holds a result, since somebody registered with that end's address.
+ * A connection to a worker needs a surrounding cluster. That runs on `inproc://`, so that the credentials
+ * under test are used on one connection only. Its scheduler believes that the other end is one of its workers
+ * and holds a result, because a stand-in registered with that end's address.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * What peers that know nothing of Dask are told to say over TLS, so that our roles at the other end do what
- * they do with peers of their own: bytes to send, and what to see in what comes.
+ * Scripts for TLS peers that know nothing of Dask: the bytes to send and to expect, so that our roles treat
+ * them as ordinary peers.
  *
  * @module
  */

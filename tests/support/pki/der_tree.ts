@@ -1,6 +1,6 @@
 /**
- * DER as a tree, to damage it so that all lengths still fit: what a parser is more likely to take than
- * flipped bits.
+ * Parses DER into a tree, to mutate it while keeping all lengths valid. A parser is more likely to accept
+ * that than flipped bits.
  *
  * @module
  */

@@ -1,5 +1,6 @@
 /**
- * Certificates of any shape, part by part: what `security/x509/issue_certificate.ts` would not write.
+ * Builds certificates of any shape, field by field, including ones that `security/x509/issue_certificate.ts`
+ * would not write.
  *
  * @module
  */

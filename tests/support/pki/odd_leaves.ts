@@ -1,6 +1,6 @@
 /**
- * Certificates of one role, written in every way that is not quite right: by a CA that signs anything, or by
- * anybody who found the certificate and has neither key. With each, what has to become of it.
+ * Subtly malformed certificates of one role, each with its expected outcome. They are made by a CA that signs
+ * anything, or by an attacker who has the certificate but neither key.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * A cluster's certificates with `authorization`, for tests: who is who by its organizational unit.
+ * A test cluster's certificates with `authorization` rules that assign roles by organizational unit.
  *
  * @module
  */

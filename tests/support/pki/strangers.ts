@@ -1,5 +1,5 @@
 /**
- * Peers that follow none of our rules: as lax as `node:tls` lets them be.
+ * TLS peers that follow none of our rules, and are as lax as `node:tls` allows.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Random programs that submit, cancel, release and submit again, and what must come of each Future. They are
- * plain data: `machines.ts` runs them on the state machines, `clients.ts` on a real cluster.
+ * Random programs that submit, cancel, release and submit again, with the expected outcome of each Future.
+ * They are plain data: `machines.ts` runs them on the state machines, `clients.ts` on a real cluster.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Handshakes of TLS 1.3 and 1.2 that show any certificates and sign as they like. See `raw_tls.ts`.
+ * TLS 1.3 and 1.2 handshakes that present any certificates and sign with any key. See `raw_tls.ts`.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * A client on Node or Bun at one end of the matrix's links: takes orders as lines of JSON, and tells what
- * happens as lines of JSON, as `tests/support/matrix/agent.ts` does on Deno.
+ * A client on Node or Bun at one end of the TLS matrix's connections: reads commands and reports events as
+ * lines of JSON, as `tests/support/matrix/agent.ts` does on Deno.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Programs that call actors while workers die, freeze and are cut off. An actor tells at each call what it
- * has seen so far, and that is held against what one object sees that is called in order.
+ * Programs that call actors while workers die, freeze and are cut off. At each call an actor returns the
+ * calls that it has seen, which are compared with those of one object called in order.
  *
  * @module
  */

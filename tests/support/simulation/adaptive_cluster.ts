@@ -1,6 +1,6 @@
 /**
- * An adaptive cluster in virtual time: the real scheduler, workers, client and cluster. Nothing goes wrong
- * here but what the cluster does itself.
+ * An adaptive cluster in virtual time, with the real scheduler, workers, client and cluster. No faults are
+ * injected.
  *
  * @module
  */

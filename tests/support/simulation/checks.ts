@@ -1,6 +1,6 @@
 /**
- * What must hold when nothing is under way: everybody agrees on who has and wants what; and when all was
- * released, nothing is left.
+ * Invariants of an idle cluster: all roles agree on who has and wants each key, and nothing is left after
+ * everything was released.
  *
  * @module
  */

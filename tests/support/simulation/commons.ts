@@ -1,7 +1,7 @@
 /**
- * Locks, queues, variables and events that the programs of a run share, and what must hold of them, whoever
- * dies: no lock has more holders than it may, no item of a queue is taken twice or out of order, and who
- * reads a variable gets what was written last.
+ * The locks, queues, variables and events that the programs of a run share, and their invariants under any
+ * failure: no lock has too many holders, no queue item is taken twice or out of order, and a variable returns
+ * its last written value.
  *
  * @module
  */

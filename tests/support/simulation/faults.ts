@@ -1,5 +1,5 @@
 /**
- * What the network of a run does to messages and links, and what it tells those who watch it.
+ * Injects network faults into the messages and connections of a run, and reports traffic to observers.
  *
  * @module
  */

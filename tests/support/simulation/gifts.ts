@@ -1,5 +1,5 @@
 /**
- * Values that clients put on workers, beside the scheduler, and who knows of them.
+ * Tracks values that clients scatter directly to workers, and which roles know of them.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Bugs in what happens to calls of actors; see `planted_bugs.ts`.
+ * Planted bugs in actor calls; see `planted_bugs.ts`.
  *
  * @module
  */
@@ -65,7 +65,7 @@ export const PLANTED_ACTOR_BUGS: readonly PlantedActorBug[] = [
   },
   {
     name: "a client does not hear that the worker of an actor is lost",
-    sign: /nothing has gone on|STALLED/,
+    sign: /nothing has made progress|STALLED/,
     plant: () => {
       const { call } = ConnectionPool.prototype;
       return replace(

@@ -1,5 +1,5 @@
 /**
- * Bugs in what happens when the links of clients break; see `planted_bugs.ts`.
+ * Planted bugs in the reconnection of clients; see `planted_bugs.ts`.
  *
  * @module
  */

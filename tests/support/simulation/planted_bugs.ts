@@ -1,5 +1,6 @@
 /**
- * Bugs, made by replacing parts of a simulation. Each says by how many seeds it is found, and how that looks.
+ * Bugs planted by replacing parts of a simulation. Each lists the number of seeds needed to find it, and the
+ * expected failure message.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * How bad things are in a run.
+ * Fault profiles: how often each kind of fault occurs in a run.
  *
  * @module
  */

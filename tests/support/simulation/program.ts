@@ -1,6 +1,6 @@
 /**
- * A program that uses a simulated cluster: the real session of a client on a virtual platform. Every report
- * is held against what must come out.
+ * A program that uses a simulated cluster: a real client session on a virtual platform. Every report is
+ * checked against the expected result.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * How a client of Python's differs from those of this package: neither end has what `docs/wire.md` adds.
+ * Emulates a Python client: neither end uses the extensions in `docs/wire.md`.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * The scheduler of a simulated cluster: the real one, on a virtual platform, and what is checked around it.
+ * The scheduler of a simulated cluster: the real one on a virtual platform, with invariant checks.
  *
  * @module
  */

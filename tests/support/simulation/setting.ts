@@ -1,6 +1,6 @@
 /**
- * What all members of a simulated cluster share: the world, the network, what is computed, and the parts that
- * tests replace.
+ * The state that all members of a simulated cluster share: the world, the network, the workload, and the
+ * parts that tests replace.
  *
  * @module
  */

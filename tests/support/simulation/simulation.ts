@@ -1,5 +1,5 @@
 /**
- * One run: a cluster to which things happen, then peace, then nothing. `runSimulation(seed)` is all of it.
+ * One simulation run, `runSimulation(seed)`: a phase with faults, a phase without, and shutdown.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * What roles of Python's say and hear. Their shells are those of this package; what differs on the wire is
- * put right here, in both directions.
+ * Emulates Python's roles. They use this package's shells, and their messages are translated here in both
+ * directions.
  *
  * @module
  */

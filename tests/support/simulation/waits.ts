@@ -1,5 +1,5 @@
 /**
- * Lets virtual time pass: for a while, until something has happened, or until something holds.
+ * Advances virtual time: for a duration, until an event, or until a condition holds.
  *
  * @module
  */

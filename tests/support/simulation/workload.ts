@@ -1,5 +1,5 @@
 /**
- * What the simulated programs compute: random graphs of known shapes, and what must come out of each task.
+ * The workload of simulated programs: random graphs of known shapes, with the expected result of each task.
  *
  * @module
  */
