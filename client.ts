@@ -11,7 +11,7 @@
  */
 
 import { runClient } from "./cli/client.ts";
-import { runProgram } from "./cli/run.ts";
+import { runProgram } from "./cli/run_process.ts";
 
 export { Client } from "./client/client.ts";
 export type { ClientOptions } from "./client/session/client_options.ts";

@@ -146,7 +146,7 @@ export { DistributedError, TimeoutError } from "./internal/errors.ts";
 export { Config, type ConfigLayer, type UnreadPlace } from "./runtime/config/config.ts";
 export { ConfigError } from "./runtime/config/errors.ts";
 export type { LogLevel } from "./runtime/config/logging.ts";
-export type { ConfigValue } from "./runtime/config/literal.ts";
+export type { ConfigValue } from "./runtime/config/python_literal.ts";
 export { loadConfig, type LoadOptions } from "./runtime/config/load.ts";
 export type { ConfigEnvironment } from "./runtime/config/sources.ts";
 export type { ConfigSection } from "./runtime/config/tree.ts";
@@ -156,7 +156,7 @@ export { SpecCluster, type SpecClusterOptions } from "./deploy/spec_cluster.ts";
 export { SSHCluster, type SSHClusterOptions } from "./deploy/ssh_cluster.ts";
 export type { Adaptive, AdaptOptions } from "./launcher/adaptive.ts";
 export type { LocalClusterOptions } from "./launcher/options.ts";
-export type { RemoteSchedulerOptions, RemoteWorkerOptions } from "./launcher/remote_task.ts";
+export type { RemoteSchedulerOptions, RemoteWorkerOptions } from "./launcher/remote_messages.ts";
 export type {
   ClusterRole,
   SchedulerStart,

@@ -10,7 +10,7 @@
  * @module
  */
 
-import { createCertificates } from "./cli/create.ts";
-import { runProgram } from "./cli/run.ts";
+import { createCertificates } from "./cli/create_certificates.ts";
+import { runProgram } from "./cli/run_process.ts";
 
 if (import.meta.main) await runProgram("create", createCertificates);

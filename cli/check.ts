@@ -22,7 +22,7 @@ import { diagnose } from "../security/x509/diagnosis.ts";
 import { findPath } from "../security/x509/path_validation.ts";
 import { probe } from "../comm/transport/tls/certificate_probe.ts";
 import { type Certificate, certificateName, fingerprint256, nameText } from "../security/x509/certificate.ts";
-import { printText } from "./run.ts";
+import { printText } from "./run_process.ts";
 import { parseQuestion, type Question, type Subcommand } from "./subcommand.ts";
 
 const DAY_MS = 86_400_000;

@@ -5,7 +5,7 @@
  */
 
 import { UsageError } from "./flags.ts";
-import { printText, type RunningRole, VERSION } from "./run.ts";
+import { printText, type RunningRole, VERSION } from "./run_process.ts";
 import { type Subcommand, SUBCOMMAND_USAGE } from "./subcommand.ts";
 import { CHECK } from "./check.ts";
 import { DUMP } from "./dump.ts";

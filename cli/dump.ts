@@ -20,8 +20,8 @@ import { call } from "../comm/rpc/call.ts";
 import { isTooLarge } from "../comm/rpc/split_requests.ts";
 import { askStatus, type ClusterStatus } from "./cluster_status.ts";
 import { asciiJson } from "./json.ts";
-import { theOne } from "./meant_key.ts";
-import { printText } from "./run.ts";
+import { theOne } from "./key_prefix.ts";
+import { printText } from "./run_process.ts";
 import { parseQuestion, type Question, searchOf, type Subcommand } from "./subcommand.ts";
 
 const logger = getLogger("distributed.client");

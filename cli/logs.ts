@@ -8,7 +8,7 @@ import { printableLines } from "../internal/printable.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../comm/rpc/call.ts";
 import { wholeNumber } from "./flags.ts";
-import { printText } from "./run.ts";
+import { printText } from "./run_process.ts";
 import { parseQuestion, type Question, searchOf, type Subcommand } from "./subcommand.ts";
 import { askNames } from "./worker_names.ts";
 

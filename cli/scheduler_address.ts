@@ -7,7 +7,7 @@
 import type { SchedulerLocationOptions } from "../comm/core/scheduler_search.ts";
 import type { Config } from "../runtime/config/config.ts";
 import { type Flags, type ParsedFlags, UsageError } from "./flags.ts";
-import { readableAddress } from "./host.ts";
+import { readableAddress } from "./host_flags.ts";
 
 /** The flag for the file with the scheduler's address. */
 export const SCHEDULER_FILE_FLAG: Flags = {

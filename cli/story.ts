@@ -12,9 +12,9 @@ import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_op
 import { keyText } from "../protocol/msgpack/canonical_keys.ts";
 import { call } from "../comm/rpc/call.ts";
 import { type ClusterDump, keyIn, placeIn, storyIn } from "./dump.ts";
-import { parseLook } from "./look.ts";
-import { meantKey } from "./meant_key.ts";
-import { printText } from "./run.ts";
+import { parseLook } from "./cluster_or_dump.ts";
+import { meantKey } from "./key_prefix.ts";
+import { printText } from "./run_process.ts";
 import { type Question, searchOf, type Subcommand } from "./subcommand.ts";
 import { table } from "./table.ts";
 import { askNames, namesOf } from "./worker_names.ts";

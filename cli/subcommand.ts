@@ -15,7 +15,7 @@ import { getLogger } from "../runtime/config/logging.ts";
 import type { Address } from "../protocol/messages/types/fields.ts";
 import { durationMs, type Flags, helpText, type ParsedFlags, parseFlags, UsageError } from "./flags.ts";
 import { CONFIG_FLAGS, configFromFlags } from "./config_flags.ts";
-import { printText, type RunningRole } from "./run.ts";
+import { printText, type RunningRole } from "./run_process.ts";
 import { SCHEDULER_FILE_FLAG, schedulerFromFlags } from "./scheduler_address.ts";
 import { securityFromFlags, TLS_FLAGS } from "./security_flags.ts";
 

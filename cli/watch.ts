@@ -10,7 +10,7 @@ import { messageOf } from "../internal/errors.ts";
 import { printable } from "../internal/printable.ts";
 import { CommAuthError } from "../comm/core/errors.ts";
 import type { Flags } from "./flags.ts";
-import { printText, type RunningRole } from "./run.ts";
+import { printText, type RunningRole } from "./run_process.ts";
 import { type Question, searchOf } from "./subcommand.ts";
 
 /** Flags of commands that redraw their output. */

@@ -27,11 +27,11 @@ import {
   wholeNumber,
 } from "./flags.ts";
 import { CONFIG_FLAGS, configFromFlags } from "./config_flags.ts";
-import { hostFromFlags, INTERFACE_FLAG, readableAddress } from "./host.ts";
+import { hostFromFlags, INTERFACE_FLAG, readableAddress } from "./host_flags.ts";
 import { httpFlags, httpFromFlags } from "./http_flags.ts";
 import { PID_FILE_FLAG, withPidFile } from "./pid_file.ts";
 import { PRELOAD_FLAGS, preloadFromFlags } from "./preload_flags.ts";
-import { printText, type RunningRole, VERSION } from "./run.ts";
+import { printText, type RunningRole, VERSION } from "./run_process.ts";
 import { SCHEDULER_FILE_FLAG, schedulerFromFlags } from "./scheduler_address.ts";
 import { securityFromFlags, TLS_FLAGS } from "./security_flags.ts";
 

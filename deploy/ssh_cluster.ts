@@ -24,7 +24,7 @@ import {
   type RemoteRoleSpec,
   type RemoteSchedulerOptions,
   type RemoteWorkerOptions,
-} from "../launcher/remote_task.ts";
+} from "../launcher/remote_messages.ts";
 import type { ClusterRole, StartWorker } from "../launcher/spec.ts";
 import { hostnameOf, SSH_CONNECT_OPTIONS, sshCommand, type SSHConnectOptions } from "../launcher/ssh.ts";
 

@@ -13,7 +13,7 @@ import { messageOf, outOfRange } from "../internal/errors.ts";
 import { either, TIMEOUT, type Validator, whole } from "../internal/options/validators.ts";
 import type { Validators } from "../internal/options/options.ts";
 import { type AdaptiveLimits, AdaptiveState } from "./state/adaptive_state.ts";
-import type { Member } from "./member.ts";
+import type { Member } from "./managed_worker.ts";
 import type { SchedulerControl } from "./scheduler_control.ts";
 
 const logger = getLogger("distributed.deploy.adaptive");

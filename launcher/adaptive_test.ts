@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { systemClock } from "../internal/async/clock.ts";
 import type { Address } from "../protocol/messages/types/fields.ts";
 import { AdaptiveLoop } from "./adaptive.ts";
-import { Member } from "./member.ts";
+import { Member } from "./managed_worker.ts";
 import type { StartWorker } from "./spec.ts";
 
 const ROLE = { address: "tcp://w:1", finished: new Promise<void>(() => {}), close: () => Promise.resolve() };

@@ -14,7 +14,7 @@ import type { Address } from "../protocol/messages/types/fields.ts";
 import type { Security } from "../security/security.ts";
 import { type Adaptive, AdaptiveLoop, adaptiveSettings, type AdaptOptions } from "./adaptive.ts";
 import { endLostWorkers, lostWorkerTimeout } from "./lost_workers.ts";
-import { checkedRole, Member } from "./member.ts";
+import { checkedRole, Member } from "./managed_worker.ts";
 import { SchedulerControl } from "./scheduler_control.ts";
 import type { ClusterPlan, ClusterRole, StartWorker } from "./spec.ts";
 

@@ -11,12 +11,12 @@ import { launchOf, mayStartAhead, WaitingProcess } from "../worker/nanny/launch.
 import { startNanny } from "../worker/nanny/nanny.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
 import { Security } from "../security/security.ts";
-import type { RemoteWorkerOptions } from "./remote_task.ts";
+import type { RemoteWorkerOptions } from "./remote_messages.ts";
 import { processLimitsOf } from "../worker/driver/executor_selection.ts";
 import { Worker } from "../worker/worker.ts";
 import { ClusterRoles } from "./cluster_roles.ts";
 import { type LocalClusterOptions, type LocalPlan, planOf } from "./options.ts";
-import { isLogged, quietConfig } from "./quiet.ts";
+import { isLogged, quietConfig } from "./silence_logs.ts";
 import type { StartWorker } from "./spec.ts";
 
 /** Host that all roles listen on: only this machine can reach it. */

@@ -12,7 +12,7 @@ import type { Config } from "../runtime/config/config.ts";
 import { getLogger } from "../runtime/config/logging.ts";
 import type { Clock } from "../internal/async/clock.ts";
 import { messageOf } from "../internal/errors.ts";
-import type { Member } from "./member.ts";
+import type { Member } from "./managed_worker.ts";
 import type { SchedulerControl } from "./scheduler_control.ts";
 
 const logger = getLogger("distributed.deploy");

@@ -13,8 +13,8 @@ import { startNanny } from "../worker/nanny/nanny.ts";
 import { Parent } from "../runtime/processes/parent.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
 import { Worker } from "../worker/worker.ts";
-import { configOf, type RemoteAnswer, type RemoteTask } from "./remote_task.ts";
-import { quietConfig } from "./quiet.ts";
+import { configOf, type RemoteAnswer, type RemoteTask } from "./remote_messages.ts";
+import { quietConfig } from "./silence_logs.ts";
 import type { ClusterRole } from "./spec.ts";
 
 async function startRole(

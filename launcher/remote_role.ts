@@ -9,7 +9,7 @@ import { stripVTControlCharacters } from "node:util";
 import { orAborted } from "../internal/async/deadline.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { Child, type ChildOptions, passOn } from "../runtime/processes/child.ts";
-import { type RemoteAnswer, remoteTask, type RemoteTaskOptions } from "./remote_task.ts";
+import { type RemoteAnswer, remoteTask, type RemoteTaskOptions } from "./remote_messages.ts";
 import type { ClusterRole } from "./spec.ts";
 import { checkMayRun } from "./ssh.ts";
 

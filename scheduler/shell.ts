@@ -41,7 +41,7 @@ import { Server } from "../comm/rpc/server.ts";
 import { Credentials } from "../security/live/credentials.ts";
 import type { Security } from "../security/security.ts";
 import { meter } from "../runtime/telemetry/api.ts";
-import { ExportedNumbers } from "../runtime/telemetry/exported_numbers.ts";
+import { ExportedNumbers } from "../runtime/telemetry/metrics_exporter.ts";
 import { isOwnNanny } from "./streams/access.ts";
 import { FanOutRequests } from "./handlers/fan_out_requests.ts";
 import { announceAddress, logEvent } from "./streams/event_log.ts";

@@ -7,7 +7,7 @@ import { type Clock, systemClock } from "../internal/async/clock.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../comm/rpc/call.ts";
 import { RawPeer } from "../tests/support/links.ts";
-import { registration } from "../tests/support/matrix/speech.ts";
+import { registration } from "../tests/support/matrix/peer_scripts.ts";
 import { Scheduler } from "./scheduler.ts";
 import { SchedulerShell } from "./shell.ts";
 import type { RetireOptions } from "./state/model/retirement.ts";

@@ -15,8 +15,8 @@ import type { Address, Key } from "../protocol/messages/types/fields.ts";
 import { announceTasks, type CurrentTask } from "../worker/executor/current_task.ts";
 import type { ExecutionRequest, StopReason } from "../worker/executor/executor.ts";
 import type { ActorHost } from "../worker/executor/guest/actors/actor_host.ts";
-import type { Outside, Waiting } from "./outside.ts";
-import { type Surroundings, surroundings, Timers } from "./program_time.ts";
+import type { Outside, Waiting } from "./external_io.ts";
+import { type Surroundings, surroundings, Timers } from "./virtual_timers.ts";
 import type { Role } from "./world/role.ts";
 
 /** Cluster-wide settings for task runs. */

@@ -31,7 +31,7 @@ import type {
 } from "../worker/executor/executor.ts";
 import { isReschedule } from "../worker/executor/reschedule.ts";
 import { cancelledError, timeoutError } from "../worker/executor/stop_errors.ts";
-import { runIn } from "./program_time.ts";
+import { runIn } from "./virtual_timers.ts";
 import { currentRun, type RunSetting, TaskRun } from "./task_run.ts";
 import type { Role } from "./world/role.ts";
 

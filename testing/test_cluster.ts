@@ -19,12 +19,12 @@ import { parseBytes } from "../internal/units.ts";
 import type { Address } from "../protocol/messages/types/fields.ts";
 import { NAME, RESOURCES } from "../protocol/messages/types/name_validators.ts";
 import { THREADS } from "../worker/driver/options.ts";
-import type { Way } from "./conditions.ts";
+import type { Way } from "./network_conditions.ts";
 import { Engine, SCHEDULER_ADDRESS } from "./engine.ts";
 import { type Fault, FAULTS, faultsOf, type RandomFaults } from "./faults.ts";
-import { watchGlobals } from "./program_time.ts";
+import { watchGlobals } from "./virtual_timers.ts";
 import { announceRuns } from "./task_run.ts";
-import { Trouble } from "./trouble.ts";
+import { Trouble } from "./fault_injector.ts";
 
 /** Options of a worker of a test cluster. */
 export interface TestWorkerOptions {

@@ -63,7 +63,7 @@ const rules: Rules = {
     "scheduler",
     "testing",
     "worker",
-    "cli/create.ts",
+    "cli/create_certificates.ts",
     "cli/pid_file.ts",
     "cli/worker.ts",
     "comm/core/listen.ts",

@@ -15,7 +15,7 @@ import { asksForHttp, checkHttpOptions } from "../comm/http/options.ts";
 import { Ticks } from "../comm/http/process_metrics.ts";
 import type { Security } from "../security/security.ts";
 import { meter } from "../runtime/telemetry/api.ts";
-import { ExportedNumbers } from "../runtime/telemetry/exported_numbers.ts";
+import { ExportedNumbers } from "../runtime/telemetry/metrics_exporter.ts";
 import { WorkerCredentials } from "./driver/credentials.ts";
 import type { WorkerHttp } from "./http.ts";
 import type { WorkerOptions } from "./driver/options.ts";

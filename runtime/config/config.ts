@@ -9,7 +9,7 @@ import { checkArgument, described } from "../../internal/options/options.ts";
 import { bytesText, parseBytes, parseTimedelta } from "../../internal/units.ts";
 import { DEFAULTS } from "./defaults.ts";
 import { ConfigError } from "./errors.ts";
-import type { ConfigValue } from "./literal.ts";
+import type { ConfigValue } from "./python_literal.ts";
 import { canonicalName, type ConfigSection, emptySection, isSection, leaves, Tree } from "./tree.ts";
 
 /** Settings from one source, such as a file or an environment variable. */

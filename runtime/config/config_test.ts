@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { runtime } from "../../internal/runtime.ts";
-import { uselessSettings } from "./check.ts";
+import { uselessSettings } from "./unknown_settings.ts";
 import { Config, type ConfigLayer } from "./config.ts";
 import { DEFAULTS, UNUSED } from "./defaults.ts";
 import { ConfigError } from "./errors.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { ConfigValue } from "./literal.ts";
+import type { ConfigValue } from "./python_literal.ts";
 import type { ConfigSection } from "./tree.ts";
 
 /** Settings that have an effect, with their default values. */

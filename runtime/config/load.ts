@@ -5,15 +5,15 @@
  * @module
  */
 
-import { checkStrictKeys, uselessSettings } from "./check.ts";
+import { checkStrictKeys, uselessSettings } from "./unknown_settings.ts";
 import { Config } from "./config.ts";
 import { ConfigError } from "./errors.ts";
 import { PATH, RECORD, type Validator } from "../../internal/options/validators.ts";
 import { checkOptions, type Validators } from "../../internal/options/options.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { getLogger } from "./logging.ts";
-import { withNewNames } from "./old_names.ts";
-import { applyLogFormat, applyLogLength, applyLogLevels } from "./logging_levels.ts";
+import { withNewNames } from "./deprecated_names.ts";
+import { applyLogFormat, applyLogLength, applyLogLevels } from "./logging_settings.ts";
 import {
   type ConfigEnvironment,
   mayRead,

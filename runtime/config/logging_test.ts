@@ -11,7 +11,7 @@ import {
   silenceLogs,
   TASK_LOG,
 } from "./logging.ts";
-import { applyLogLength } from "./logging_levels.ts";
+import { applyLogLength } from "./logging_settings.ts";
 
 const logger = getLogger("distributed.test");
 

@@ -10,7 +10,7 @@ import { HOME, runtime } from "../../internal/runtime.ts";
 import { type ConfigLayer, shown, type UnreadPlace } from "./config.ts";
 import { DEFAULTS } from "./defaults.ts";
 import { ConfigError } from "./errors.ts";
-import { type ConfigValue, interpretValue } from "./literal.ts";
+import { type ConfigValue, interpretValue } from "./python_literal.ts";
 import { canonicalName, type ConfigSection, emptySection, isSection, leaves } from "./tree.ts";
 
 /** Environment variables by name. */

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { ConfigValue } from "./literal.ts";
+import type { ConfigValue } from "./python_literal.ts";
 
 /** A section: settings and further sections by name. */
 export type ConfigSection = { [key: string]: ConfigValue };

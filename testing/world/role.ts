@@ -9,7 +9,7 @@ import type { Platform } from "../../comm/core/platform.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { Ids } from "../../internal/ids.ts";
 import { Random } from "../../internal/random.ts";
-import type { Speech } from "./speech.ts";
+import type { Speech } from "./peer_emulation.ts";
 import type { VirtualComm } from "./virtual_comm.ts";
 import type { VirtualNetwork } from "./virtual_network.ts";
 import { check, type World } from "./world.ts";

@@ -12,7 +12,7 @@ import type { Address } from "../../protocol/messages/types/fields.ts";
 import { COMPACT_FORMS } from "../../protocol/messages/streams/compact_forms.ts";
 import { decodeLimits, decodeMessage, encodeMessage } from "../../protocol/framing/message.ts";
 import { UNLIMITED } from "../../protocol/framing/message_limits.ts";
-import { isBatch } from "./record.ts";
+import { isBatch } from "./trace_format.ts";
 import type { Role } from "./role.ts";
 import type { World } from "./world.ts";
 

@@ -20,7 +20,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "comm/core/tcp_probe.ts NotAskedError",
     "comm/core/retry.ts NoAnswer",
     "comm/core/scheduler_search.ts Moved",
-    "runtime/config/literal.ts NoLiteral",
+    "runtime/config/python_literal.ts NoLiteral",
     "protocol/framing/frames.ts FrameError",
     "protocol/msgpack/error.ts MsgpackError",
     "security/x509/strict_der.ts Fault",

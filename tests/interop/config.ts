@@ -9,7 +9,7 @@ import { parse } from "@std/yaml/parse";
 import { fileURLToPath } from "node:url";
 import { DEFAULTS, UNUSED } from "../../runtime/config/defaults.ts";
 import { loadConfig } from "../../runtime/config/load.ts";
-import type { ConfigValue } from "../../runtime/config/literal.ts";
+import type { ConfigValue } from "../../runtime/config/python_literal.ts";
 import { type ConfigSection, leaves } from "../../runtime/config/tree.ts";
 import { runToEnd } from "../support/processes.ts";
 import { pythonProgram } from "../support/python.ts";

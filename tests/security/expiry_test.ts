@@ -4,7 +4,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Client, Scheduler, type Security, Worker } from "../../mod.ts";
 import { LogWatch } from "../support/logs.ts";
 import { TestCa, type TestPair } from "../support/pki/pki.ts";
-import { strangerDials } from "../support/pki/strangers.ts";
+import { strangerDials } from "../support/pki/lax_peers.ts";
 
 const DAY_MS = 86_400_000;
 const inDays = (days: number) => ({ validTo: new Date(Date.now() + days * DAY_MS) });

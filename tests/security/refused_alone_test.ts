@@ -19,7 +19,7 @@ import {
 } from "../support/pki/pki.ts";
 import { RuledPki } from "../support/pki/rules.ts";
 import { SocketCount } from "../support/sockets.ts";
-import { selfSigned, Stranger, strangerDials, VERSIONS } from "../support/pki/strangers.ts";
+import { selfSigned, Stranger, strangerDials, VERSIONS } from "../support/pki/lax_peers.ts";
 
 const LOCAL = { host: "127.0.0.1", port: 0, validate: true };
 

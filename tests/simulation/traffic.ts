@@ -1,7 +1,7 @@
 /** Counts the messages in test clusters, and sets their latency. */
 
 import { sum } from "../../internal/sum.ts";
-import { Conditions } from "../../testing/conditions.ts";
+import { Conditions } from "../../testing/network_conditions.ts";
 import type { Role } from "../../testing/world/role.ts";
 
 type Kind = Role["kind"];

@@ -18,7 +18,7 @@ import { LogWatch } from "../support/logs.ts";
 import { TestCa } from "../support/pki/pki.ts";
 import { TestProcess } from "../support/processes.ts";
 import { CAN_COUNT, SocketCount } from "../support/sockets.ts";
-import { VERSIONS } from "../support/pki/strangers.ts";
+import { VERSIONS } from "../support/pki/lax_peers.ts";
 import { dialAs, TestListener } from "../support/tls_pair.ts";
 import { tlsTransport } from "../../comm/transport/tls/transport.ts";
 

@@ -19,7 +19,7 @@ import {
 import type { Validators } from "../../internal/options/options.ts";
 import type { NannyPlugin } from "../../runtime/plugins/plugins.ts";
 import { ARGV, MODULES, type PreloadOptions, preloadsOf } from "../../runtime/plugins/preload.ts";
-import type { KnownNeed } from "../../runtime/processes/flags.ts";
+import type { KnownNeed } from "../../runtime/processes/permission_flags.ts";
 import { executorKindOf } from "../driver/executor_selection.ts";
 import { WORKER_OPTIONS, type WorkerOptions } from "../driver/options.ts";
 import type { SupervisorOptions } from "./state/supervisor.ts";

@@ -11,7 +11,7 @@ import {
   OddCa,
 } from "../../../tests/support/pki/odd_certificates.ts";
 import { expired, notYetValid, TestCa, type TestPair } from "../../../tests/support/pki/pki.ts";
-import { selfSigned, Stranger, strangerDials, VERSIONS } from "../../../tests/support/pki/strangers.ts";
+import { selfSigned, Stranger, strangerDials, VERSIONS } from "../../../tests/support/pki/lax_peers.ts";
 import { IS_TLS_STRICT, KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../../tests/support/pki/strict_tls.ts";
 import { rawDial, RawServer } from "../../../tests/support/raw_tls/raw_tls.ts";
 import { dialAs, TestListener } from "../../../tests/support/tls_pair.ts";

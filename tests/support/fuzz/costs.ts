@@ -15,7 +15,7 @@ import { heapBytes } from "../heap.ts";
 import { Random } from "../../../internal/random.ts";
 import type { Corpus } from "./corpus.ts";
 import { FuzzFinding } from "./fuzz.ts";
-import { KEPT_OPERATIONS, swollen } from "./swell.ts";
+import { KEPT_OPERATIONS, swollen } from "./amplification.ts";
 
 /** Inputs of the fuzzer for each one whose cost is measured, which takes longer. */
 export const INPUTS_PER_COST = 100;

@@ -5,7 +5,7 @@
  */
 
 import { type Dialled, type EndOptions, type Listening, PATIENCE, type Seen } from "./ends.ts";
-import { answerOf, requestOf } from "./speech.ts";
+import { answerOf, requestOf } from "./peer_scripts.ts";
 
 function opensslArgs({ ca, cert, key, version }: EndOptions): readonly string[] {
   return [

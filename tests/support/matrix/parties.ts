@@ -9,7 +9,7 @@ import { type Dialled, type EndOptions, type Listening, PATIENCE, type Seen } fr
 import { isOurs, type Party } from "./kind.ts";
 import { opensslDials, opensslListens } from "./openssl_peer.ts";
 import { Programs } from "./programs.ts";
-import { requestOf } from "./speech.ts";
+import { requestOf } from "./peer_scripts.ts";
 
 const SILENT: Seen = { how: "silent", text: "" };
 /** Processes for our diallers, and for our listeners: what is slow in one does not hold up the others. */

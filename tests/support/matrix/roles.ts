@@ -22,7 +22,7 @@ import { deserializeValue } from "../../../protocol/values/values.ts";
 import { SecurityError } from "../../../security/material/errors.ts";
 import { tapLog } from "../logs.ts";
 import { taskFinished } from "../scheduler_simulation.ts";
-import { registration, VALUE_LENGTH } from "./speech.ts";
+import { registration, VALUE_LENGTH } from "./peer_scripts.ts";
 
 /** Who can be at an end. */
 export type Role = "client" | "scheduler" | "worker";

@@ -10,7 +10,7 @@ import type { AdaptOptions } from "../../../launcher/adaptive.ts";
 import { ClusterRoles } from "../../../launcher/cluster_roles.ts";
 import type { ClusterRole, StartWorker } from "../../../launcher/spec.ts";
 import type { Address } from "../../../protocol/messages/types/fields.ts";
-import { Commons } from "./commons.ts";
+import { Commons } from "./shared_primitives.ts";
 import { RandomFaults } from "./faults.ts";
 import { configOf, makeProfile, type Profile } from "./profile.ts";
 import { Program } from "./program.ts";

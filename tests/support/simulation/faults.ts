@@ -10,7 +10,7 @@ import { isRecord } from "../../../protocol/messages/types/fields.ts";
 import type { WorkerCommand } from "../../../protocol/messages/streams/scheduler_to_worker.ts";
 import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_to_scheduler.ts";
 import type { Profile } from "./profile.ts";
-import { briefly, isBatch } from "../../../testing/world/record.ts";
+import { briefly, isBatch } from "../../../testing/world/trace_format.ts";
 import type { Role } from "../../../testing/world/role.ts";
 import type { Parts } from "./setting.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";

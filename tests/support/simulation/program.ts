@@ -26,7 +26,7 @@ import type { Runtime } from "../../../protocol/messages/types/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "../../../protocol/messages/requests/scheduler_operations.ts";
 import { decodeError } from "../../../protocol/values/errors/remote_error.ts";
 import { deserializeInline } from "../../../protocol/values/values.ts";
-import { Member } from "./commons.ts";
+import { Member } from "./shared_primitives.ts";
 import { PythonClientSpeech } from "./python_client.ts";
 import type { Role } from "../../../testing/world/role.ts";
 import { SCHEDULER_ADDRESS, type SchedulerMember } from "./scheduler_member.ts";

@@ -5,10 +5,10 @@
  */
 
 import { isRecord } from "../../../protocol/messages/types/fields.ts";
-import { isBatch } from "../../../testing/world/record.ts";
-import { checkFields, readByPython, type StreamMessage } from "./speech.ts";
+import { isBatch } from "../../../testing/world/trace_format.ts";
+import { checkFields, readByPython, type StreamMessage } from "./python_emulation.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
-import type { Speech } from "../../../testing/world/speech.ts";
+import type { Speech } from "../../../testing/world/peer_emulation.ts";
 
 /** What a Python client says and hears. */
 export class PythonClientSpeech implements Speech {

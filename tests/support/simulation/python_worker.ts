@@ -11,12 +11,12 @@ import { Pickled } from "../../../protocol/msgpack/serialized.ts";
 import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import type { StateName } from "../../../worker/state/task_state.ts";
 import { readTask, rowsOfGraphs } from "./python_graphs.ts";
-import { isBatch } from "../../../testing/world/record.ts";
+import { isBatch } from "../../../testing/world/trace_format.ts";
 import type { Setting } from "./setting.ts";
-import { checkFields, readByPython, type StreamMessage } from "./speech.ts";
+import { checkFields, readByPython, type StreamMessage } from "./python_emulation.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
 import { check } from "../../../testing/world/world.ts";
-import type { Speech } from "../../../testing/world/speech.ts";
+import type { Speech } from "../../../testing/world/peer_emulation.ts";
 
 /** Messages that Python's workers do not have. */
 const OURS: readonly string[] = ["keep-alive", "worker-threads", "fetch-failed", "check-data"];

@@ -17,10 +17,10 @@ import type { SchedulerStateOptions } from "../../../scheduler/state/model/machi
 import { SchedulerState } from "../../../scheduler/state/scheduler_state.ts";
 import { WorkerState, type WorkerStateOptions } from "../../../worker/state/worker_state.ts";
 import type { Random } from "../../../internal/random.ts";
-import type { Commons } from "./commons.ts";
+import type { Commons } from "./shared_primitives.ts";
 import type { Profile } from "./profile.ts";
 import type { Role } from "../../../testing/world/role.ts";
-import type { Speech } from "../../../testing/world/speech.ts";
+import type { Speech } from "../../../testing/world/peer_emulation.ts";
 import type { VirtualNetwork } from "../../../testing/world/virtual_network.ts";
 import type { Catalogue } from "./workload.ts";
 import type { World } from "../../../testing/world/world.ts";

@@ -17,9 +17,9 @@ import {
   type Cluster,
   describePending,
 } from "./checks.ts";
-import { Commons } from "./commons.ts";
+import { Commons } from "./shared_primitives.ts";
 import { type Observer, RandomFaults } from "./faults.ts";
-import { Gifts } from "./gifts.ts";
+import { Gifts } from "./scattered_values.ts";
 import { absenceOf, configOf, makeProfile, type Profile, profileFor, pythonConfigOf } from "./profile.ts";
 import { type Handle, Program } from "./program.ts";
 import { Role } from "../../../testing/world/role.ts";

@@ -4,7 +4,7 @@ import { runToEnd } from "../../tests/support/processes.ts";
 /** Flags that a process with `permissions` passes on. */
 async function passedOn(permissions: readonly string[], options: string): Promise<string> {
   const file = await Deno.makeTempFile({ suffix: ".ts" });
-  const module = new URL("./flags.ts", import.meta.url).href;
+  const module = new URL("./permission_flags.ts", import.meta.url).href;
   await Deno.writeTextFile(
     file,
     `import { ownFlags } from "${module}";

@@ -5,7 +5,7 @@ import { runToEnd } from "../tests/support/processes.ts";
 Deno.test("runProgram exits quietly if its output pipe is closed, as by head", {
   ignore: Deno.build.os === "windows",
 }, async () => {
-  const run = new URL("run.ts", import.meta.url).href;
+  const run = new URL("run_process.ts", import.meta.url).href;
   const code = `import { printText, runProgram } from "${run}";
     await runProgram("client", () => { while (true) printText("a line\\n".repeat(1000)); });`;
   const program = `data:text/javascript,${encodeURIComponent(code)}`;

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { inFlags } from "./flag_words.ts";
+import { inFlags } from "./flag_names.ts";
 
 Deno.test("inFlags names a Security field by the flag or setting that the user gave", () => {
   const text = '"tlsClientKey" file "a.key" does not belong to "tlsClientCert" file "a.pem"';

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { type ConfigValue, interpretValue } from "./literal.ts";
+import { type ConfigValue, interpretValue } from "./python_literal.ts";
 
 /** What `dask.config.interpret_value` makes of them, with Python 3.11. */
 const CASES: readonly [text: string, value: ConfigValue][] = [

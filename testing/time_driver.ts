@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Outside } from "./outside.ts";
+import type { Outside } from "./external_io.ts";
 import type { World } from "./world/world.ts";
 
 /** Options of a {@linkcode Pump}. */

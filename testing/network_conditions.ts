@@ -5,7 +5,7 @@
  */
 
 import { isRecord } from "../protocol/messages/types/fields.ts";
-import { briefly, isBatch } from "./world/record.ts";
+import { briefly, isBatch } from "./world/trace_format.ts";
 import type { Role } from "./world/role.ts";
 import type { VirtualComm } from "./world/virtual_comm.ts";
 import type { Faults } from "./world/virtual_network.ts";

@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { type Flags, parseFlags, UsageError } from "./flags.ts";
-import { hostFromFlags } from "./host.ts";
+import { hostFromFlags } from "./host_flags.ts";
 
 const FLAGS: Flags = {
   host: { type: "string", help: "" },

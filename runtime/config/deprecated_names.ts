@@ -7,7 +7,7 @@
 
 import { getLogger } from "./logging.ts";
 import type { ConfigLayer } from "./config.ts";
-import type { ConfigValue } from "./literal.ts";
+import type { ConfigValue } from "./python_literal.ts";
 import { canonicalName, type ConfigSection, emptySection, isSection } from "./tree.ts";
 
 const logger = getLogger("distributed.config");

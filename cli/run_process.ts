@@ -12,7 +12,7 @@ import { DistributedError } from "../internal/errors.ts";
 import { printableLines } from "../internal/printable.ts";
 import { needsDeno, type ProgramSignal, refuseOldDeno, runtime } from "../internal/runtime.ts";
 import { ContradictionError } from "../security/material/errors.ts";
-import { inFlags } from "./flag_words.ts";
+import { inFlags } from "./flag_names.ts";
 import { UsageError } from "./flags.ts";
 
 export { VERSION } from "../internal/versions.ts";

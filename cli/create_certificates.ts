@@ -12,7 +12,7 @@ import { Authority, CA_LIFETIMES, type Pair } from "../security/material/authori
 import { parseCertificate } from "../security/x509/certificate.ts";
 import type { CertificateContent } from "../security/x509/issue_certificate.ts";
 import { type Flags, helpText, type ParsedFlags, parseFlags, UsageError, wholeNumber } from "./flags.ts";
-import { printText, VERSION } from "./run.ts";
+import { printText, VERSION } from "./run_process.ts";
 
 const ROLES = ["scheduler", "worker", "client"] as const;
 type Role = typeof ROLES[number];

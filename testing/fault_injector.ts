@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Way } from "./conditions.ts";
+import type { Way } from "./network_conditions.ts";
 import type { Engine } from "./engine.ts";
 import { type Fault, FAULT_WORDS } from "./faults.ts";
 
