@@ -23,7 +23,7 @@ import { findPath } from "../security/x509/path_validation.ts";
 import { probe } from "../comm/transport/tls/certificate_probe.ts";
 import { type Certificate, certificateName, fingerprint256, nameText } from "../security/x509/certificate.ts";
 import { printText } from "./run_process.ts";
-import { parseQuestion, type Question, type Subcommand } from "./subcommand.ts";
+import { type CommandTarget, parseCommand, type Subcommand } from "./subcommand.ts";
 
 const DAY_MS = 86_400_000;
 /**
@@ -37,9 +37,9 @@ type Line = readonly [what: string, text: string];
 export const CHECK: Subcommand = {
   about: "Why a connection works or fails: both certificates, TLS, policy, role",
   run: async (args) => {
-    const question = await parseQuestion("check", `${CHECK.about}.`, args);
+    const question = await parseCommand("check", `${CHECK.about}.`, args);
     if (question === undefined) return;
-    const { lines, failure } = await examineLink(question);
+    const { lines, failure } = await checkConnection(question);
     printText(`${lines.map(([what, text]) => `${what.padEnd(20)}${printable(text)}`).join("\n")}\n`);
     if (failure !== undefined) throw new Error(failure);
     printText(`The connection works\n`);
@@ -47,7 +47,7 @@ export const CHECK: Subcommand = {
 };
 
 /** Result of checking a connection. */
-export interface LinkReport {
+export interface ConnectionReport {
   /** Each step of the check with its result, in order. */
   readonly lines: readonly Line[];
   /** Why the connection fails; undefined if it works. */
@@ -55,7 +55,9 @@ export interface LinkReport {
 }
 
 /** Connects as a client would. If that fails, probes the peer to find the reason. */
-export async function examineLink({ address, links, timeoutMs }: Question): Promise<LinkReport> {
+export async function checkConnection(
+  { address, links, timeoutMs }: CommandTarget,
+): Promise<ConnectionReport> {
   using deadline = new Deadline(
     { timeout: timeoutMs },
     (ms) => new TimeoutError(`"${address}" did not answer within ${ms / 1000} s`),

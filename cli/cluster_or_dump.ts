@@ -6,28 +6,28 @@
 
 import { type ClusterDump, readDump } from "./dump.ts";
 import { type Flags, type ParsedFlags, parseFlags, UsageError } from "./flags.ts";
-import { type OwnArguments, type OwnQuestion, parseQuestion } from "./subcommand.ts";
+import { type CommandArguments, parseCommand, type ParsedCommand } from "./subcommand.ts";
 
 /** Parsed arguments of such a command: a cluster to connect to, or a loaded dump. */
-export type Look =
-  | OwnQuestion & { readonly dump?: undefined }
+export type ClusterOrDump =
+  | ParsedCommand & { readonly dump?: undefined }
   | { readonly dump: ClusterDump; readonly operand: string; readonly flags: ParsedFlags };
 
 const FROM: Flags = {
   from: { type: "string", value: "FILE", help: 'Read a file written by "client dump", instead of ADDRESS' },
 };
 
-/** Like {@linkcode parseQuestion}, but also accepts `--from FILE` in place of an address. */
-export async function parseLook(
+/** Like {@linkcode parseCommand}, but also accepts `--from FILE` in place of an address. */
+export async function parseClusterOrDump(
   name: string,
   about: string,
   args: readonly string[],
-  own: OwnArguments = {},
-): Promise<Look | undefined> {
+  own: CommandArguments = {},
+): Promise<ClusterOrDump | undefined> {
   const known = { ...own.flags, ...FROM };
   const isFrom = args.some((arg) => arg === "--from" || arg.startsWith("--from="));
   if (!isFrom || args.includes("--help")) {
-    return await parseQuestion(name, about, args, { ...own, flags: known });
+    return await parseCommand(name, about, args, { ...own, flags: known });
   }
   const flags = parseFlags(args, known);
   const [operand, ...rest] = own.operand === undefined ? ["", ...flags.positional] : flags.positional;

@@ -33,7 +33,7 @@ export interface ClusterStatus {
 }
 
 /** Requests the status from the scheduler at the other end of `comm`. */
-export async function askStatus(
+export async function requestStatus(
   comm: Comm,
   address: Address,
   signal: AbortSignal | undefined,

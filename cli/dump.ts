@@ -18,11 +18,11 @@ import { canonicalKey, keyText } from "../protocol/msgpack/canonical_keys.ts";
 import { similarKeys } from "../protocol/messages/types/similar_keys.ts";
 import { call } from "../comm/rpc/call.ts";
 import { isTooLarge } from "../comm/rpc/split_requests.ts";
-import { askStatus, type ClusterStatus } from "./cluster_status.ts";
+import { type ClusterStatus, requestStatus } from "./cluster_status.ts";
 import { asciiJson } from "./json.ts";
-import { theOne } from "./key_prefix.ts";
+import { onlyMatch } from "./key_prefix.ts";
 import { printText } from "./run_process.ts";
-import { parseQuestion, type Question, searchOf, type Subcommand } from "./subcommand.ts";
+import { type CommandTarget, parseCommand, searchOf, type Subcommand } from "./subcommand.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -51,7 +51,7 @@ export interface ClusterDump {
 export const DUMP: Subcommand = {
   about: 'Writes the state of the scheduler to a file (--allow-write=FILE), or with "-" to stdout',
   run: async (args) => {
-    const question = await parseQuestion("dump", `${DUMP.about}.`, args, { operand: "FILE" });
+    const question = await parseCommand("dump", `${DUMP.about}.`, args, { operand: "FILE" });
     if (question === undefined) return;
     const { operand: path } = question;
     if (path !== "-" && !runtime.may({ name: "write", path })) {
@@ -64,18 +64,18 @@ export const DUMP: Subcommand = {
 };
 
 /** Requests everything that goes into a dump from the scheduler. */
-export async function fetchDump(question: Question): Promise<ClusterDump> {
+export async function fetchDump(question: CommandTarget): Promise<ClusterDump> {
   using search = searchOf(question);
   await using comm = await search.reach();
-  const status = await askStatus(comm, question.address, search.signal);
-  const state = await askState(comm, search.signal) as ClusterDump["state"];
+  const status = await requestStatus(comm, question.address, search.signal);
+  const state = await requestState(comm, search.signal) as ClusterDump["state"];
   const keys = isPython(comm.peerInfo) ? [] : openTasks(state).slice(0, EXPLAINED_MAX);
   const explanations = await explainAll(comm, keys, search.signal);
   return { format: FORMAT, status, state, explanations };
 }
 
 /** Requests the scheduler's state. Omits the tasks if they don't fit in one message (about 150,000 fit). */
-async function askState(comm: Comm, signal: AbortSignal | undefined): Promise<unknown> {
+async function requestState(comm: Comm, signal: AbortSignal | undefined): Promise<unknown> {
   const ask = (exclude: string[]) => call(comm, SCHEDULER_OPERATIONS.get_cluster_state, { exclude }, signal);
   try {
     return await ask([]);
@@ -141,7 +141,7 @@ export function storyIn({ state }: ClusterDump, name: string): StoryRow[] {
  * @throws {Error} If there is none, or more than one.
  */
 export function keyIn({ state }: ClusterDump, typed: string): Key {
-  return theOne(similarKeys(Object.keys(tasksIn(state)) as Key[], typed), typed);
+  return onlyMatch(similarKeys(Object.keys(tasksIn(state)) as Key[], typed), typed);
 }
 
 /**

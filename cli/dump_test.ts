@@ -7,7 +7,7 @@ import { fetchDump, placeIn, readDump, storyIn } from "./dump.ts";
 import { explanationFrom } from "./explain.ts";
 import { asciiJson } from "./json.ts";
 import { statusText } from "./status.ts";
-import type { Question } from "./subcommand.ts";
+import type { CommandTarget } from "./subcommand.ts";
 
 Deno.test("status, story and explain work from a dump after the cluster is gone", async () => {
   const path = await Deno.makeTempFile({ suffix: ".json" });
@@ -22,7 +22,7 @@ Deno.test("status, story and explain work from a dump after the cluster is gone"
     await client.schedulerInfo();
     Object.assign(keys, { done: done.key, needy: needy.key, later: later.key });
     const links = await commOptions(security, "client");
-    const address = scheduler.address as Question["address"];
+    const address = scheduler.address as CommandTarget["address"];
     await Deno.writeTextFile(path, asciiJson(await fetchDump({ address, links, timeoutMs: 60_000 })));
   }
   const { done, needy, later } = keys as Record<"done" | "needy" | "later", Key>;

@@ -13,18 +13,18 @@ import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_op
 import { keyText } from "../protocol/msgpack/canonical_keys.ts";
 import { call } from "../comm/rpc/call.ts";
 import { type ClusterDump, keyIn, placeIn } from "./dump.ts";
-import { parseLook } from "./cluster_or_dump.ts";
-import { meantKey } from "./key_prefix.ts";
+import { parseClusterOrDump } from "./cluster_or_dump.ts";
+import { resolveKeyPrefix } from "./key_prefix.ts";
 import { printText } from "./run_process.ts";
-import { type Question, searchOf, type Subcommand } from "./subcommand.ts";
+import { type CommandTarget, searchOf, type Subcommand } from "./subcommand.ts";
 import { table } from "./table.ts";
-import { askNames, namesOf, type WorkerNames } from "./worker_names.ts";
+import { namesOf, requestWorkerNames, type WorkerNames } from "./worker_names.ts";
 
 /** The `explain` command. */
 export const EXPLAIN: Subcommand = {
   about: "Why a task does not run: what it waits for, and why each worker can't run it",
   run: async (args) => {
-    const look = await parseLook("explain", `${EXPLAIN.about}.`, args, { operand: "KEY" });
+    const look = await parseClusterOrDump("explain", `${EXPLAIN.about}.`, args, { operand: "KEY" });
     if (look === undefined) return;
     const { dump, operand } = look;
     printText(dump === undefined ? await fetchExplanation(look, operand) : explanationFrom(dump, operand));
@@ -37,7 +37,7 @@ export const EXPLAIN: Subcommand = {
  * @param typed A task's key, or a prefix of it.
  * @throws {Error} If no task matches, or if the scheduler is Python's.
  */
-export async function fetchExplanation(question: Question, typed: string): Promise<string> {
+export async function fetchExplanation(question: CommandTarget, typed: string): Promise<string> {
   using search = searchOf(question);
   await using comm = await search.reach();
   if (isPython(comm.peerInfo)) {
@@ -50,9 +50,9 @@ export async function fetchExplanation(question: Question, typed: string): Promi
   const ask = (key: Key) => call(comm, SCHEDULER_OPERATIONS.explain, { keys: [key] }, search.signal);
   let explanations = await ask(typed as Key);
   if (explanations.every(({ state }) => state === null)) {
-    explanations = await ask(await meantKey(comm, typed, search.signal));
+    explanations = await ask(await resolveKeyPrefix(comm, typed, search.signal));
   }
-  const nameOf = await askNames(comm, search.signal);
+  const nameOf = await requestWorkerNames(comm, search.signal);
   return explanations.map((explanation) => explanationText(explanation, nameOf)).join("\n");
 }
 

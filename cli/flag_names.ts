@@ -20,7 +20,7 @@ const FLAGS: Readonly<Record<string, string>> = {
  * Replaces field names in `text` by flags, such as `"tlsClientKey"` by `--tls-key`. If the flag is not in
  * `args`, the value came from the configuration, so the name of the setting is used instead.
  */
-export function inFlags(text: string, args: readonly string[]): string {
+export function withFlagNames(text: string, args: readonly string[]): string {
   const isGiven = (flag: string) => args.some((arg) => arg === flag || arg.startsWith(`${flag}=`));
   return text.replace(/"((?:tls|requireEncryption)\w*)"/g, (quoted, field: string) => {
     const [, part] = /^tls(?:Client|Scheduler|Worker)(Cert|Key)$/.exec(field) ?? [];

@@ -20,13 +20,13 @@ const SEE_STORY = ' now. If it is gone, "client story" with its full key shows i
  * @param ifNone End of the error message when no similar key exists.
  * @throws {Error} If no task or several tasks match; the message lists similar keys.
  */
-export async function meantKey(
+export async function resolveKeyPrefix(
   comm: Comm,
   typed: string,
   signal: AbortSignal | undefined,
   ifNone = SEE_STORY,
 ): Promise<Key> {
-  return theOne(await similar(comm, typed, signal), typed, ifNone);
+  return onlyMatch(await similar(comm, typed, signal), typed, ifNone);
 }
 
 async function similar(comm: Comm, text: string, signal: AbortSignal | undefined): Promise<readonly Key[]> {
@@ -38,8 +38,8 @@ async function similar(comm: Comm, text: string, signal: AbortSignal | undefined
   }
 }
 
-/** Like {@linkcode meantKey}, but chooses among the similar keys in `found`. */
-export function theOne(found: readonly Key[], typed: string, ifNone = SEE_STORY): Key {
+/** Like {@linkcode resolveKeyPrefix}, but chooses among the similar keys in `found`. */
+export function onlyMatch(found: readonly Key[], typed: string, ifNone = SEE_STORY): Key {
   const [only, ...others] = found;
   if (only !== undefined && others.length === 0 && keyText(only).startsWith(typed)) return only;
   const hint = only === undefined ? ifNone : `. Did you mean one of these?\n${found.map(keyText).join("\n")}`;

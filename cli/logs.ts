@@ -9,8 +9,8 @@ import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_op
 import { call } from "../comm/rpc/call.ts";
 import { wholeNumber } from "./flags.ts";
 import { printText } from "./run_process.ts";
-import { parseQuestion, type Question, searchOf, type Subcommand } from "./subcommand.ts";
-import { askNames } from "./worker_names.ts";
+import { type CommandTarget, parseCommand, searchOf, type Subcommand } from "./subcommand.ts";
+import { requestWorkerNames } from "./worker_names.ts";
 
 /** Default number of lines to print. */
 const LINES = 100;
@@ -22,7 +22,7 @@ export const LOGS: Subcommand = {
   about: "The latest log lines of the scheduler and all workers, in the order of time",
   run: async (args) => {
     const flags = { lines: { type: "string", value: "N", help: `Number of lines [${LINES}]` } } as const;
-    const question = await parseQuestion("logs", `${LOGS.about}.`, args, { flags });
+    const question = await parseCommand("logs", `${LOGS.about}.`, args, { flags });
     if (question === undefined) return;
     const count = wholeNumber("lines", question.flags.text["lines"] ?? String(LINES), 1, 1_000_000);
     printText(await fetchLogs(question, count));
@@ -32,14 +32,14 @@ export const LOGS: Subcommand = {
 /**
  * Returns the latest `count` lines, oldest first, each prefixed with the scheduler or worker that wrote it.
  */
-export async function fetchLogs(question: Question, count: number): Promise<string> {
+export async function fetchLogs(question: CommandTarget, count: number): Promise<string> {
   using search = searchOf(question);
   await using comm = await search.reach();
   const { signal } = search;
   const { logs, worker_logs: workerLogs } = SCHEDULER_OPERATIONS;
   const scheduler = await call(comm, logs, { n: count }, signal);
   const workers = await call(comm, workerLogs, { n: count, workers: null, nanny: false }, signal);
-  const nameOf = await askNames(comm, signal);
+  const nameOf = await requestWorkerNames(comm, signal);
   const byWorker = Object.entries(workers).map(([worker, answer]) => [nameOf(worker), answer] as const);
   return mergedLogs([["scheduler", scheduler], ...byWorker], count);
 }

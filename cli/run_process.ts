@@ -6,13 +6,13 @@
 
 import process from "node:process";
 import { isatty } from "node:tty";
-import { getLogger, logsJson, setLogWords } from "../runtime/config/logging.ts";
+import { getLogger, logsJson, setLogRewriter } from "../runtime/config/logging.ts";
 import { systemClock } from "../internal/async/clock.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { printableLines } from "../internal/printable.ts";
 import { needsDeno, type ProgramSignal, refuseOldDeno, runtime } from "../internal/runtime.ts";
 import { ContradictionError } from "../security/material/errors.ts";
-import { inFlags } from "./flag_names.ts";
+import { withFlagNames } from "./flag_names.ts";
 import { UsageError } from "./flags.ts";
 
 export { VERSION } from "../internal/versions.ts";
@@ -55,20 +55,20 @@ const EXIT_CODES: Readonly<Record<string, number>> = {
  * if it failed, 2 if the command line is invalid, 3 if a worker lost its scheduler or its cores are held by
  * tasks that can't be stopped.
  *
- * @param heard Functions that remove the caller's signal listeners. While any listener remains, signals don't
- * terminate the process.
+ * @param removeListeners Functions that remove the caller's signal listeners. While any listener remains,
+ * signals don't terminate the process.
  */
 export async function runProgram(
   name: string,
   start: (args: readonly string[]) => Promise<RunningRole | undefined>,
-  heard: (() => void)[] = [],
+  removeListeners: (() => void)[] = [],
 ): Promise<never> {
   let code = 0;
-  setLogWords((text) => inFlags(text, runtime.args));
+  setLogRewriter((text) => withFlagNames(text, runtime.args));
   try {
     refuseOldDeno();
     const role = await start(runtime.args);
-    if (role !== undefined) await untilEnd(role, heard);
+    if (role !== undefined) await untilEnd(role, removeListeners);
   } catch (error) {
     if (isUnread(error)) runtime.exit(0);
     code = exitCodeOf(error);
@@ -96,7 +96,7 @@ export async function runRole(
     end.abort();
     systemClock.timer(CLEAN_UP_MS, () => runtime.exit(0)); // no need to cancel: the process exits
   };
-  const heard = END_SIGNALS.map((signal) => runtime.onSignal(signal, () => giveUp(signal)));
+  const removeListeners = END_SIGNALS.map((signal) => runtime.onSignal(signal, () => giveUp(signal)));
   // Without a listener, SIGHUP would end the process. A role notices changed certificates by itself.
   onHangUp(() => giveUp("SIGHUP"), () => {});
   return await runProgram(name, async (args) => {
@@ -107,7 +107,7 @@ export async function runRole(
     if (end.signal.aborted) return void await role?.close();
     isStarting = false;
     return role ?? undefined;
-  }, heard);
+  }, removeListeners);
 }
 
 /**
@@ -130,9 +130,9 @@ function exitCodeOf(error: unknown): number {
   return error instanceof DistributedError ? EXIT_CODES[error.code] ?? 1 : 1;
 }
 
-async function untilEnd(role: RunningRole, heard: (() => void)[]): Promise<void> {
+async function untilEnd(role: RunningRole, removeListeners: (() => void)[]): Promise<void> {
   const stopListening = () => {
-    for (const stop of heard.splice(0)) stop();
+    for (const stop of removeListeners.splice(0)) stop();
   };
   let isFirst = true;
   const onSignal = (signal: ProgramSignal) => {
@@ -142,16 +142,16 @@ async function untilEnd(role: RunningRole, heard: (() => void)[]): Promise<void>
     end.catch(() => {}); // `finished` reports it
     isFirst = false;
   };
-  for (const signal of END_SIGNALS) heard.push(runtime.onSignal(signal, () => onSignal(signal)));
+  for (const signal of END_SIGNALS) removeListeners.push(runtime.onSignal(signal, () => onSignal(signal)));
   if (role.reloadSecurity !== undefined) {
     const reload = () => void role.reloadSecurity?.().catch(() => {}); // it logs failures
-    heard.push(onHangUp(() => onSignal("SIGHUP"), reload));
+    removeListeners.push(onHangUp(() => onSignal("SIGHUP"), reload));
   }
   await role.finished; // the process exits next, with the role's exit code
 }
 
 function printError(name: string, error: unknown): void {
-  const text = inFlags(error instanceof Error ? error.message : String(error), runtime.args);
+  const text = withFlagNames(error instanceof Error ? error.message : String(error), runtime.args);
   if (logsJson()) return getLogger(`distributed.${name}`).error(text);
   const hint = error instanceof UsageError ? `\nTry --help` : "";
   try {

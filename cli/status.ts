@@ -8,12 +8,12 @@ import { printable } from "../internal/printable.ts";
 import { bytesText, durationText } from "../internal/units.ts";
 import type { LinkFacts } from "../protocol/messages/types/cluster_info.ts";
 import type { TlsInfo } from "../security/peer.ts";
-import { askStatus, type ClusterStatus } from "./cluster_status.ts";
+import { type ClusterStatus, requestStatus } from "./cluster_status.ts";
 import { durationMs, type Flags, UsageError } from "./flags.ts";
 import { asciiJson } from "./json.ts";
-import { parseLook } from "./cluster_or_dump.ts";
+import { parseClusterOrDump } from "./cluster_or_dump.ts";
 import { printText } from "./run_process.ts";
-import { type Question, searchOf, type Subcommand } from "./subcommand.ts";
+import { type CommandTarget, searchOf, type Subcommand } from "./subcommand.ts";
 import { table } from "./table.ts";
 import { watch, WATCH_FLAGS } from "./watch.ts";
 
@@ -27,7 +27,7 @@ const STATES = ["released", "waiting", "no-worker", "queued", "processing", "mem
 export const STATUS: Subcommand = {
   about: "Workers, tasks by state, memory and connections of a cluster",
   run: async (args) => {
-    const look = await parseLook("status", `${STATUS.about}.`, args, { flags: FLAGS });
+    const look = await parseClusterOrDump("status", `${STATUS.about}.`, args, { flags: FLAGS });
     if (look === undefined) return;
     const { on, text } = look.flags;
     const toText = on["json"] === true ? asciiJson : statusText;
@@ -39,7 +39,7 @@ export const STATUS: Subcommand = {
     if (!isWatching) return printText(toText(await fetchStatus(look)));
     if (on["json"] === true) throw new UsageError("--watch can't be combined with --json");
     return watch(look, durationMs("interval", text["interval"] ?? "2s"), async (comm, signal) => {
-      return statusText(await askStatus(comm, look.address, signal));
+      return statusText(await requestStatus(comm, look.address, signal));
     });
   },
 };
@@ -53,10 +53,10 @@ type SchedulerInfo = ClusterStatus["identity"];
 type WorkerInfo = SchedulerInfo["workers"][string];
 
 /** Connects to the scheduler and requests the cluster's status. */
-export async function fetchStatus(question: Question): Promise<ClusterStatus> {
+export async function fetchStatus(question: CommandTarget): Promise<ClusterStatus> {
   using search = searchOf(question);
   await using comm = await search.reach();
-  return await askStatus(comm, question.address, search.signal);
+  return await requestStatus(comm, question.address, search.signal);
 }
 
 /** Returns the text that `status` prints. */

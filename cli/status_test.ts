@@ -7,11 +7,11 @@ import { rolePermissions, runToEnd } from "../tests/support/processes.ts";
 import type { ClusterStatus } from "./cluster_status.ts";
 import { asciiJson } from "./json.ts";
 import { fetchStatus, statusText } from "./status.ts";
-import type { Question } from "./subcommand.ts";
+import type { CommandTarget } from "./subcommand.ts";
 
-async function question(address: string, security: Security | undefined): Promise<Question> {
+async function question(address: string, security: Security | undefined): Promise<CommandTarget> {
   return {
-    address: address as Question["address"],
+    address: address as CommandTarget["address"],
     links: await commOptions(security, "client"),
     timeoutMs: 60_000,
   };

@@ -12,18 +12,18 @@ import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_op
 import { keyText } from "../protocol/msgpack/canonical_keys.ts";
 import { call } from "../comm/rpc/call.ts";
 import { type ClusterDump, keyIn, placeIn, storyIn } from "./dump.ts";
-import { parseLook } from "./cluster_or_dump.ts";
-import { meantKey } from "./key_prefix.ts";
+import { parseClusterOrDump } from "./cluster_or_dump.ts";
+import { resolveKeyPrefix } from "./key_prefix.ts";
 import { printText } from "./run_process.ts";
-import { type Question, searchOf, type Subcommand } from "./subcommand.ts";
+import { type CommandTarget, searchOf, type Subcommand } from "./subcommand.ts";
 import { table } from "./table.ts";
-import { askNames, namesOf } from "./worker_names.ts";
+import { namesOf, requestWorkerNames } from "./worker_names.ts";
 
 /** The `story` command. */
 export const STORY: Subcommand = {
   about: "What happened to a task: its states, when, and why",
   run: async (args) => {
-    const look = await parseLook("story", `${STORY.about}.`, args, { operand: "KEY" });
+    const look = await parseClusterOrDump("story", `${STORY.about}.`, args, { operand: "KEY" });
     if (look === undefined) return;
     const { dump, operand } = look;
     if (dump === undefined) return printText(await fetchStory(look, operand));
@@ -37,12 +37,12 @@ export const STORY: Subcommand = {
  * @param typed A task's key, a prefix of it, or a stimulus id.
  * @throws {Error} If the scheduler knows nothing that matches.
  */
-export async function fetchStory(question: Question, typed: string): Promise<string> {
+export async function fetchStory(question: CommandTarget, typed: string): Promise<string> {
   using search = searchOf(question);
   await using comm = await search.reach();
   const ifNone = ", and no story of one. A task that is gone is found only by its whole key";
   return await storyOf(comm, typed as Key, search.signal) ??
-    await storyOf(comm, await meantKey(comm, typed, search.signal, ifNone), search.signal) ?? "";
+    await storyOf(comm, await resolveKeyPrefix(comm, typed, search.signal, ifNone), search.signal) ?? "";
 }
 
 async function storyOf(
@@ -54,7 +54,12 @@ async function storyOf(
   const rows = await call(comm, story, { keys_or_stimuli: [key] }, signal);
   const state = (await call(comm, status, { keys: [key] }, signal))[key] ?? null;
   const holders = state === "memory" ? (await call(comm, whoHas, { keys: [key] }, signal))[key] ?? [] : [];
-  return storyText(key, rows, state, holders.length === 0 ? [] : holders.map(await askNames(comm, signal)));
+  return storyText(
+    key,
+    rows,
+    state,
+    holders.length === 0 ? [] : holders.map(await requestWorkerNames(comm, signal)),
+  );
 }
 
 function storyFrom(dump: ClusterDump, typed: Key): string {

@@ -31,7 +31,7 @@ export interface Subcommand {
 }
 
 /** Options of a command that sends a request to an address. */
-export interface Question {
+export interface CommandTarget {
   /** Address to send the request to. */
   readonly address: Address;
   /** The scheduler file that the address was read from, if any. */
@@ -51,15 +51,15 @@ const FLAGS: Flags = {
 };
 
 /** Arguments specific to one subcommand. */
-export interface OwnArguments {
+export interface CommandArguments {
   /** Additional flags. */
   readonly flags?: Flags;
   /** Name of the positional argument before ADDRESS, such as `"KEY"`. */
   readonly operand?: string;
 }
 
-/** A {@linkcode Question} plus the subcommand's own arguments. */
-export interface OwnQuestion extends Question {
+/** A {@linkcode CommandTarget} plus the subcommand's own arguments. */
+export interface ParsedCommand extends CommandTarget {
   /** The positional argument before ADDRESS; `""` if the command has none. */
   readonly operand: string;
   /** All parsed flags. */
@@ -67,12 +67,12 @@ export interface OwnQuestion extends Question {
 }
 
 /** Parses `[OPTIONS] [OPERAND] ADDRESS`. Returns `undefined` if it only printed help. */
-export async function parseQuestion(
+export async function parseCommand(
   name: string,
   about: string,
   args: readonly string[],
-  own: OwnArguments = {},
-): Promise<OwnQuestion | undefined> {
+  own: CommandArguments = {},
+): Promise<ParsedCommand | undefined> {
   const known = { ...own.flags, ...FLAGS };
   const flags = parseFlags(args, known);
   if (flags.on["help"] === true) {
@@ -102,14 +102,14 @@ export async function parseQuestion(
 }
 
 /** Starts a search for the scheduler that the command addresses. */
-export function searchOf(question: Question): SchedulerSearch {
+export function searchOf(question: CommandTarget): SchedulerSearch {
   const { address, file } = question;
   return searchFor(file === undefined ? { address, isPlainByDefault: false } : { file }, question);
 }
 
 function searchFor(
   place: SchedulerLocation,
-  { links, timeoutMs }: Pick<Question, "links" | "timeoutMs">,
+  { links, timeoutMs }: Pick<CommandTarget, "links" | "timeoutMs">,
 ): SchedulerSearch {
   const logger = getLogger("distributed.client");
   return new SchedulerSearch(place, { links, timeout: timeoutMs, platform: systemPlatform, logger });

@@ -6,15 +6,15 @@ import { fetchExplanation } from "./explain.ts";
 import { UsageError } from "./flags.ts";
 import { fetchLogs, mergedLogs } from "./logs.ts";
 import { fetchStory } from "./story.ts";
-import { parseQuestion, type Question } from "./subcommand.ts";
+import { type CommandTarget, parseCommand } from "./subcommand.ts";
 
-async function question({ scheduler, security }: TestCluster): Promise<Question> {
+async function question({ scheduler, security }: TestCluster): Promise<CommandTarget> {
   const links = await commOptions(security, "client");
-  return { address: scheduler.address as Question["address"], links, timeoutMs: 60_000 };
+  return { address: scheduler.address as CommandTarget["address"], links, timeoutMs: 60_000 };
 }
 
 Deno.test("A command that takes a key explains the argument order if the address comes first", async () => {
-  const ask = () => parseQuestion("story", "", ["tls://10.0.0.5:8786", "load"], { operand: "KEY" });
+  const ask = () => parseCommand("story", "", ["tls://10.0.0.5:8786", "load"], { operand: "KEY" });
   assertEquals(
     (await assertRejects(ask, UsageError)).message,
     '"tls://10.0.0.5:8786" is an address, and KEY comes before it',

@@ -12,9 +12,9 @@ import { bytesText, durationText } from "../internal/units.ts";
 import type { Address } from "../protocol/messages/types/fields.ts";
 import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
 import { call } from "../comm/rpc/call.ts";
-import { askStatus, type ClusterStatus } from "./cluster_status.ts";
+import { type ClusterStatus, requestStatus } from "./cluster_status.ts";
 import { durationMs } from "./flags.ts";
-import { parseQuestion, type Subcommand } from "./subcommand.ts";
+import { parseCommand, type Subcommand } from "./subcommand.ts";
 import { table } from "./table.ts";
 import { watch, WATCH_FLAGS } from "./watch.ts";
 
@@ -27,14 +27,14 @@ export const TOP: Subcommand = {
   run: async (args) => {
     const { interval } = WATCH_FLAGS;
     const flags = interval === undefined ? {} : { interval };
-    const question = await parseQuestion("top", `${TOP.about}.`, args, { flags });
+    const question = await parseCommand("top", `${TOP.about}.`, args, { flags });
     if (question === undefined) return;
-    let before: Busy | undefined;
+    let before: Sample | undefined;
     return watch(
       question,
       durationMs("interval", question.flags.text["interval"] ?? "2s"),
       async (comm, signal) => {
-        const now = await askBusy(comm, question.address, signal);
+        const now = await requestSample(comm, question.address, signal);
         const text = topText(now, before);
         before = now;
         return text;
@@ -44,7 +44,7 @@ export const TOP: Subcommand = {
 };
 
 /** One sample of the cluster's activity. */
-export interface Busy {
+export interface Sample {
   /** Scheduler, workers and tasks. */
   readonly status: ClusterStatus;
   /** Task durations by prefix; undefined with Python's scheduler. */
@@ -56,16 +56,16 @@ export interface Busy {
   readonly running: Readonly<Record<Address, Readonly<Record<string, readonly string[]>>>>;
 }
 
-async function askBusy(comm: Comm, address: Address, signal: AbortSignal): Promise<Busy> {
+async function requestSample(comm: Comm, address: Address, signal: AbortSignal): Promise<Sample> {
   const { performance, call_stack: callStack } = SCHEDULER_OPERATIONS;
-  const status = await askStatus(comm, address, signal);
+  const status = await requestStatus(comm, address, signal);
   const facts = isPython(comm.peerInfo) ? undefined : await call(comm, performance, {}, signal);
-  const running = await call(comm, callStack, { keys: null }, signal) as Busy["running"];
+  const running = await call(comm, callStack, { keys: null }, signal) as Sample["running"];
   return { status, durations: facts && metricsFrom(facts).durations, running };
 }
 
 /** Returns the screen that `top` draws. Rates are computed against the previous sample, `before`. */
-export function topText(now: Busy, before: Busy | undefined): string {
+export function topText(now: Sample, before: Sample | undefined): string {
   const { identity, tasks = {}, now: time } = now.status;
   const tasksRunning = Object.entries(now.running).flatMap(([worker, own]) => {
     return Object.entries(own).map(([key, lines]) => ({ key, worker, seconds: secondsIn(lines.at(-1)) }));
@@ -126,7 +126,7 @@ export function topText(now: Busy, before: Busy | undefined): string {
 }
 
 /** Returns the tasks finished per second since the previous sample, by prefix. */
-function rates({ durations = {}, status }: Busy, before: Busy | undefined): Record<string, number> {
+function rates({ durations = {}, status }: Sample, before: Sample | undefined): Record<string, number> {
   if (before?.durations === undefined) return {};
   const seconds = Math.max(status.now - before.status.now, 0.001);
   const last = before.durations;

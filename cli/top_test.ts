@@ -1,10 +1,10 @@
 import { assertMatch } from "@std/assert";
 import type { Address } from "../protocol/messages/types/fields.ts";
-import { type Busy, topText } from "./top.ts";
+import { type Sample, topText } from "./top.ts";
 
 const WORKER = "tls://10.0.0.2:1" as Address;
 
-function busy(now: number, done: number): Busy {
+function busy(now: number, done: number): Sample {
   const worker = { name: "w", status: "running", nthreads: 2, memoryLimit: null, metrics: { cpu: 99.6 } };
   const identity = { address: "tls://h:1", started: 0, totalThreads: 2, workers: { [WORKER]: worker } };
   const took = { count: done, sum: 1, median: 0.5, p95: 2, ranges: [] };
@@ -13,7 +13,7 @@ function busy(now: number, done: number): Busy {
       identity,
       tasks: { load: { processing: 2, queued: 3 }, idle: {} },
       now,
-    } as unknown as Busy["status"],
+    } as unknown as Sample["status"],
     durations: { load: { run: took, wait: took } },
     running: {
       [WORKER]: { "load-1": ["load, attempt 1, since 3.2 s"], "load-2": ["load, attempt 1, since 70.0 s"] },

@@ -11,7 +11,7 @@ import { printable } from "../internal/printable.ts";
 import { CommAuthError } from "../comm/core/errors.ts";
 import type { Flags } from "./flags.ts";
 import { printText, type RunningRole } from "./run_process.ts";
-import { type Question, searchOf } from "./subcommand.ts";
+import { type CommandTarget, searchOf } from "./subcommand.ts";
 
 /** Flags of commands that redraw their output. */
 export const WATCH_FLAGS: Flags = {
@@ -36,7 +36,7 @@ export interface ScreenSize {
  * another.
  */
 export function watch(
-  question: Question,
+  question: CommandTarget,
   interval: number,
   look: (comm: Comm, signal: AbortSignal) => Promise<string>,
 ): RunningRole {
@@ -44,7 +44,7 @@ export function watch(
   const isTerminal = process.stdout.isTTY;
   const draw = (text: string) => printText(isTerminal ? screenOf(text, process.stdout) : `${text}\n`);
   let last = "";
-  const lookOften = async () => {
+  const pollWhileConnected = async () => {
     await using comm = await reach(question);
     while (!closed.signal.aborted) {
       const signal = AbortSignal.any([closed.signal, AbortSignal.timeout(question.timeoutMs)]);
@@ -57,7 +57,7 @@ export function watch(
     try {
       while (!closed.signal.aborted) {
         try {
-          await lookOften();
+          await pollWhileConnected();
         } catch (error) {
           if (closed.signal.aborted) break;
           if (last === "" || error instanceof CommAuthError) throw error;
@@ -79,7 +79,7 @@ export function watch(
   };
 }
 
-async function reach(question: Question): Promise<Comm> {
+async function reach(question: CommandTarget): Promise<Comm> {
   using search = searchOf(question);
   return await search.reach();
 }

@@ -14,7 +14,7 @@ import { call } from "../comm/rpc/call.ts";
 export type WorkerNames = (address: string) => string;
 
 /** Asks a scheduler for the names of its workers. */
-export async function askNames(comm: Comm, signal: AbortSignal | undefined): Promise<WorkerNames> {
+export async function requestWorkerNames(comm: Comm, signal: AbortSignal | undefined): Promise<WorkerNames> {
   return namesOf((await call(comm, SCHEDULER_OPERATIONS.identity, { n_workers: -1 }, signal)).workers);
 }
 

@@ -20,7 +20,7 @@ interface Answers {
 }
 
 /** Returns the number of workers after each look at a cluster whose scheduler answers by their number. */
-async function sizes(looks: number, answer: (running: number) => Answers): Promise<number[]> {
+async function sizes(polls: number, answer: (running: number) => Answers): Promise<number[]> {
   const members: Member[] = [];
   const found: number[] = [];
   const settings = { minimum: 0, maximum: Infinity, waitCount: 3, intervalMs: 10, targetDuration: 5 };
@@ -29,7 +29,7 @@ async function sizes(looks: number, answer: (running: number) => Answers): Promi
       ...systemClock,
       sleep: async () => {
         await Promise.all(members.map(({ started }) => started));
-        if (found.push(members.length) === looks) loop.stop();
+        if (found.push(members.length) === polls) loop.stop();
       },
     },
     control: {

@@ -18,7 +18,7 @@ import type { SchedulerControl } from "./scheduler_control.ts";
 const logger = getLogger("distributed.deploy");
 
 /** Number of polls per lost-worker timeout. */
-const LOOKS = 3;
+const POLLS = 3;
 /** Minimum and maximum milliseconds between polls. */
 const [PAUSE_MIN_MS, PAUSE_MAX_MS] = [10, 5000];
 
@@ -48,7 +48,7 @@ export async function endLostWorkers(
   signal: AbortSignal,
 ): Promise<void> {
   if (timeoutMs === Infinity) return;
-  const pauseMs = Math.min(Math.max(timeoutMs / LOOKS, PAUSE_MIN_MS), PAUSE_MAX_MS);
+  const pauseMs = Math.min(Math.max(timeoutMs / POLLS, PAUSE_MIN_MS), PAUSE_MAX_MS);
   /** When each missing worker was first found missing, by name. */
   let missing = new Map<string, number>();
   for (;;) {

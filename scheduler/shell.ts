@@ -41,7 +41,7 @@ import { Server } from "../comm/rpc/server.ts";
 import { Credentials } from "../security/live/credentials.ts";
 import type { Security } from "../security/security.ts";
 import { meter } from "../runtime/telemetry/api.ts";
-import { ExportedNumbers } from "../runtime/telemetry/metrics_exporter.ts";
+import { MetricsExporter } from "../runtime/telemetry/metrics_exporter.ts";
 import { isOwnNanny } from "./streams/access.ts";
 import { FanOutRequests } from "./handlers/fan_out_requests.ts";
 import { announceAddress, logEvent } from "./streams/event_log.ts";
@@ -308,7 +308,7 @@ export class SchedulerShell {
       identity: () => this.identity(),
       request: (request) => this.#performer.request(request, signal),
     };
-    this.#exporting.use(ExportedNumbers.open(() => metricsOf(scheduler, signal)));
+    this.#exporting.use(MetricsExporter.open(() => metricsOf(scheduler, signal)));
   }
 
   async #openHttp(options: SchedulerOptions, links: CommOptions, config: Config): Promise<void> {

@@ -16,10 +16,10 @@ import { standardState } from "../scheduler/driver/standard_state.ts";
 import type { SchedulerState } from "../scheduler/state/scheduler_state.ts";
 import { MemoryStore } from "../worker/memory/memory_store.ts";
 import { ReconnectingWorker } from "../worker/reconnect.ts";
-import { Conditions, type Way } from "./network_conditions.ts";
-import { Outside } from "./external_io.ts";
+import { NetworkConditions, type Way } from "./network_conditions.ts";
+import { ExternalIo } from "./external_io.ts";
 import { runIn, type Surroundings, Timers } from "./virtual_timers.ts";
-import { Pump } from "./time_driver.ts";
+import { TimeDriver } from "./time_driver.ts";
 import { TaskRunner } from "./task_runner.ts";
 import { Role, type RoleKind } from "./world/role.ts";
 import { VirtualNetwork } from "./world/virtual_network.ts";
@@ -88,14 +88,14 @@ export class Engine {
   /** Virtual time and the event trace. */
   readonly world: World;
   /** Slow and partitioned routes. */
-  readonly conditions: Conditions;
+  readonly conditions: NetworkConditions;
   /** Advances virtual time. */
-  readonly pump: Pump;
+  readonly timeDriver: TimeDriver;
   /** Timestamped faults and other actions applied to the cluster. */
   readonly happenings: string[] = [];
   readonly #options: EngineOptions;
   readonly #network: VirtualNetwork;
-  readonly #outside: Outside;
+  readonly #outside: ExternalIo;
   readonly #members = new Map<string, Member>();
   readonly #clients = new Map<Client, { readonly session: Session; readonly role: Role }>();
   readonly #programs = new Set<Surroundings>();
@@ -110,11 +110,11 @@ export class Engine {
   constructor(options: EngineOptions) {
     this.#options = options;
     this.world = new World(options.seed);
-    this.conditions = new Conditions(this.world, options.way);
+    this.conditions = new NetworkConditions(this.world, options.way);
     this.#network = new VirtualNetwork(this.conditions);
-    this.#outside = new Outside(options.outsideMs);
+    this.#outside = new ExternalIo(options.outsideMs);
     this.#stalled.promise.catch(() => {}); // callers of `run` and `until` get the error
-    this.pump = new Pump({
+    this.timeDriver = new TimeDriver({
       world: this.world,
       outside: this.#outside,
       limit: options.limit,
@@ -159,7 +159,7 @@ export class Engine {
     const started: RunningScheduler = this.#scheduler = { role, state: undefined };
     const { config } = this.#options;
     const options = { host: SCHEDULER_HOST, port: SCHEDULER_PORT, protocol: "tcp", config } as const;
-    await this.pump.during(SchedulerShell.start(options, {
+    await this.timeDriver.during(SchedulerShell.start(options, {
       platform: role.platform,
       makeState: (given) => started.state = standardState(given),
     }));
@@ -182,7 +182,7 @@ export class Engine {
         return await this.#startWorker(spec, host);
       } catch (error) {
         if (tries === TRIES_MAX) throw error;
-        await this.pump.pass(PAUSE_MS);
+        await this.timeDriver.pass(PAUSE_MS);
       }
     }
   }
@@ -197,7 +197,7 @@ export class Engine {
       random: this.world.random,
       taskMs,
       outside: this.#outside,
-      onStep: () => this.pump.step(),
+      onStep: () => this.timeDriver.step(),
     };
     const options = { name, nthreads, resources, host, port: WORKER_PORT, protocol: "tcp", config } as const;
     const starting = ReconnectingWorker.start(SCHEDULER_ADDRESS, { ...options, deathTimeout: SEARCH_MS }, {
@@ -210,7 +210,7 @@ export class Engine {
       },
       usage: () => ({ memory: 0, cpuSeconds: 0 }),
     });
-    const worker = await this.pump.during(Promise.race([starting, role.killed]));
+    const worker = await this.timeDriver.during(Promise.race([starting, role.killed]));
     if (worker === undefined) return; // killed during start-up
     member.worker = worker;
     const onEnd = () => void (this.#members.get(name) === member && this.#members.delete(name));
@@ -248,8 +248,8 @@ export class Engine {
     const role = this.#makeRole("client", count === 1 ? "client" : `client-${count}`, `10.0.2.${count}`);
     const { config } = this.#options;
     const given = { config, ...options, hasHeartbeatThread: false };
-    const session = await this.pump.during(Session.open(SCHEDULER_ADDRESS, given, role.platform));
-    session.use.onWait = () => this.pump.wake();
+    const session = await this.timeDriver.during(Session.open(SCHEDULER_ADDRESS, given, role.platform));
+    session.use.onWait = () => this.timeDriver.wake();
     const client = clientOf(session);
     this.#clients.set(client, { session, role });
     onceClosed(client, () => this.#clients.delete(client));
@@ -259,10 +259,14 @@ export class Engine {
   /** Calls `program` with virtual timers, clocks and randomness. */
   async run<T>(program: () => T | Promise<T>): Promise<T> {
     const role = this.#makeRole("client", "program", "10.0.3.1");
-    const timers = new Timers(role.platform.clock, () => this.pump.step(), () => this.pump.wake());
+    const timers = new Timers(
+      role.platform.clock,
+      () => this.timeDriver.step(),
+      () => this.timeDriver.wake(),
+    );
     const around: Surroundings = { timers, random: () => this.world.random.next() };
     this.#programs.add(around);
-    this.pump.step();
+    this.timeDriver.step();
     try {
       return await Promise.race([runIn(around, async () => await program()), this.#stalled.promise]);
     } finally {
@@ -273,13 +277,13 @@ export class Engine {
 
   /** Advances time until `holds` returns true. */
   async until(holds: () => boolean): Promise<void> {
-    await Promise.race([this.pump.until(holds), this.#stalled.promise]);
+    await Promise.race([this.timeDriver.until(holds), this.#stalled.promise]);
   }
 
   /** Closes the clients, and kills the workers and the scheduler. */
   async close(): Promise<void> {
-    await this.pump.during(Promise.all(Array.from(this.#clients.keys(), (client) => client.close())));
-    this.pump.stop();
+    await this.timeDriver.during(Promise.all(Array.from(this.#clients.keys(), (client) => client.close())));
+    this.timeDriver.stop();
     for (const { role } of this.#members.values()) role.kill(false);
     this.#scheduler?.role.kill(false);
   }

@@ -14,7 +14,7 @@ export interface Waiting {
 }
 
 /** The set of tasks that may be waiting for external I/O. */
-export class Outside {
+export class ExternalIo {
   readonly #limitMs: number;
   /** Each waiting task, with the real time at which virtual time stops pausing for it. */
   readonly #waiting = new Map<Waiting, number>();

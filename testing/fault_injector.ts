@@ -12,7 +12,7 @@ import { type Fault, FAULT_WORDS } from "./faults.ts";
 const SLOWNESS = 1000;
 
 /** Injects the faults of one cluster. */
-export class Trouble {
+export class FaultInjector {
   /** Faults that have happened. */
   readonly happened: Fault[] = [];
   readonly #engine: Engine;
@@ -67,7 +67,7 @@ export class Trouble {
       case "partition":
         for (const other of others) engine.conditions.cut(worker, other);
         return () => {
-          for (const other of others) engine.conditions.mend(worker, other);
+          for (const other of others) engine.conditions.uncut(worker, other);
           engine.sendAgain();
         };
       case "slow": {

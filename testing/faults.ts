@@ -101,14 +101,14 @@ export function faultsOf(
 ): Iterator<Fault> {
   if (isList(faults)) return faults.toSorted((left, right) => left.at - right.at).values();
   checkOptions("faults", faults, RANDOM_FAULTS);
-  return workers.length === 0 ? [].values() : faultsByChance(faults, seed, workers);
+  return workers.length === 0 ? [].values() : randomFaults(faults, seed, workers);
 }
 
 function isList(faults: readonly Fault[] | RandomFaults): faults is readonly Fault[] {
   return Array.isArray(faults);
 }
 
-function* faultsByChance(
+function* randomFaults(
   { most = 3, every = "1s", kinds = KINDS }: RandomFaults,
   seed: number,
   workers: readonly string[],

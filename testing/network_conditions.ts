@@ -20,7 +20,7 @@ export interface Way {
 }
 
 /** The current state of the network: which routes are slow or cut. */
-export class Conditions implements Faults {
+export class NetworkConditions implements Faults {
   readonly world: World;
   readonly #normal: Way;
   readonly #slow: Map<string, Way> = new Map();
@@ -44,7 +44,7 @@ export class Conditions implements Faults {
   }
 
   /** Unblocks the traffic between two roles. */
-  mend(one: string, other: string): void {
+  uncut(one: string, other: string): void {
     this.#cut.delete(pair(one, other));
   }
 

@@ -15,7 +15,7 @@ import type { Address, Key } from "../protocol/messages/types/fields.ts";
 import { announceTasks, type CurrentTask } from "../worker/executor/current_task.ts";
 import type { ExecutionRequest, StopReason } from "../worker/executor/executor.ts";
 import type { ActorHost } from "../worker/executor/guest/actors/actor_host.ts";
-import type { Outside, Waiting } from "./external_io.ts";
+import type { ExternalIo, Waiting } from "./external_io.ts";
 import { type Surroundings, surroundings, Timers } from "./virtual_timers.ts";
 import type { Role } from "./world/role.ts";
 
@@ -26,7 +26,7 @@ export interface RunSetting {
   /** Mean milliseconds that a task takes, in addition to its own waits. */
   readonly taskMs: number;
   /** Tracks tasks that wait for external I/O. */
-  readonly outside: Outside;
+  readonly outside: ExternalIo;
   /** Called when a task starts, finishes or makes progress. */
   readonly onStep: () => void;
 }

@@ -103,7 +103,7 @@ export class TaskRunner implements Executor {
     for (const key of keys) {
       const index = this.#queue.findIndex((request) => request.key === key);
       const [request] = index < 0 ? [] : this.#queue.splice(index, 1);
-      if (request !== undefined) this.#tell({ kind: "withdrawn", key, runId: request.runId });
+      if (request !== undefined) this.#report({ kind: "withdrawn", key, runId: request.runId });
     }
   }
 
@@ -149,7 +149,7 @@ export class TaskRunner implements Executor {
   }
 
   /** Reports an outcome asynchronously, after the call that caused it has returned. */
-  #tell(outcome: ExecutionOutcome): void {
+  #report(outcome: ExecutionOutcome): void {
     this.#later(0, () => this.#options.onOutcomes([outcome]));
   }
 
@@ -212,7 +212,7 @@ export class TaskRunner implements Executor {
     this.#running.delete(run.key);
     run.end();
     this.#setting.onStep();
-    this.#tell(outcome);
+    this.#report(outcome);
     this.#begin();
   }
 
@@ -225,14 +225,14 @@ export class TaskRunner implements Executor {
   /** Builds a success outcome. Copies the value now, because the task may mutate it later. */
   #success(run: TaskRun, value: unknown): ExecutionOutcome {
     const result = isolated(serializeValue(value, "result"));
-    return { kind: "success", ...this.#facts(run), result, typename: typenameOf(value) };
+    return { kind: "success", ...this.#runInfo(run), result, typename: typenameOf(value) };
   }
 
   #failure(run: TaskRun, error: unknown): ExecutionOutcome {
     if (isReschedule(error)) return { kind: "rescheduled", key: run.key, runId: run.request.runId };
     return {
       kind: "failure",
-      ...this.#facts(run),
+      ...this.#runInfo(run),
       error: encodeError(error, cleanStack),
       exceptionText: exceptionText(error),
       tracebackText: tracebackText(error, cleanStack),
@@ -248,7 +248,7 @@ export class TaskRunner implements Executor {
     return stopReason === "timeout" ? timeoutError(key, request.timeout ?? Infinity) : cancelledError(key);
   }
 
-  #facts({ key, request, start }: TaskRun) {
+  #runInfo({ key, request, start }: TaskRun) {
     return { key, runId: request.runId, start, stop: this.#role.platform.clock.time(), thread: 1 };
   }
 }

@@ -24,7 +24,7 @@ import { Engine, SCHEDULER_ADDRESS } from "./engine.ts";
 import { type Fault, FAULTS, faultsOf, type RandomFaults } from "./faults.ts";
 import { watchGlobals } from "./virtual_timers.ts";
 import { announceRuns } from "./task_run.ts";
-import { Trouble } from "./fault_injector.ts";
+import { FaultInjector } from "./fault_injector.ts";
 
 /** Options of a worker of a test cluster. */
 export interface TestWorkerOptions {
@@ -136,7 +136,7 @@ const BANDWIDTH_NORMAL = 1e9;
 interface Made {
   readonly seed: number;
   readonly engine: Engine;
-  readonly trouble: Trouble;
+  readonly injector: FaultInjector;
   readonly way: Way;
   readonly nthreads: number;
   readonly nWorkers: number;
@@ -167,7 +167,7 @@ export class TestCluster implements AsyncDisposable {
   /** Seed of all randomness in this cluster. */
   readonly seed: number;
   readonly #engine: Engine;
-  readonly #trouble: Trouble;
+  readonly #injector: FaultInjector;
   readonly #way: Way;
   readonly #threadsPerWorker: number;
   readonly #resources: DisposableStack;
@@ -178,7 +178,7 @@ export class TestCluster implements AsyncDisposable {
   private constructor(made: Made) {
     this.seed = made.seed;
     this.#engine = made.engine;
-    this.#trouble = made.trouble;
+    this.#injector = made.injector;
     this.#way = made.way;
     this.#threadsPerWorker = made.nthreads;
     this.#resources = made.resources;
@@ -211,13 +211,13 @@ export class TestCluster implements AsyncDisposable {
       outsideMs: timeoutMs(options.realWait ?? 1000),
       limit: timeoutMs(options.patience ?? "1h") / 1000,
     });
-    stack.defer(() => engine.pump.stop());
+    stack.defer(() => engine.timeDriver.stop());
     await engine.startScheduler();
     await Promise.all(names.map((name) => engine.startWorker({ name, nthreads, resources: {} })));
     const client = await engine.connect({});
-    const trouble = new Trouble(engine, planned, way);
+    const injector = new FaultInjector(engine, planned, way);
     const resources = stack.move();
-    return new TestCluster({ seed, engine, trouble, way, nthreads, nWorkers, client, resources });
+    return new TestCluster({ seed, engine, injector, way, nthreads, nWorkers, client, resources });
   }
 
   /** A connected client of this cluster; an ordinary `Client`. */
@@ -247,7 +247,7 @@ export class TestCluster implements AsyncDisposable {
 
   /** Faults injected so far. Pass them to another cluster to repeat them at the same times. */
   get faults(): readonly Fault[] {
-    return this.#trouble.happened;
+    return this.#injector.happened;
   }
 
   /** The latest events with their virtual times: faults, requests and messages. */
@@ -370,7 +370,7 @@ export class TestCluster implements AsyncDisposable {
   async advance(time: number | string): Promise<void> {
     checkArgument("TestCluster.advance", "time", time, TIME);
     this.#checkOpen();
-    await this.#engine.pump.pass(timeoutMs(time));
+    await this.#engine.timeDriver.pass(timeoutMs(time));
   }
 
   /**

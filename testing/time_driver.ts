@@ -5,15 +5,15 @@
  * @module
  */
 
-import type { Outside } from "./external_io.ts";
+import type { ExternalIo } from "./external_io.ts";
 import type { World } from "./world/world.ts";
 
-/** Options of a {@linkcode Pump}. */
-export interface PumpParts {
+/** Options of a {@linkcode TimeDriver}. */
+export interface TimeDriverOptions {
   /** The world whose time is advanced. */
   readonly world: World;
   /** External I/O, for which virtual time pauses. */
-  readonly outside: Outside;
+  readonly outside: ExternalIo;
   /** Maximum virtual seconds without progress of user code or a task. */
   readonly limit: number;
   /** Whether a program waits for the cluster. */
@@ -23,19 +23,22 @@ export interface PumpParts {
 }
 
 /** Advances the virtual time of one cluster. */
-export class Pump {
-  readonly #parts: PumpParts;
+export class TimeDriver {
+  readonly #parts: TimeDriverOptions;
   #waits = 0;
   #lastStep = 0;
-  /** Number of pending {@linkcode Pump.pass} calls. While there are any, passing time counts as progress. */
+  /**
+   * Number of pending {@linkcode TimeDriver.pass} calls. While there are any, passing time counts as
+   * progress.
+   */
   #passing = 0;
   #isStopped = false;
   #wake: () => void = () => {};
   /** Pending conditions, each with the callback to call once it holds. */
-  readonly #hopes = new Map<() => boolean, () => void>();
+  readonly #conditions = new Map<() => boolean, () => void>();
 
-  /** Starts the loop, which runs until {@linkcode Pump.stop}. */
-  constructor(parts: PumpParts) {
+  /** Starts the loop, which runs until {@linkcode TimeDriver.stop}. */
+  constructor(parts: TimeDriverOptions) {
     this.#parts = parts;
     void this.#run(); // an error in an event is a bug, which the test runner reports
   }
@@ -78,7 +81,7 @@ export class Pump {
   async until(holds: () => boolean): Promise<void> {
     if (holds()) return;
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.#hopes.set(holds, resolve);
+    this.#conditions.set(holds, resolve);
     await this.during(promise);
   }
 
@@ -98,7 +101,7 @@ export class Pump {
       await outside.settled();
       if (this.#isStopped) return;
       await world.step();
-      this.#tellHopes();
+      this.#checkConditions();
       if (this.#passing > 0) this.step();
       if (world.now - this.#lastStep <= limit) continue;
       this.step();
@@ -106,10 +109,10 @@ export class Pump {
     }
   }
 
-  #tellHopes(): void {
-    for (const [holds, tell] of this.#hopes) {
+  #checkConditions(): void {
+    for (const [holds, tell] of this.#conditions) {
       if (!holds()) continue;
-      this.#hopes.delete(holds);
+      this.#conditions.delete(holds);
       tell();
     }
   }

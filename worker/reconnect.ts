@@ -15,7 +15,7 @@ import { asksForHttp, checkHttpOptions } from "../comm/http/options.ts";
 import { Ticks } from "../comm/http/process_metrics.ts";
 import type { Security } from "../security/security.ts";
 import { meter } from "../runtime/telemetry/api.ts";
-import { ExportedNumbers } from "../runtime/telemetry/metrics_exporter.ts";
+import { MetricsExporter } from "../runtime/telemetry/metrics_exporter.ts";
 import { WorkerCredentials } from "./driver/credentials.ts";
 import type { WorkerHttp } from "./http.ts";
 import type { WorkerOptions } from "./driver/options.ts";
@@ -85,7 +85,7 @@ export class ReconnectingWorker {
     if (meter() !== undefined) {
       const ticks = this.#exporting.use(new Ticks(this.#clock));
       const read = () => workerMetrics(this.#shell, ticks, credentials.own.facts());
-      this.#exporting.use(ExportedNumbers.open(read, () => ({ worker: this.#shell.name })));
+      this.#exporting.use(MetricsExporter.open(read, () => ({ worker: this.#shell.name })));
     }
     this.finished = this.#run();
     this.finished.catch(() => {}); // avoids an unhandled rejection if nobody awaits it

@@ -6,7 +6,7 @@
 
 import type { Config } from "../../runtime/config/config.ts";
 import { ConfigError } from "../../runtime/config/errors.ts";
-import { currentConfig, filesOf, freshConfig, reloadConfig, tellOnce } from "../../runtime/config/load.ts";
+import { currentConfig, filesOf, freshConfig, logOnce, reloadConfig } from "../../runtime/config/load.ts";
 import { getLogger } from "../../runtime/config/logging.ts";
 import { sharedMemory } from "../../internal/v8/shared_memory.ts";
 import { SHARD_BYTES } from "../../protocol/framing/payload_shards.ts";
@@ -103,7 +103,7 @@ function warnOfPlainText(security: Security, config: Config): void {
       config.origin(REQUIRE_ENCRYPTION)
     }) despite TLS settings: connections ` +
     "to and from tcp:// addresses are allowed, in plain text and without certificates. Remove it to allow only TLS";
-  tellOnce(text, (line) => logger.warning(line));
+  logOnce(text, (line) => logger.warning(line));
 }
 
 /** Reads and validates `distributed.comm.timeouts.tcp`, in milliseconds. */

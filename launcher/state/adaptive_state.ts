@@ -25,7 +25,7 @@ export interface AdaptiveLimits {
 }
 
 /** The cluster's state at one poll. */
-export interface AdaptiveLook {
+export interface AdaptivePoll {
   /** Number of workers that there should be, as {@linkcode AdaptiveState.within} returned it. */
   readonly wanted: number;
   /** Names of the cluster's workers, including starting ones and excluding leaving ones. */
@@ -49,7 +49,7 @@ export class AdaptiveState {
   readonly #limits: AdaptiveLimits;
   /** For each worker, the number of consecutive polls that found it unnecessary. */
   #spared = new Map<string, number>();
-  #looks = 0;
+  #polls = 0;
   /** Number of the poll at which a worker was last closed. */
   #closedAt = -Infinity;
   /** Current multiplier of `waitCount`. */
@@ -71,8 +71,8 @@ export class AdaptiveState {
   }
 
   /** Decides which workers to start or close after a poll. */
-  handle({ wanted, planned, starting, spare }: AdaptiveLook): AdaptiveStep {
-    this.#looks++;
+  handle({ wanted, planned, starting, spare }: AdaptivePoll): AdaptiveStep {
+    this.#polls++;
     const surplus = planned.length - wanted;
     const isPaused = this.#paused > 0;
     if (isPaused) this.#paused--;
@@ -91,7 +91,7 @@ export class AdaptiveState {
     }
     const close = [...spared].flatMap(([name, count]) => count >= this.#wait ? [name] : []);
     for (const name of close) spared.delete(name);
-    if (close.length > 0) this.#closedAt = this.#looks;
+    if (close.length > 0) this.#closedAt = this.#polls;
     this.#spared = spared;
     return { start: 0, close };
   }
@@ -104,7 +104,7 @@ export class AdaptiveState {
    * Called when workers are missing. If one was just closed, the load is bursty, so wait longer next time.
    */
   #learn(): void {
-    const isRegretted = this.#looks - this.#closedAt <= this.#wait;
+    const isRegretted = this.#polls - this.#closedAt <= this.#wait;
     if (isRegretted) this.#patience = Math.min(2 * this.#patience, PATIENCE_MAX);
     else if (this.#closedAt > -Infinity) this.#patience = 1;
     this.#closedAt = -Infinity;

@@ -43,12 +43,12 @@ Deno.test("AdaptiveState restarts the count after a poll at which the worker was
 Deno.test("AdaptiveState waits longer after closing a worker too early, until a close proves right", () => {
   const state = new AdaptiveState(LIMITS);
   const looksUntilClosed = () => {
-    for (let looks = 1;; looks++) if (look(state, 0, ["a"], ["a"]).close.length > 0) return looks;
+    for (let polls = 1;; polls++) if (look(state, 0, ["a"], ["a"]).close.length > 0) return polls;
   };
   const missed = Array.from({ length: 5 }, () => {
-    const looks = looksUntilClosed();
+    const polls = looksUntilClosed();
     look(state, 1, []);
-    return looks;
+    return polls;
   });
   assertEquals(missed, [3, 6, 12, 24, 24]);
   looksUntilClosed();

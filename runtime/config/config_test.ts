@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { runtime } from "../../internal/runtime.ts";
-import { uselessSettings } from "./unknown_settings.ts";
+import { ineffectiveSettings } from "./unknown_settings.ts";
 import { Config, type ConfigLayer } from "./config.ts";
 import { DEFAULTS, UNUSED } from "./defaults.ts";
 import { ConfigError } from "./errors.ts";
@@ -190,7 +190,7 @@ Deno.test("loadConfig accepts empty sections", () => {
   const config = loadConfig({ env: {}, path: files.root });
   assertEquals(config.text("distributed.comm.tls.scheduler.cert"), undefined);
   assertEquals(config.wholeNumber("distributed.worker.connections.incoming"), 10);
-  assertEquals(uselessSettings(config.layers), undefined);
+  assertEquals(ineffectiveSettings(config.layers), undefined);
 });
 
 function layer(settings: ConfigLayer["settings"]): ConfigLayer {
@@ -293,8 +293,8 @@ Deno.test("Config treats __proto__ as an ordinary key", () => {
   assertEquals(config.get("distributed.__proto__.polluted"), 1);
 });
 
-Deno.test("uselessSettings lists unsupported and unknown settings, each with its source", () => {
-  const text = uselessSettings([
+Deno.test("ineffectiveSettings lists unsupported and unknown settings, each with its source", () => {
+  const text = ineffectiveSettings([
     layer({
       distributed: {
         scheduler: {
@@ -331,8 +331,8 @@ Deno.test("uselessSettings lists unsupported and unknown settings, each with its
   }
 });
 
-Deno.test("uselessSettings is silent about the built-in settings, and complains of none twice", () => {
-  assertEquals(uselessSettings([layer(DEFAULTS)]), undefined);
+Deno.test("ineffectiveSettings is silent about the built-in settings, and complains of none twice", () => {
+  assertEquals(ineffectiveSettings([layer(DEFAULTS)]), undefined);
   const known = leaves(DEFAULTS).map(([path]) => path);
   assertEquals(known.filter((path) => UNUSED.some((unused) => `${path}.`.startsWith(`${unused}.`))), []);
 });

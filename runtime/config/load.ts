@@ -5,7 +5,7 @@
  * @module
  */
 
-import { checkStrictKeys, uselessSettings } from "./unknown_settings.ts";
+import { checkStrictKeys, ineffectiveSettings } from "./unknown_settings.ts";
 import { Config } from "./config.ts";
 import { ConfigError } from "./errors.ts";
 import { PATH, RECORD, type Validator } from "../../internal/options/validators.ts";
@@ -116,7 +116,7 @@ export function freshConfig(config: Config): Config {
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     const logger = getLogger("distributed.security");
-    tellOnce(`Keeping the previous configuration: ${error.message}`, (line) => logger.warning(line));
+    logOnce(`Keeping the previous configuration: ${error.message}`, (line) => logger.warning(line));
     return config;
   }
 }
@@ -171,7 +171,7 @@ export function filesOf(config: Config): string[] {
 
 let current: Config | undefined;
 const applied = new WeakSet<Config>();
-const told = new Set<string>();
+const logged = new Set<string>();
 
 /** Returns this process's configuration, which is loaded on first use. */
 export function currentConfig(): Config {
@@ -191,11 +191,11 @@ export function announceConfig(config: Config, role: "client" | "scheduler" | "w
   applyLogLength(config);
   applyLogLevels(config);
   const logger = getLogger(`distributed.${role}`);
-  const useless = uselessSettings(config.layers);
-  if (useless !== undefined) tellOnce(useless, (text) => logger.warning(text));
+  const useless = ineffectiveSettings(config.layers);
+  if (useless !== undefined) logOnce(useless, (text) => logger.warning(text));
   const unread = unreadPlaces(config);
   if (unread === undefined) return;
-  tellOnce(`Configuration not read, because permission is missing: ${unread}`, (text) => logger.info(text));
+  logOnce(`Configuration not read, because permission is missing: ${unread}`, (text) => logger.info(text));
 }
 
 /** Lists the sources that could not be read, with the flags to add; `undefined` if all were read. */
@@ -218,8 +218,8 @@ function flagsFor({ unread }: Config): string {
 }
 
 /** Calls `tell` with `text`, at most once per process for the same message. */
-export function tellOnce(text: string, tell: (text: string) => void): void {
-  if (told.has(text)) return;
-  told.add(text);
+export function logOnce(text: string, tell: (text: string) => void): void {
+  if (logged.has(text)) return;
+  logged.add(text);
   tell(text);
 }

@@ -15,18 +15,18 @@ export type LogLevel = "debug" | "info" | "warning" | "error" | "critical";
 const LEVELS: readonly LogLevel[] = ["debug", "info", "warning", "error", "critical"];
 
 /** Structured fields added to a log line in JSON format. The message repeats them. */
-export type LineFacts = Readonly<Record<string, string | number>>;
+export type LogFields = Readonly<Record<string, string | number>>;
 
 /** Writes log lines under one logger name. */
 export interface Logger {
   /** Details for finding bugs. */
-  debug(text: string, facts?: LineFacts): void;
+  debug(text: string, fields?: LogFields): void;
   /** Normal operation. */
-  info(text: string, facts?: LineFacts): void;
+  info(text: string, fields?: LogFields): void;
   /** Something that an operator may want to change. */
-  warning(text: string, facts?: LineFacts): void;
+  warning(text: string, fields?: LogFields): void;
   /** Something failed. */
-  error(text: string, facts?: LineFacts): void;
+  error(text: string, fields?: LogFields): void;
 }
 
 const encoder = new TextEncoder();
@@ -74,9 +74,9 @@ export function silenceLogs(level: LogLevel): Disposable {
 /** A logger for `name`, such as `distributed.scheduler`. */
 export function getLogger(name: string): Logger {
   const isSilenced = (at: number) => name !== TASK_LOG && floors.some((floor) => at < floor);
-  const write = (level: LogLevel) => (text: string, facts?: LineFacts): void => {
+  const write = (level: LogLevel) => (text: string, fields?: LogFields): void => {
     const at = LEVELS.indexOf(level);
-    if (at >= threshold(name) && !isSilenced(at)) writeLine(name, level, text, facts);
+    if (at >= threshold(name) && !isSilenced(at)) writeLine(name, level, text, fields);
   };
   return {
     debug: write("debug"),
@@ -128,23 +128,23 @@ export function logsJson(): boolean {
   return isJson;
 }
 
-let wordsOf = (text: string): string => text;
+let rewrite = (text: string): string => text;
 
 /**
  * Sets a function that rewrites every log message, including those relayed from child processes. The command
  * line uses it to replace option names by flag names.
  */
-export function setLogWords(words: (text: string) => string): void {
-  wordsOf = words;
+export function setLogRewriter(words: (text: string) => string): void {
+  rewrite = words;
 }
 
-function writeLine(name: string, level: LogLevel, said: string, facts?: LineFacts): void {
-  const text = name === TASK_LOG ? said : wordsOf(said); // never rewrite a task's output
+function writeLine(name: string, level: LogLevel, original: string, fields?: LogFields): void {
+  const text = name === TASK_LOG ? original : rewrite(original); // never rewrite a task's output
   const now = new Date();
   const line = `${timestamp(now)} - ${name} - ${level.toUpperCase()} - ${entry(text)}`;
   recent.push([level.toUpperCase(), line]);
   if (recent.length > recentMax) recent.shift();
-  const printed = isJson ? jsonLine(now, name, level, text, facts) : line;
+  const printed = isJson ? jsonLine(now, name, level, text, fields) : line;
   try {
     if (!exportLine(level, printed)) runtime.print("stderr", encoder.encode(`${printed}\n`));
   } catch {
@@ -152,21 +152,21 @@ function writeLine(name: string, level: LogLevel, said: string, facts?: LineFact
   }
 }
 
-function jsonLine(time: Date, logger: string, level: LogLevel, text: string, facts?: LineFacts): string {
+function jsonLine(time: Date, logger: string, level: LogLevel, text: string, fields?: LogFields): string {
   const message = printableLines(shortened(text)).trim();
-  return JSON.stringify({ time: time.toISOString(), level: level.toUpperCase(), logger, message, ...facts });
+  return JSON.stringify({ time: time.toISOString(), level: level.toUpperCase(), logger, message, ...fields });
 }
 
 /** Formats a child process's log line for printing here, tagged with its worker's name. */
 export function relayedLine(text: string, worker: string): string {
   // Never rewrite a task's output.
-  if (!isJson) return `[${worker}] ${text.includes(` - ${TASK_LOG} - `) ? text : wordsOf(text)}`;
+  if (!isJson) return `[${worker}] ${text.includes(` - ${TASK_LOG} - `) ? text : rewrite(text)}`;
   try {
     const entry: unknown = JSON.parse(text);
     if (typeof entry === "object" && entry !== null && "logger" in entry) {
-      const said = "message" in entry && typeof entry.message === "string" && entry.logger !== TASK_LOG &&
-        wordsOf(entry.message);
-      return JSON.stringify({ ...entry, ...said !== false && { message: said }, worker });
+      const original = "message" in entry && typeof entry.message === "string" && entry.logger !== TASK_LOG &&
+        rewrite(entry.message);
+      return JSON.stringify({ ...entry, ...original !== false && { message: original }, worker });
     }
   } catch {
     // Not JSON, so not from this package's logger.

@@ -7,7 +7,7 @@ import {
   relayedLine,
   setLogFormat,
   setLogLength,
-  setLogWords,
+  setLogRewriter,
   silenceLogs,
   TASK_LOG,
 } from "./logging.ts";
@@ -46,8 +46,8 @@ Deno.test("silenceLogs suppresses the log lines of roles, but not the output of 
   assertEquals(lines.map((line) => line.replace(/^.*? - /, "")), ["distributed.worker.task - INFO - hello"]);
 });
 
-Deno.test("setLogWords rewrites log messages, including those of child processes", () => {
-  setLogWords((text) => text.replace('"tlsCaFile"', "--tls-ca-file"));
+Deno.test("setLogRewriter rewrites log messages, including those of child processes", () => {
+  setLogRewriter((text) => text.replace('"tlsCaFile"', "--tls-ca-file"));
   try {
     const log = () => logger.warning('"tlsCaFile" has no CA');
     assertMatch(captureLog(log)[0] ?? "", / - WARNING - --tls-ca-file has no CA$/);
@@ -57,7 +57,7 @@ Deno.test("setLogWords rewrites log messages, including those of child processes
     assertEquals(JSON.parse(relayedLine(line, "alice")).message, "--tls-ca-file has no CA");
   } finally {
     setLogFormat("text");
-    setLogWords((text) => text);
+    setLogRewriter((text) => text);
   }
 });
 

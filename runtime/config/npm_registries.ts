@@ -21,7 +21,7 @@ const JSR = ["@jsr:registry", "https://npm.jsr.io"] as const;
 const REGISTRY = /^[ \t]*((?:@[^\s:]+:)?registry)[ \t]*=[ \t]*["']?([^\s"']+)/gm;
 
 /** Files already warned about, so that a cluster with many nannies warns only once. */
-const told = new Set<string>();
+const logged = new Set<string>();
 
 /** Warns if an `.npmrc` in a folder above the main module sets registries that child processes won't use. */
 export function warnOfUnknownRegistries(
@@ -37,8 +37,8 @@ export function warnOfUnknownRegistries(
   for (const folder of foldersAbove(program)) { // check all: any may be a workspace root
     const file = `${folder}.npmrc`;
     const unknown = [...registriesIn(file)].filter(([name, url]) => url !== (known.get(name) ?? PUBLIC));
-    if (unknown.length === 0 || told.has(file)) continue;
-    told.add(file);
+    if (unknown.length === 0 || logged.has(file)) continue;
+    logged.add(file);
     const path = fileURLToPath(file);
     const names = unknown.map(([name]) => `"${name}"`).join(", "); // a URL may hold a password
     logger.warning(

@@ -92,7 +92,7 @@ function refuseDottedKeys(
 }
 
 /** Returns a warning about settings without effect; undefined if there are none. */
-export function uselessSettings(layers: readonly ConfigLayer[]): string | undefined {
+export function ineffectiveSettings(layers: readonly ConfigLayer[]): string | undefined {
   const unused: string[] = [];
   const unknown: string[] = [];
   for (const { source, settings } of layers) {

@@ -8,7 +8,7 @@
 import { moduleUrl } from "../../internal/modules/import_module.ts";
 
 /** Milliseconds between checks of the parent, and for the main thread to exit by itself before SIGKILL. */
-const [LOOK_MS, GRACE_MS] = [1000, 5000];
+const [POLL_MS, GRACE_MS] = [1000, 5000];
 
 /**
  * Source of the watchdog thread. It is a string, so that the thread needs no read permission. `node:process`
@@ -20,7 +20,7 @@ setInterval(async () => {
   if (Deno.ppid === parent) return;
   const { kill, pid } = await import("node:process");
   setTimeout(() => kill(pid, "SIGKILL"), ${GRACE_MS});
-}, ${LOOK_MS});`;
+}, ${POLL_MS});`;
 
 /**
  * Starts the watchdog thread. Does nothing on Windows, where the parent's exit can't be detected this way.

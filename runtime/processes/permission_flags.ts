@@ -16,7 +16,7 @@ export type KnownNeed =
   | { readonly name: "read" | "write"; readonly path: string }
   | { readonly name: "sys"; readonly kind: "systemMemoryInfo" | "networkInterfaces" };
 
-/** Options of {@linkcode ownFlags}. */
+/** Options of {@linkcode childFlags}. */
 export interface FlagsOptions {
   /** Permissions without which the process can't work. */
   readonly needed: readonly Permission[];
@@ -40,7 +40,7 @@ export interface FlagsOptions {
  * @throws {DistributedError} With code `"PERMISSION"`, if a needed permission is restricted or missing, and
  * not in `given`.
  */
-export async function ownFlags(
+export async function childFlags(
   { needed, withheld = [], known = [], unlessAll = [], given = [] }: FlagsOptions,
 ): Promise<string[]> {
   const own = await Promise.all(ALL.map((kind) => isWhole(kind)));

@@ -7,8 +7,8 @@ async function passedOn(permissions: readonly string[], options: string): Promis
   const module = new URL("./permission_flags.ts", import.meta.url).href;
   await Deno.writeTextFile(
     file,
-    `import { ownFlags } from "${module}";
-     console.log(await ownFlags(${options}).then((flags) => flags.join(" "), (error) => error.message));`,
+    `import { childFlags } from "${module}";
+     console.log(await childFlags(${options}).then((flags) => flags.join(" "), (error) => error.message));`,
   );
   const { stdout, stderr } = await runToEnd({
     command: [Deno.execPath(), "run", "--no-prompt", ...permissions, file],
@@ -18,7 +18,7 @@ async function passedOn(permissions: readonly string[], options: string): Promis
   return stdout.trim();
 }
 
-Deno.test("ownFlags passes on unrestricted permissions, and those that the user names", async () => {
+Deno.test("childFlags passes on unrestricted permissions, and those that the user names", async () => {
   const wanted = `{ needed: ["net", "read"], withheld: ["run"] }`;
   const limited = ["--allow-net", "--allow-read=/data", "--allow-run", "--allow-ffi"];
   const cases: readonly (readonly [readonly string[], string, string])[] = [

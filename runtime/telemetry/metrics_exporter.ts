@@ -20,12 +20,12 @@ export interface Reading {
 }
 
 /** Exports metrics until it is disposed of. */
-export class ExportedNumbers implements Disposable {
+export class MetricsExporter implements Disposable {
   readonly #meter: Meter;
   readonly #read: () => readonly Reading[] | Promise<readonly Reading[]>;
   readonly #attributes: () => Attributes;
   readonly #observables = new Map<string, Observable>();
-  readonly #callback = (result: BatchResult): Promise<void> => this.#tell(result);
+  readonly #callback = (result: BatchResult): Promise<void> => this.#report(result);
   #isEnded = false;
 
   private constructor(
@@ -47,11 +47,11 @@ export class ExportedNumbers implements Disposable {
   static open(
     read: () => readonly Reading[] | Promise<readonly Reading[]>,
     attributes: () => Attributes = () => ({}),
-  ): ExportedNumbers | undefined {
+  ): MetricsExporter | undefined {
     const found = meter();
     if (found === undefined) return undefined;
-    const exported = new ExportedNumbers(found, read, attributes);
-    void exported.#tell();
+    const exported = new MetricsExporter(found, read, attributes);
+    void exported.#report();
     return exported;
   }
 
@@ -73,7 +73,7 @@ export class ExportedNumbers implements Disposable {
    * Reports the current values; without a `result`, only registers the metrics. Never throws, because Deno
    * would end the process.
    */
-  async #tell(result?: BatchResult): Promise<void> {
+  async #report(result?: BatchResult): Promise<void> {
     let readings: readonly Reading[];
     try {
       readings = await this.#read();

@@ -88,7 +88,7 @@ function identity(context: SpanContext): Pick<Span, "spanContext"> {
  * Calls `run` with the span of `traceparent` active, so that its log lines and spans attach to that span.
  * Without a valid `traceparent`, just calls `run`.
  */
-export function belowSpan<T>(traceparent: string | undefined, run: () => T): T {
+export function withinSpan<T>(traceparent: string | undefined, run: () => T): T {
   const context = traceparent === undefined ? undefined : parseTraceparent(traceparent);
   const contexts = context === undefined ? undefined : tracingApi()?.contexts;
   if (context === undefined || contexts === undefined) return run();

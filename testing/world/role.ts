@@ -9,7 +9,7 @@ import type { Platform } from "../../comm/core/platform.ts";
 import type { Clock } from "../../internal/async/clock.ts";
 import type { Ids } from "../../internal/ids.ts";
 import { Random } from "../../internal/random.ts";
-import type { Speech } from "./peer_emulation.ts";
+import type { PeerEmulation } from "./peer_emulation.ts";
 import type { VirtualComm } from "./virtual_comm.ts";
 import type { VirtualNetwork } from "./virtual_network.ts";
 import { check, type World } from "./world.ts";
@@ -33,7 +33,7 @@ export interface RoleOptions {
   /** Seconds since the epoch that its clock shows when virtual time begins. */
   readonly epoch: number;
   /** Set if the role emulates another implementation, such as Python's. */
-  readonly speech?: Speech | undefined;
+  readonly emulation?: PeerEmulation | undefined;
 }
 
 /** One process of the cluster. */
@@ -47,7 +47,7 @@ export class Role {
   /** The clock, ids and network for the role's shell. */
   readonly platform: Platform;
   /** Set if the role emulates another implementation, such as Python's. */
-  readonly speech: Speech | undefined;
+  readonly emulation: PeerEmulation | undefined;
   /** The role's ends of its open connections. */
   readonly comms: Set<VirtualComm> = new Set();
   /** Addresses where it listens. */
@@ -61,8 +61,8 @@ export class Role {
 
   /** A process that just started. */
   constructor(world: World, network: VirtualNetwork, options: RoleOptions) {
-    const { kind, number, name, host, epoch, speech } = options;
-    this.speech = speech;
+    const { kind, number, name, host, epoch, emulation } = options;
+    this.emulation = emulation;
     this.kind = kind;
     this.name = name;
     this.host = host;

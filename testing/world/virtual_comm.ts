@@ -49,7 +49,7 @@ export interface Traffic {
 }
 
 /** A message in flight. */
-interface Parcel {
+interface InFlight {
   readonly at: number;
   /** The encoded message; null marks the end of the connection. */
   readonly frames: readonly Uint8Array[] | null;
@@ -69,7 +69,7 @@ export class VirtualComm implements Comm {
   /** The other end. */
   #peer: VirtualComm = this;
   /** Messages in flight to this end. */
-  #coming: Parcel[] = [];
+  #coming: InFlight[] = [];
   #lastAt = 0;
   /** Messages to this end that a partition holds back. */
   #held: (readonly Uint8Array[] | null)[] = [];
@@ -191,10 +191,10 @@ export class VirtualComm implements Comm {
 
   prepare(message: unknown): () => Promise<void> {
     if (this.role.isDead) return () => new Promise(() => {});
-    const said = this.role.speech === undefined ? message : this.role.speech.says(this, message);
+    const said = this.role.emulation === undefined ? message : this.role.emulation.onSend(this, message);
     const altered = said === undefined ? undefined : this.#traffic.alter(this, said);
     if (altered === undefined) return () => Promise.resolve();
-    const isOurs = this.role.speech === undefined && this.peerRole.speech === undefined;
+    const isOurs = this.role.emulation === undefined && this.peerRole.emulation === undefined;
     const forms = isOurs && this.#writesStream ? COMPACT_FORMS : undefined;
     const frames = encodeMessage(altered, { compression: null, forms }).map((frame) => frame.slice());
     return () => this.#ended === undefined ? this.#send(frames) : Promise.reject(this.#ended);
@@ -274,8 +274,8 @@ export class VirtualComm implements Comm {
     if (this.#isMute || this.#ended !== undefined) return;
     this.#isMute = true;
     this.#coming = [];
-    if (this.role.speech !== undefined) this.#later(KERNEL_SECONDS, () => this.#fail("timed out"));
-    else if (this.peerRole.speech !== undefined) {
+    if (this.role.emulation !== undefined) this.#later(KERNEL_SECONDS, () => this.#fail("timed out"));
+    else if (this.peerRole.emulation !== undefined) {
       this.#later(KERNEL_SECONDS_MOST, () => this.#fail("timed out"));
     }
   }
@@ -349,8 +349,10 @@ export class VirtualComm implements Comm {
     const message = decoded(frames);
     if (isBatch(message)) this.#isStream = true;
     this.#traffic.arrived(this, message);
-    const { speech } = this.role;
-    const heard = speech === undefined || message instanceof Error ? message : speech.hears(this, message);
+    const { emulation } = this.role;
+    const heard = emulation === undefined || message instanceof Error
+      ? message
+      : emulation.onReceive(this, message);
     if (heard === undefined) return;
     const reader = this.#reader;
     this.#reader = undefined;
@@ -401,7 +403,7 @@ function decoded(frames: readonly Uint8Array[]): unknown {
  * emulates Python.
  */
 function infoOf(role: Role, peer: Role, ours: HandshakeInfo): HandshakeInfo {
-  if (role.speech === undefined && peer.speech === undefined) return ours;
+  if (role.emulation === undefined && peer.emulation === undefined) return ours;
   const { javascript: _, ...info } = ours;
   // A worker's shell only registers with a scheduler of this package, so pretend that the peer is one.
   const isOurs = role.kind === "worker" && peer.kind === "scheduler";

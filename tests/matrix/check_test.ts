@@ -1,7 +1,7 @@
 /** What `client.ts check` reports for every kind of certificate, at either end of a connection. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { examineLink } from "../../cli/check.ts";
+import { checkConnection } from "../../cli/check.ts";
 import { formatAddress } from "../../comm/core/address.ts";
 import { Scheduler } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/context.ts";
@@ -171,7 +171,11 @@ Deno.test("check says what is wrong with the peer's certificate", async (t) => {
         });
         try {
           const address = formatAddress("tls", "127.0.0.1", listening.port ?? 0);
-          const { failure, lines } = await examineLink({ address, links: { context }, timeoutMs: 60_000 });
+          const { failure, lines } = await checkConnection({
+            address,
+            links: { context },
+            timeoutMs: 60_000,
+          });
           assertMatch(failure ?? "", said);
           assert(lines.some(([what]) => what === "peer's certificate"));
         } finally {
@@ -202,7 +206,7 @@ Deno.test("check says what is wrong with the client's own certificate", async (t
           port: 0,
           security: judging(pki, kind, "Scheduler"),
         });
-        const { failure } = await examineLink({
+        const { failure } = await checkConnection({
           address: scheduler.address,
           links: { context },
           timeoutMs: 60_000,

@@ -1,20 +1,20 @@
 /** Counts the messages in test clusters, and sets their latency. */
 
 import { sum } from "../../internal/sum.ts";
-import { Conditions } from "../../testing/network_conditions.ts";
+import { NetworkConditions } from "../../testing/network_conditions.ts";
 import type { Role } from "../../testing/world/role.ts";
 
 type Kind = Role["kind"];
 
 /** Watches the links of all test clusters while it exists. */
 export class Traffic implements Disposable {
-  readonly #original = Conditions.prototype.delay;
+  readonly #original = NetworkConditions.prototype.delay;
   readonly #sent: { readonly from: Kind; readonly to: Kind | undefined; readonly nbytes: number }[] = [];
 
   /** @param seconds Time that a message takes. Default: what the cluster's own conditions say. */
   constructor(seconds?: (from: Role, to: Role | undefined) => number) {
     const [original, sent] = [this.#original, this.#sent];
-    Conditions.prototype.delay = function (from, to, nbytes) {
+    NetworkConditions.prototype.delay = function (from, to, nbytes) {
       sent.push({ from: from.kind, to: to?.kind, nbytes });
       return seconds?.(from, to) ?? original.call(this, from, to, nbytes);
     };
@@ -37,6 +37,6 @@ export class Traffic implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    Conditions.prototype.delay = this.#original;
+    NetworkConditions.prototype.delay = this.#original;
   }
 }

@@ -7,7 +7,7 @@ import { assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/a
 import { createPrivateKey, sign } from "node:crypto";
 import { connect } from "node:tls";
 import { Client, CommAuthError, Scheduler, Worker } from "../../mod.ts";
-import { examineLink } from "../../cli/check.ts";
+import { checkConnection } from "../../cli/check.ts";
 import { formatAddress } from "../../comm/core/address.ts";
 import { loadTlsContext } from "../../security/live/context.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
@@ -74,7 +74,7 @@ Deno.test("check names the certificate that is not strict DER, whichever layer r
   const context = await loadTlsContext(security, "client");
   await using forger = new RawServer({ chain: [concat(derOf(security.tlsSchedulerCert), NULL)] }, "1.2");
   const address = formatAddress("tls", "127.0.0.1", forger.port);
-  const { failure } = await examineLink({ address, links: { context }, timeoutMs: 60_000 });
+  const { failure } = await checkConnection({ address, links: { context }, timeoutMs: 60_000 });
   assertMatch(failure ?? "", NOT_DER);
 });
 

@@ -8,7 +8,7 @@ import { getLogger, TASK_LOG } from "../../runtime/config/logging.ts";
 import { timeOrigin } from "../../internal/async/clock.ts";
 import { withoutFrames } from "../../internal/v8/stack_filter.ts";
 import { encodeError, exceptionText, tracebackText } from "../../protocol/values/errors/remote_error.ts";
-import { belowSpan } from "../../runtime/telemetry/tracing.ts";
+import { withinSpan } from "../../runtime/telemetry/tracing.ts";
 import type { ExecutionFailure, ExecutionRequest, ExecutorOptions, LineLevel } from "./executor.ts";
 
 const taskLogger = getLogger(TASK_LOG);
@@ -46,6 +46,6 @@ export function logFromTask(
 ): void {
   const info = request && { key: request.key, attempt: request.attempt ?? 1 };
   const who = info === undefined ? "a task that has ended" : `${info.key} (attempt ${info.attempt})`;
-  belowSpan(request?.traceparent, () => taskLogger[level](`${who}: ${text}`, info));
+  withinSpan(request?.traceparent, () => taskLogger[level](`${who}: ${text}`, info));
   if (request !== undefined) onConsole?.({ key: request.key, attempt: request.attempt ?? 1, level, text });
 }

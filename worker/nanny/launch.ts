@@ -13,7 +13,7 @@ import { needsPackageFiles } from "../../internal/modules/package_files.ts";
 import { checkVariable } from "../../internal/environment_variables.ts";
 import { preloadsOf } from "../../runtime/plugins/preload.ts";
 import { Child, type ChildOptions, passOn } from "../../runtime/processes/child.ts";
-import { ownFlags } from "../../runtime/processes/permission_flags.ts";
+import { childFlags } from "../../runtime/processes/permission_flags.ts";
 import { hasAuthority } from "../../security/live/tls_warm_up.ts";
 import { executorFlags } from "../driver/executor_selection.ts";
 import { threadHeapOf } from "../driver/options.ts";
@@ -50,7 +50,7 @@ export type ProcessListener = Pick<ChildOptions, "onMessage" | "onLine">;
 export async function launchOf(options: NannyOptions, config: Config): Promise<Launch> {
   needsPackageFiles("A nanny");
   await Child.checkAllowed();
-  const flags = await ownFlags({
+  const flags = await childFlags({
     needed: ["net", "read"],
     withheld: ["run"],
     known: optionalPermissions(options, config),

@@ -108,7 +108,7 @@ export class Program {
 
   /** Whether it is a client of Python's. */
   get isOfPython(): boolean {
-    return this.role.speech !== undefined;
+    return this.role.emulation !== undefined;
   }
 
   /** Whether it can be used. */

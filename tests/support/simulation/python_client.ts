@@ -8,16 +8,16 @@ import { isRecord } from "../../../protocol/messages/types/fields.ts";
 import { isBatch } from "../../../testing/world/trace_format.ts";
 import { checkFields, readByPython, type StreamMessage } from "./python_emulation.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
-import type { Speech } from "../../../testing/world/peer_emulation.ts";
+import type { PeerEmulation } from "../../../testing/world/peer_emulation.ts";
 
-/** What a Python client says and hears. */
-export class PythonClientSpeech implements Speech {
-  says(_comm: VirtualComm, message: unknown): unknown {
+/** Translates the messages that a Python client sends and receives. */
+export class PythonClientSpeech implements PeerEmulation {
+  onSend(_comm: VirtualComm, message: unknown): unknown {
     if (!isRecord(message) || message["op"] !== "register-client") return message;
     return { ...message, versions: { host: {}, packages: { distributed: "2026.8.0" } } };
   }
 
-  hears(_comm: VirtualComm, message: unknown): unknown {
+  onReceive(_comm: VirtualComm, message: unknown): unknown {
     if (!isBatch(message)) return readByPython(message);
     return (message as readonly StreamMessage[]).map((one) => {
       if (one.op === "stream-start") return { op: one.op, warning: one["warning"], error: one["error"] };

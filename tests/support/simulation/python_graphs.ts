@@ -15,7 +15,7 @@ import type { Catalogue } from "./workload.ts";
 import { check } from "../../../testing/world/world.ts";
 
 /** A graph, as the scheduler passes it on. */
-interface Question {
+interface CommandTarget {
   readonly frames: readonly (Uint8Array | number)[];
   readonly keys: readonly Key[];
   readonly annotations: Uint8Array | null;
@@ -28,7 +28,7 @@ export function rowsOfGraphs(args: Serialized, catalogue: Catalogue): Serialized
   const [packed, ...large] = given instanceof PyTuple ? given.items : [];
   check(packed instanceof Uint8Array, () => "A Python worker is given no graphs");
   const graphs = (decodeMsgpack(packed) as readonly Uint8Array[]).map((graph) =>
-    decodeMsgpack(graph) as Question
+    decodeMsgpack(graph) as CommandTarget
   );
   return new Serialized({}, [encodeMsgpack(graphs.map((graph) => rowsOf(graph, large, catalogue)))]);
 }
@@ -44,7 +44,7 @@ export function readTask(pickle: unknown): { readonly key: Key; readonly depende
 }
 
 function rowsOf(
-  { frames, keys, annotations }: Question,
+  { frames, keys, annotations }: CommandTarget,
   large: readonly unknown[],
   catalogue: Catalogue,
 ): unknown {

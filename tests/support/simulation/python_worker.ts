@@ -16,7 +16,7 @@ import type { Setting } from "./setting.ts";
 import { checkFields, readByPython, type StreamMessage } from "./python_emulation.ts";
 import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
 import { check } from "../../../testing/world/world.ts";
-import type { Speech } from "../../../testing/world/peer_emulation.ts";
+import type { PeerEmulation } from "../../../testing/world/peer_emulation.ts";
 
 /** Messages that Python's workers do not have. */
 const OURS: readonly string[] = ["keep-alive", "worker-threads", "fetch-failed", "check-data"];
@@ -25,8 +25,8 @@ const FUNCTION = "python" as FunctionHash;
 /** Mean seconds in which a worker turns graphs into rows. */
 const GRAPH_SECONDS = 0.02;
 
-/** What a Python worker says and hears. */
-export class PythonWorkerSpeech implements Speech {
+/** Translates the messages that a Python worker sends and receives. */
+export class PythonWorkerSpeech implements PeerEmulation {
   readonly #setting: Setting;
   /** State of a task in its machine. */
   readonly #stateOf: (key: Key) => StateName | undefined;
@@ -36,7 +36,7 @@ export class PythonWorkerSpeech implements Speech {
     this.#stateOf = stateOf;
   }
 
-  says(_comm: VirtualComm, message: unknown): unknown {
+  onSend(_comm: VirtualComm, message: unknown): unknown {
     if (isBatch(message)) {
       const batch = (message as readonly StreamMessage[]).flatMap(said);
       return batch.length > 0 ? batch : undefined;
@@ -46,7 +46,7 @@ export class PythonWorkerSpeech implements Speech {
     return { ...message, extra: {}, versions };
   }
 
-  hears(comm: VirtualComm, message: unknown): unknown {
+  onReceive(comm: VirtualComm, message: unknown): unknown {
     if (isBatch(message)) {
       return (message as readonly StreamMessage[]).flatMap((one) => this.#heard(comm, one));
     }
@@ -82,7 +82,7 @@ export class PythonWorkerSpeech implements Speech {
   }
 }
 
-/** What a Python worker says in place of a message of its shell. */
+/** Returns the message that a Python worker sends in place of one from its shell. */
 function said(message: StreamMessage): readonly StreamMessage[] {
   const { op } = message;
   if (OURS.includes(op)) return [];

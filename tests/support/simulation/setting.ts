@@ -20,7 +20,7 @@ import type { Random } from "../../../internal/random.ts";
 import type { Commons } from "./shared_primitives.ts";
 import type { Profile } from "./profile.ts";
 import type { Role } from "../../../testing/world/role.ts";
-import type { Speech } from "../../../testing/world/peer_emulation.ts";
+import type { PeerEmulation } from "../../../testing/world/peer_emulation.ts";
 import type { VirtualNetwork } from "../../../testing/world/virtual_network.ts";
 import type { Catalogue } from "./workload.ts";
 import type { World } from "../../../testing/world/world.ts";
@@ -99,8 +99,8 @@ export interface Setting {
   readonly pythonConfig: Config;
   /** What programs share. */
   readonly commons: Commons;
-  /** Makes somebody new, with a speech if it is one of Python's roles. */
-  makeRole(kind: Role["kind"], host: string, speech?: Speech): Role;
+  /** Makes somebody new, with an emulation if it is one of Python's roles. */
+  makeRole(kind: Role["kind"], host: string, emulation?: PeerEmulation): Role;
   /** When the scheduler was last told to cancel a key for everybody, in virtual seconds. */
   readonly forced: Map<Key, number>;
   /** Values that clients put on workers, and who did. */

@@ -151,16 +151,18 @@ export class Simulation {
       commons: new Commons(world),
       parts,
       onRecord,
-      makeRole: (kind, host, speech) => {
+      makeRole: (kind, host, emulation) => {
         const number = this.#roles.length + 1;
-        const name = kind === "scheduler" ? "S" : `${speech === undefined ? "" : "py-"}${kind[0]}${number}`;
+        const name = kind === "scheduler"
+          ? "S"
+          : `${emulation === undefined ? "" : "py-"}${kind[0]}${number}`;
         const role = new Role(world, network, {
           kind,
           number,
           name,
           host,
           epoch: epochOf(world, kind),
-          speech,
+          emulation,
         });
         this.#roles.push(role);
         return role;

@@ -109,7 +109,7 @@ export class VirtualExecutor implements Executor {
         this.#ended.some((one) => one.request.key === key);
       check(!isHere, () => `${this.#name} runs "${key}" twice at a time`);
       check(
-        this.#options.role.speech !== undefined || this.#functions.has(functionHash),
+        this.#options.role.emulation !== undefined || this.#functions.has(functionHash),
         () => `${this.#name} is to run "${key}" and was not given function ${functionHash}`,
       );
       this.#queue.push(request);

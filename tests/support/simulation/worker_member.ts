@@ -64,10 +64,10 @@ export class WorkerMember {
     this.#setting = setting;
     this.#options = options;
     this.address = `tcp://${options.host}:${options.port}` as Address;
-    const speech = options.runtime === "python"
+    const emulation = options.runtime === "python"
       ? new PythonWorkerSpeech(setting, (key) => this.#state?.stateOf(key))
       : undefined;
-    this.role = setting.makeRole("worker", options.host, speech);
+    this.role = setting.makeRole("worker", options.host, emulation);
     const { nthreads, runtime } = options;
     setting.world.note(
       `${this.role.name} starts at ${this.address} with ${nthreads} threads, for ${runtime}`,

@@ -8,7 +8,7 @@
 import { keySplit } from "../../../../protocol/messages/types/key_split.ts";
 import { keyText } from "../../../../protocol/msgpack/canonical_keys.ts";
 import { SpanKind } from "../../../../runtime/telemetry/api.ts";
-import { belowSpan, markFailed, type OpenSpan, Tracing } from "../../../../runtime/telemetry/tracing.ts";
+import { markFailed, type OpenSpan, Tracing, withinSpan } from "../../../../runtime/telemetry/tracing.ts";
 import type { Job } from "./job.ts";
 import type { TaskFunction } from "../functions/load_function.ts";
 
@@ -37,7 +37,7 @@ export class RunSpans {
       const span = this.#tracing.continue(traceparent, `run ${keySplit(keyText(job.key))}`, options);
       // Keep the unsampled parent, or each span that the task creates would start a new, possibly sampled,
       // trace.
-      if (span === undefined) return belowSpan(traceparent, () => fn(...args));
+      if (span === undefined) return withinSpan(traceparent, () => fn(...args));
       this.#open.set(job, span);
       return this.#tracing.within(span, () => fn(...args));
     };
