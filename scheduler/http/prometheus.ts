@@ -1,6 +1,7 @@
 /**
  * A scheduler's metrics for Prometheus. Names, labels and meanings are Dask's where it has them
- * (`distributed/http/scheduler/prometheus/core.py`); `deno task metrics` compares them with a running Dask.
+ * (`distributed/http/scheduler/prometheus/core.py`); `deno task docs metrics` compares them with a running
+ * Dask.
  *
  * @module
  */

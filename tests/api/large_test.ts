@@ -155,7 +155,7 @@ Deno.test("Dataset.publish refuses what does not fit into a request, and changes
   const dataset = client.dataset<Future<number>[]>("many");
   await dataset.publish([kept]);
   const error = await assertRejects(() => dataset.publish(futures, { override: true }), MessageTooLarge);
-  assertMatch(error.message, /dataset "many" with 80 Futures.* several datasets.* \d+ bytes.* takes 65536/);
+  assertMatch(error.message, /dataset "many" with 80 Futures.* several datasets.* \d+ bytes.* at most 65536/);
   assertEquals(await client.gather(await dataset.get()), [42]);
 });
 
@@ -191,7 +191,7 @@ Deno.test("a task that is too large for any message fails alone, with its size, 
     () => client.submit(new Function(`return ${JSON.stringify("y".repeat(600_000))}.length`) as () => number),
     / bytes, and the scheduler accepts at most 500000/,
   );
-  const error = await assertRejects(() => client.scatter(many), MessageTooLarge, "takes 16");
+  const error = await assertRejects(() => client.scatter(many), MessageTooLarge, "at most 16");
   assertEquals(error.code, "MESSAGE_TOO_LARGE");
   assertEquals(await client.submit(inc, kept).result(), 43);
 });
@@ -227,7 +227,7 @@ Deno.test("Client.replicate of a result that no other worker takes fails soon, w
     const error = await assertRejects(() => client.replicate([large]), DistributedError);
     assertEquals(error.code, "NOT_COPIED");
     // If the scheduler had waited until its time was up, it would say that no copy came.
-    assertMatch(error.message, /can't fetch from worker .* takes 500000.*raise .*message-bytes/);
+    assertMatch(error.message, /can't fetch from worker .* at most 500000.*raise .*message-bytes/);
   }
   using small = first.submit(inc, 1);
   await client.replicate([small]);

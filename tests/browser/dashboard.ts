@@ -1,5 +1,5 @@
 /**
- * The dashboard in a real browser, on a cluster with mutual TLS. Run with `deno task test:browser`.
+ * The dashboard in a real browser, on a cluster with mutual TLS. Run with `deno task test browser`.
  */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";

@@ -1,5 +1,5 @@
 /**
- * Dask's own client under our `authorization`. Run by `deno task test:interop`.
+ * Dask's own client under our `authorization`. Run by `deno task test interop`.
  *
  * @module
  */

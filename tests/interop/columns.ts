@@ -1,5 +1,5 @@
 /**
- * Python's reader of columns, by itself. Run by `deno task test:interop`.
+ * Python's reader of columns, by itself. Run by `deno task test interop`.
  *
  * @module
  */

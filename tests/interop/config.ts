@@ -1,5 +1,5 @@
 /**
- * Configuration as Python's `dask.config` gathers it and as we do. Run by `deno task test:interop`.
+ * Configuration as Python's `dask.config` gathers it and as we do. Run by `deno task test interop`.
  *
  * @module
  */

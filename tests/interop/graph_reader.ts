@@ -1,5 +1,5 @@
 /**
- * Python workers read graphs in a child process. Run by `deno task test:interop`; the checks are in
+ * Python workers read graphs in a child process. Run by `deno task test interop`; the checks are in
  * `graph_reader.py`.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * Tests the Python code that materializes graphs, in isolation. Run by `deno task test:interop`.
+ * Tests the Python code that materializes graphs, in isolation. Run by `deno task test interop`.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
  * The guides that need Python, followed from their first block to their last. Run by
- * `deno task test:interop`.
+ * `deno task test interop`.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Our roles and Dask's on certificates that other people's tools made. Run by `deno task test:interop`.
+ * Our roles and Dask's on certificates that other people's tools made. Run by `deno task test interop`.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Tasks of both languages in one graph. Run by `deno task test:interop`.
+ * Tasks of both languages in one graph. Run by `deno task test interop`.
  *
  * @module
  */

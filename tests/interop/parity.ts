@@ -10,5 +10,5 @@ const names = await namesOf(Deno.env.get("DASK_PYTHON") ?? "python3");
 Deno.test({
   name: "docs/parity.md reports every name of the Dask that it names",
   ignore: !page.includes(`\`distributed\` ${names.version},`), // a newer one is installed
-  fn: () => assertEquals(page, parityPage(names), "run deno task parity"),
+  fn: () => assertEquals(page, parityPage(names), "run deno task docs parity"),
 });

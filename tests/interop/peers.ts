@@ -1,5 +1,5 @@
 /**
- * Our roles and Python's `distributed`, face to face. Run by `deno task test:interop`, which makes the Python
+ * Our roles and Python's `distributed`, face to face. Run by `deno task test interop`, which makes the Python
  * environment; the name of this file keeps it out of `deno test`.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * The oldest release of Dask that this scheduler serves. Run by `deno task test:interop`.
+ * The oldest release of Dask that this scheduler serves. Run by `deno task test interop`.
  *
  * @module
  */

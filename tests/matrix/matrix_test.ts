@@ -1,4 +1,4 @@
-/** A pairwise subset of the TLS test matrix; `deno task test:matrix` runs all combinations. */
+/** A pairwise subset of the TLS test matrix; `deno task test matrix` runs all combinations. */
 
 import { assert, assertEquals } from "@std/assert";
 import { allCases, isLibrary, isProgram, pairwise, testedCases, titleOf } from "../support/matrix/cases.ts";

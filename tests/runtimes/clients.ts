@@ -1,6 +1,6 @@
 /**
  * Clients on Node and Bun, installed from a registry into empty folders, and on Deno: the same program prints
- * the same. Run by `deno task test:runtimes`.
+ * the same. Run by `deno task test runtimes`.
  */
 
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";

@@ -1,6 +1,6 @@
 /**
  * The matrix of certificates for clients on Node and Bun: every kind, at either end of a connection to a
- * scheduler of this package and to OpenSSL. Run by `deno task test:runtimes`.
+ * scheduler of this package and to OpenSSL. Run by `deno task test runtimes`.
  */
 
 import { assertEquals, assertStringIncludes } from "@std/assert";

@@ -1,7 +1,7 @@
 /**
  * Attempts to switch verification off where a client runs on Node or Bun: by flags, the environment, and
  * what a program can set. `tests/matrix/switches_test.ts` has those on Deno. Run by `deno task
- * test:runtimes`.
+ * test runtimes`.
  */
 
 import { assertEquals, assertMatch } from "@std/assert";

@@ -7,7 +7,7 @@ import { runOnMachines } from "../support/programs/machines.ts";
 import type { Outcome } from "../support/programs/oracle.ts";
 import { makeProgram, type Program } from "../support/programs/program.ts";
 
-/** More of them by `deno task programs`. */
+/** More of them by `deno task simulate programs`. */
 const SEEDS = 2000;
 const LIVE_SEEDS = 30;
 

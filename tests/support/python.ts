@@ -11,11 +11,11 @@ import { TestProcess } from "./processes.ts";
 /**
  * Path of a Python that has `distributed`: the newest release, or the oldest that this package works with.
  *
- * @throws {Error} Outside `deno task test:interop`.
+ * @throws {Error} Outside `deno task test interop`.
  */
 export function pythonProgram(name: "DASK_PYTHON" | "DASK_PYTHON_OLDEST" = "DASK_PYTHON"): string {
   const program = Deno.env.get(name);
-  if (program === undefined) throw new Error(`${name} names no Python; run "deno task test:interop"`);
+  if (program === undefined) throw new Error(`${name} names no Python; run "deno task test interop"`);
   return program;
 }
 

@@ -1,6 +1,6 @@
 /**
  * A worker's metrics for Prometheus. Names, labels and meanings are Dask's where it has them
- * (`distributed/http/worker/prometheus/core.py`); `deno task metrics` compares them with a running Dask.
+ * (`distributed/http/worker/prometheus/core.py`); `deno task docs metrics` compares them with a running Dask.
  *
  * @module
  */

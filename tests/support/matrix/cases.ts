@@ -165,7 +165,7 @@ export function pairwise(cases: readonly Case[], done: readonly Case[] = []): re
   return chosen;
 }
 
-/** The choice that `deno task test` runs, which needs no Python. */
+/** The choice that `deno task test integration` runs, which needs no Python. */
 export function testedCases(): readonly Case[] {
   return pairwise(allCases(false).filter(isLibrary));
 }

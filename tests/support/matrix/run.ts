@@ -6,9 +6,9 @@
  * counts as linked when a message of the other came through, and says with which TLS version; else it counts
  * what the role tells its user: why it does not start, its error, or its log.
  *
- * Run by `deno task test:matrix`; `--pairwise` runs a choice and all programs, `--rest` the same without the
- * pairs that `deno task test` has. `--without-python` leaves Python out, and any other word keeps the cases
- * whose title has it.
+ * Run by `deno task test matrix`; `--pairwise` runs a choice and all programs, `--rest` the same without the
+ * pairs that `deno task test integration` has. `--without-python` leaves Python out, and any other word keeps
+ * the cases whose title has it.
  *
  * @module
  */

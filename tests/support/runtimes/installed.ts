@@ -58,10 +58,10 @@ export async function installAll(): Promise<AllInstalled> {
   return { all, [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
 }
 
-/** Those that `deno task test:runtimes` installed for this run of tests. */
+/** Those that `deno task test runtimes` installed for this run of tests. */
 export function installedRuntimes(): readonly Installed[] {
   const given = Deno.env.get(VARIABLE);
-  if (given === undefined) throw new Error("run these tests by `deno task test:runtimes`");
+  if (given === undefined) throw new Error("run these tests by `deno task test runtimes`");
   return JSON.parse(given) as readonly Installed[];
 }
 

@@ -12,9 +12,9 @@ export interface Series {
   readonly what: string;
   /** Options of each run. */
   readonly options: Omit<SimulationOptions, "seed">;
-  /** Last seed of `deno task test`. */
+  /** Last seed of `deno task test integration`. */
   readonly tested: number;
-  /** Last seed of `deno task test:seeds`, which goes on from there. */
+  /** Last seed of `deno task test seeds`, which goes on from there. */
   readonly last: number;
 }
 
