@@ -158,7 +158,8 @@ export class WorkerDriver {
 
   /** Calls `onTransition`, which must not throw, with each transition from now on. */
   watchTransitions(onTransition: (entry: StoryEntry<string>) => void): void {
-    if (this.#onTransition === undefined) this.#parts.state.takeNewEntries(); // the first call enables collection
+    // The first call enables collection.
+    if (this.#onTransition === undefined) this.#parts.state.takeNewEntries();
     this.#onTransition = onTransition;
   }
 
