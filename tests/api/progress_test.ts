@@ -42,7 +42,7 @@ Deno.test("progressOf ends with the first task that failed, or was cancelled bef
   await cancelled.cancel();
   assertEquals((await last([cancelled]))?.status, "error");
   await using other = await cluster.connect();
-  await assertRejects(() => last([failing, other.submit(square, 1)]), TypeError, "another client");
+  await assertRejects(() => last([failing, other.submit(square, 1)]), TypeError, "a different client");
 });
 
 Deno.test("progress draws bars that replace each other in a terminal, and lines elsewhere", async () => {
