@@ -3,6 +3,9 @@
  * `cluster_queries.ts`, administration to `cluster_admin.ts`, and locks, queues and the like to `shared/`.
  * All of them work on one `Session` (`session/session.ts`).
  *
+ * After adding a method, list it in `tests/api/options_test.ts` if it takes options, and run
+ * `deno task docs parity`.
+ *
  * @module
  */
 

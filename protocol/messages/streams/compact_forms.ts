@@ -2,6 +2,9 @@
  * Compact forms of the messages that are sent once per task. Only peers that both run this package use them;
  * see `docs/wire.md`.
  *
+ * A field that a form does not write is silently dropped. So when one of these messages gets a new field,
+ * make `fits` reject the messages that have it, or add a new form, which is a wire feature.
+ *
  * @module
  */
 

@@ -2,6 +2,9 @@
  * Types of the cluster snapshots that the scheduler sends to the dashboard page. Lists of similar records are
  * sent as columns, which is more compact and is what the charts need.
  *
+ * To add a column to the table of workers, add a field to `ShownWorker`, fill it in
+ * `scheduler/extensions/dashboard/cluster_summary.ts`, and show it in `comm/http/dashboard/tables.js`.
+ *
  * @module
  */
 

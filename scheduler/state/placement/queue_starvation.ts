@@ -2,7 +2,7 @@
  * Prevents starvation of queued tasks: lets one go to a worker that other clients' tasks keep full.
  *
  * Tasks that are not root-ish are all sent to workers immediately. Those workers have no room until nearly
- * all of them are done, so queued tasks would not get their fair share (`turns.ts`).
+ * all of them are done, so queued tasks would not get their fair share (`model/fair_share.ts`).
  *
  * @module
  */
