@@ -96,7 +96,7 @@ const REFUSED: readonly [
   [{ ciphers: "nope" }, SecurityError, /tls\.yaml.*nope/],
   [{ revoked: "0a1b" }, SecurityError, /tls\.yaml/],
   [{ "ca-file": "c", authorization: [{ cn: "*" }] }, SecurityError, /authorization\.rules\[0\]\.role/],
-  [{ "ca-file": 5 }, ConfigError, /"distributed\.comm\.tls\.ca-file" must be text.*tls\.yaml/],
+  [{ "ca-file": 5 }, ConfigError, /"distributed\.comm\.tls\.ca-file" must be a non-empty string.*tls\.yaml/],
 ];
 
 for (const [settings, type, message] of REFUSED) {

@@ -6,7 +6,7 @@ const urlOf = (path: string) => JSON.stringify(new URL(path, import.meta.url).hr
 /** Frees 120 MB below a small live array in the heap, and waits until half of it is returned to the OS. */
 const PROGRAM = `
   import { systemClock } from ${urlOf("../../internal/async/clock.ts")};
-  import { Trimmer } from ${urlOf("trimmer.ts")};
+  import { Trimmer } from ${urlOf("malloc_trim.ts")};
 
   const used = () => Deno.memoryUsage().rss;
   const results = Array.from({ length: 30_000 }, () => new Uint8Array(4096).fill(1));

@@ -49,7 +49,7 @@ Deno.test("OrderedTaskSet refuses a task that is in another OrderedTaskSet", () 
   const [line, other] = [new OrderedTaskSet(), new OrderedTaskSet()];
   line.add(ts);
   assertEquals([other.has(ts), other.delete(ts)], [false, false]);
-  assertThrows(() => other.add(ts), AssertionError, "two lines");
+  assertThrows(() => other.add(ts), AssertionError, "already in an ordered set");
 });
 
 Deno.test("OrderedTaskSet does not compact its array on every deletion", () => {
