@@ -25,7 +25,7 @@ const starts = [
 for (const start of starts) console.log(await start().catch(({ code }) => code));
 `;
 
-Deno.test("A bundled program is a client, and runs no file that lies beside it", async () => {
+Deno.test("A bundled program works as a client, and runs no file from its folder", async () => {
   await using stack = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir({ prefix: "dask-bundle-" });
   stack.defer(() => Deno.remove(folder, { recursive: true }));

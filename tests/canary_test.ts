@@ -69,7 +69,7 @@ async function withServer(
   await closed.promise;
 }
 
-Deno.test("Canary: Deno.listenTls demands client certificates", async () => {
+Deno.test("Canary: Deno.listenTls requires client certificates", async () => {
   const demanding = {
     requestCert: true,
     rejectUnauthorized: true,
@@ -94,7 +94,7 @@ Deno.test("Canary: Deno.listenTls demands client certificates", async () => {
   await gone(client);
 });
 
-Deno.test("Canary: Deno.connectTls trusts caCerts alone", async () => {
+Deno.test("Canary: Deno.connectTls trusts only caCerts", async () => {
   const other = await TestCa.make("other-ca");
   const file = await Deno.makeTempFile();
   await Deno.writeTextFile(file, other.pem);
@@ -123,7 +123,7 @@ async function takes(...chain: readonly Uint8Array[]): Promise<boolean> {
   return authorized;
 }
 
-Deno.test("Canary: node:tls makes a server prove that it has its key", async () => {
+Deno.test("Canary: node:tls makes a server prove that it holds its private key", async () => {
   tell("node:tls refuses who has no key", !await takes(parsed.raw), true);
   tell("node:tls refuses who has no key for an X.509 v1 certificate", !await takes(v1.raw), IS_TLS_STRICT);
   tell(
@@ -133,7 +133,7 @@ Deno.test("Canary: node:tls makes a server prove that it has its key", async () 
   );
 });
 
-Deno.test("Canary: node:tls checks more than names when it can't parse a certificate", async () => {
+Deno.test("Canary: node:tls checks the signature, not just the issuer name, of a certificate that it can't parse", async () => {
   const stranger = await OddCa.make("test-ca"); // the name of ours
   const { cert } = await stranger.issue();
   tell(
@@ -162,7 +162,7 @@ Deno.test("Canary: node:tls reads certificates in callbacks without crashing", a
   await gone(socket);
 });
 
-Deno.test("Canary: node:tls has the list of all certificates that a peer sent", async () => {
+Deno.test("Canary: node:tls exposes the full certificate chain that a peer sent", async () => {
   await withServer({ ...pair }, async (port) => {
     const socket = await handshake({ host: "127.0.0.1", port });
     tell(
@@ -176,7 +176,7 @@ Deno.test("Canary: node:tls has the list of all certificates that a peer sent", 
 
 // The second lock of decision 0018: without it, who finds a gap in `security/x509/strict_der.ts` needs no
 // key.
-Deno.test("Canary: Deno.createHttpClient reports what webpki can read from what it can't", () => {
+Deno.test("Canary: Deno.createHttpClient reveals whether webpki can parse a certificate", () => {
   const others = { raw: unreadable };
   assertEquals([parsed, v1, others].map((one) => isReadable(one, parsed)), [true, false, false]);
   tell("Deno.createHttpClient tells what webpki can read", true, true);
@@ -213,7 +213,7 @@ Deno.test("Canary: node:tls sends no server name unless it is given one", async 
   await closed.promise;
 });
 
-Deno.test("Canary: node:tls has the handle by which reading is held back", async () => {
+Deno.test("Canary: node:tls exposes the TCP handle that back-pressure needs", async () => {
   await withServer({ ...pair }, async (port) => {
     const socket = await handshake({ host: "127.0.0.1", port });
     tell(

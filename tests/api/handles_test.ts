@@ -2,7 +2,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import { SerializationError, workerClient } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
-Deno.test("Handles that Dask can pass to tasks are refused, with the alternative to use", async () => {
+Deno.test("Handles that only Python's Dask can pass to tasks are rejected, and the error suggests an alternative", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   await using queue = await client.queue("q");
@@ -23,7 +23,7 @@ Deno.test("Handles that Dask can pass to tasks are refused, with the alternative
   }
 });
 
-Deno.test("A task reaches an actor by its key", async () => {
+Deno.test("A task can look up an actor by its key", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   using counter = await client.with({ key: "counter" }).actor((count: number) => ({ add: () => ++count }), 0);

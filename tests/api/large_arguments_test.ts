@@ -2,7 +2,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { Client, delayed, loadConfig, LocalCluster } from "../../mod.ts";
 import { captureLog, LogWatch } from "../support/logs.ts";
 
-Deno.test("Arguments above the limit of the configuration are warned about, once per function", async () => {
+Deno.test("Arguments above the configured size limit cause one warning per function", async () => {
   const config = (await loadConfig()).with({ "distributed.admin.large-graph-warning-threshold": "1 kB" });
   await using cluster = await LocalCluster.start({ nWorkers: 1, protocol: "inproc" });
   await using client = await Client.connect(cluster.schedulerAddress, { config });
@@ -28,7 +28,7 @@ async function warningsOf(act: (client: Client) => unknown): Promise<string[]> {
   return log.lines.filter((line) => line.includes("distributed.client - WARNING"));
 }
 
-Deno.test("Arguments that are large only together are warned about once, however they are submitted", async () => {
+Deno.test("Arguments that are large only in total cause one warning, however they are submitted", async () => {
   const bytes = new Uint8Array(50_000);
   const ways: readonly ((client: Client) => unknown)[] = [
     (client) => client.map(size, INDICES.map(() => bytes), INDICES),
@@ -44,7 +44,7 @@ Deno.test("Arguments that are large only together are warned about once, however
   }
 });
 
-Deno.test("Arguments do not add up if they are small, or if their tasks are submitted one by one", async () => {
+Deno.test("Argument sizes are not summed for the warning if they are small, or if tasks are submitted one by one", async () => {
   const many = Array.from({ length: 2000 }, (_, i) => i);
   assertEquals(await warningsOf((client) => client.map(size, many.map(() => "x".repeat(100)), many)), []);
   const oneByOne = async (client: Client) => {

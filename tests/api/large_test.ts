@@ -76,7 +76,7 @@ Deno.test("a map and a gather with more buffers than a message can have are sent
   assertEquals(await client.submit(inc, kept).result(), 43);
 });
 
-Deno.test("results go between workers in parts, too", async () => {
+Deno.test("results are also transferred between workers in parts", async () => {
   await using cluster = await startSmall({ messageFrames: 100 }, { nWorkers: 2 });
   const { client, workers: [one, two] } = cluster;
   assert(one !== undefined && two !== undefined);
@@ -115,7 +115,7 @@ Deno.test("a chain of several functions that is sent in parts loses no dependenc
   assertEquals(await last.result(), 42 + 1500);
 });
 
-Deno.test("every call that takes many Futures takes more than fit into a message", async (test) => {
+Deno.test("every call that takes a list of Futures accepts more than fit into one message", async (test) => {
   await using cluster = await startSmall({ messageBytes: 65_536 }, { nWorkers: 2 });
   const { client } = cluster;
   await client.memoryManager("stop"); // it would drop the copies that are counted
@@ -147,7 +147,7 @@ Deno.test("every call that takes many Futures takes more than fit into a message
   });
 });
 
-Deno.test("Dataset.publish refuses what does not fit into a request, and changes nothing", async () => {
+Deno.test("Dataset.publish rejects a value that is too large for one request, and changes nothing", async () => {
   await using cluster = await startSmall({ messageBytes: 65_536 });
   const { client, kept } = cluster;
   const long = client.with({ key: "k".repeat(500) }); // so that few tasks are enough
@@ -159,7 +159,7 @@ Deno.test("Dataset.publish refuses what does not fit into a request, and changes
   assertEquals(await client.gather(await dataset.get()), [42]);
 });
 
-Deno.test("Dataset.get reads a dataset that has one Future more often than a message has values", async () => {
+Deno.test("Dataset.get reads a dataset that repeats one Future more often than the limit of values per message", async () => {
   await using cluster = await startSmall({ messageValues: 100_000 });
   const { client, kept } = cluster;
   const dataset = client.dataset<Future<number>[]>("many");
@@ -167,7 +167,7 @@ Deno.test("Dataset.get reads a dataset that has one Future more often than a mes
   assertEquals((await dataset.get()).length, 100_001);
 });
 
-Deno.test("a task that is too large for any message fails alone, with its size, the limit and the fix", async () => {
+Deno.test("a task that is too large for any message fails alone, and the error gives its size, the limit and the fix", async () => {
   await using cluster = await startSmall({ messageFrames: 16, messageBytes: 500_000 });
   const { client, kept } = cluster;
   const many = Array.from({ length: 16 }, () => new Uint8Array(1500));
@@ -218,7 +218,7 @@ Deno.test("an error that is too large for a message arrives shortened", async ()
   assertEquals(await client.submit(inc, kept).result(), 43);
 });
 
-Deno.test("Client.replicate of a result that no other worker takes fails soon, with the reason", async () => {
+Deno.test("Client.replicate fails quickly, with the reason, if no other worker accepts the result", async () => {
   await using cluster = await startSmall({ messageBytes: 500_000 }, { nWorkers: 2 });
   const { client, workers } = cluster;
   const first = client.with({ workers: workers.slice(0, 1).map(({ address }) => address) });
@@ -233,7 +233,7 @@ Deno.test("Client.replicate of a result that no other worker takes fails soon, w
   await client.replicate([small]);
 });
 
-Deno.test("Client.story knows the last task of a large map that was just submitted", async () => {
+Deno.test("Client.story includes the last task of a large map that was just submitted", async () => {
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
   await using _worker = await Worker.start(scheduler.address, { nthreads: 1 });
   await using client = await Client.connect(scheduler.address);

@@ -41,7 +41,7 @@ Deno.test("Client.mapStream yields results in order, of arrays, async iterables 
   });
 });
 
-Deno.test("Client.mapStream limits the elements in flight, and frees results once read", async () => {
+Deno.test("Client.mapStream limits the number of elements in flight, and frees results once they are read", async () => {
   await withClient(async (client) => {
     const numbers = new Numbers();
     const results = client.with({ pure: false }).mapStream(double, numbers, { concurrency: 3 });

@@ -24,7 +24,7 @@ async function* count(to: number, left?: () => void): AsyncGenerator<number> {
   }
 }
 
-Deno.test("Client.map refuses what can't be iterated, and says what it takes", async () => {
+Deno.test("Client.map rejects arguments that are not iterable, and says what it expects", async () => {
   await withClient(0, async (client) => {
     const wrong: readonly (readonly [unknown, RegExp])[] = [
       [5, /not 5$/],
@@ -45,7 +45,7 @@ Deno.test("Client.map refuses what can't be iterated, and says what it takes", a
   });
 });
 
-Deno.test("Client.map submits no task if the arguments of one can't be sent, and closes its iterators", async () => {
+Deno.test("Client.map submits no tasks if any task's arguments can't be serialized, and closes its iterators", async () => {
   await withClient(0, async (client) => {
     let isLeft = false;
     function* rows(): Generator<unknown> {
@@ -97,7 +97,7 @@ Deno.test("Client.map of an asynchronous iterable submits tasks as their argumen
   });
 });
 
-Deno.test("Client.map of an asynchronous iterable passes errors on, and stops reading when the loop is left", async () => {
+Deno.test("Client.map of an asynchronous iterable propagates errors, and stops reading when the loop exits", async () => {
   await withClient(1, async (client) => {
     async function* failing(): AsyncGenerator<number> {
       yield* count(1);

@@ -159,7 +159,7 @@ async function refusalOf(call: Call, options: unknown): Promise<string> {
   throw new Error(`It took ${Deno.inspect(options)}`);
 }
 
-Deno.test("every public function with options refuses unknown ones and wrong values, by name", async (t) => {
+Deno.test("every public function rejects unknown options and invalid values, and names the option", async (t) => {
   await using cluster = await LocalCluster.start({ nWorkers: 0, protocol: "inproc" });
   await using client = await cluster.connectClient();
   await using scheduler = await Scheduler.start({ protocol: "inproc" });

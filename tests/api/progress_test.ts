@@ -9,7 +9,7 @@ import { LogWatch } from "../support/logs.ts";
 const sum = (xs: number[]) => xs.reduce((a, b) => a + b, 0);
 const square = (x: number) => x * x;
 
-Deno.test("progressOf counts the tasks and all that they need, by function, until the last is done", async () => {
+Deno.test("progressOf counts tasks and their dependencies by function until the last one finishes", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const parts = client.map(square, Array(10).keys());
@@ -28,7 +28,7 @@ Deno.test("progressOf counts the tasks and all that they need, by function, unti
   assertEquals(await Array.fromAsync(progressOf([])), []);
 });
 
-Deno.test("progressOf ends with the first task that failed, or was cancelled before", async () => {
+Deno.test("progressOf stops at the first task that fails or was already cancelled", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client } = cluster;
   const failing = client.submit(() => {
@@ -45,7 +45,7 @@ Deno.test("progressOf ends with the first task that failed, or was cancelled bef
   await assertRejects(() => last([failing, other.submit(square, 1)]), TypeError, "a different client");
 });
 
-Deno.test("progress draws bars that replace each other in a terminal, and lines elsewhere", async () => {
+Deno.test("progress redraws its bars in a terminal, and prints plain lines elsewhere", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const futures = cluster.client.map(square, Array(4).keys());
   await cluster.client.gather(futures);
@@ -58,7 +58,7 @@ Deno.test("progress draws bars that replace each other in a terminal, and lines 
   assert(!log.lines.join("").includes("\x1b"), "nothing was there to be replaced");
 });
 
-Deno.test("progressOf ends with its tasks, without waiting for the next report interval", async () => {
+Deno.test("progressOf ends as soon as its tasks finish, without waiting for the next report interval", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   const { client } = cluster;
   const stuck = client.with({ workers: ["absent"] }).submit(square, 1);
@@ -79,7 +79,7 @@ Deno.test("progressOf ends with its tasks, without waiting for the next report i
   }
 });
 
-Deno.test("progressOf does not open a connection for each of very many calls, which then count only their own tasks", async () => {
+Deno.test("progressOf limits the connections of concurrent calls; calls over the limit do not count dependencies", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client } = cluster;
   const total = client.submit(sum, client.map(square, [1, 2]));
@@ -111,7 +111,7 @@ Deno.test("progressOf ignores the failure of an input that is no longer needed",
   assertEquals((await Array.fromAsync(progressOf([total]))).at(-1)?.status, "finished");
 });
 
-Deno.test("progressOf names an input that was done, and fails when it is needed again", async () => {
+Deno.test("progressOf reports a finished input that fails when it is recomputed", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   const { client } = cluster;
   const input = client.submit(() => {

@@ -125,7 +125,7 @@ const CALLS: Readonly<
   "a callback that is none": [(_, future) => future.addDoneCallback(5 as never), /"callback".*a function/],
 };
 
-Deno.test("a call that can't be sent fails alone, and says why", async (t) => {
+Deno.test("a call with invalid arguments fails with the reason, and does not affect other calls", async (t) => {
   await using cluster = await LocalCluster.start({ nWorkers: 1, protocol: "tcp" });
   await using client = await cluster.connectClient();
   const kept = client.submit(inc, 41);
@@ -143,7 +143,7 @@ Deno.test("a call that can't be sent fails alone, and says why", async (t) => {
   await unfinished.cancel();
 });
 
-Deno.test("names that only decorate a task are shortened, not refused", async () => {
+Deno.test("overlong display names of tasks are truncated, not rejected", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 1, protocol: "tcp" });
   await using client = await cluster.connectClient();
   for (const name of [LONG, HALF, `a${HALF}`, "\u0001[1]", "\u0001"]) {
@@ -162,7 +162,7 @@ Deno.test("names that only decorate a task are shortened, not refused", async ()
   }
 });
 
-Deno.test("Scheduler.start and LocalCluster.start refuse invalid options by name", async () => {
+Deno.test("Scheduler.start and LocalCluster.start reject invalid options, and name the option", async () => {
   const calls: readonly (readonly [() => Promise<AsyncDisposable>, RegExp])[] = [
     [
       () => Scheduler.start({ port: 99_999 }),

@@ -19,7 +19,7 @@ import { freePort } from "../support/free_port.ts";
 const PLAIN = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
 
 for (const Role of [Worker, Nanny]) {
-  Deno.test(`The signal of ${Role.name}.start ends the wait for a plugin, which is torn down`, async () => {
+  Deno.test(`Aborting ${Role.name}.start stops waiting for a plugin, and tears the plugin down`, async () => {
     await using scheduler = await Scheduler.start(PLAIN);
     const end = new AbortController();
     const log: string[] = [];
@@ -52,7 +52,7 @@ const STARTS: Record<string, (address: string, limits: WaitOptions) => Promise<u
 };
 
 for (const [name, start] of Object.entries(STARTS)) {
-  Deno.test(`The signal of ${name} ends the wait for the setup of a preload, which is torn down`, async () => {
+  Deno.test(`Aborting ${name} stops waiting for a preload's setup, and tears the preload down`, async () => {
     await using scheduler = await Scheduler.start(PLAIN);
     const end = new AbortController();
     let isTornDown = false;
@@ -63,12 +63,12 @@ for (const [name, start] of Object.entries(STARTS)) {
   });
 }
 
-Deno.test("The timeout of LocalCluster.start ends the wait for the setup of a preload", async () => {
+Deno.test("The timeout of LocalCluster.start also applies to a preload's setup", async () => {
   const options = { nWorkers: 0, security: false, timeout: 100, config: endlessSetup("scheduler") } as const;
   await assertRejects(() => LocalCluster.start(options), TimeoutError);
 });
 
-Deno.test("The signal of Worker.start ends the wait for a module that is preloaded", async () => {
+Deno.test("Aborting Worker.start stops waiting for a preload module to load", async () => {
   const end = new AbortController();
   addEventListener("preloading", () => end.abort(), { once: true });
   const source = `dispatchEvent(new Event("preloading"));
@@ -78,14 +78,14 @@ Deno.test("The signal of Worker.start ends the wait for a module that is preload
   dispatchEvent(new Event("go on"));
 });
 
-Deno.test("A port in the host of a nanny is that of its worker", async () => {
+Deno.test("A port in a nanny's host option is used as its worker's port", async () => {
   await using scheduler = await Scheduler.start(PLAIN);
   const host = `127.0.0.1:${freePort()}`;
   await using nanny = await Nanny.start(scheduler.address, { nthreads: 1, host });
   assertEquals(nanny.workerAddress, `tcp://${host}`);
 });
 
-Deno.test("An invalid option fails start-up, and is named", async () => {
+Deno.test("An invalid option fails start-up, and the error names the option", async () => {
   await using scheduler = await Scheduler.start(PLAIN);
   const { address } = scheduler;
   await assertRejects(
@@ -112,7 +112,7 @@ Deno.test("An invalid option fails start-up, and is named", async () => {
   ) await assertRejects(() => start(new Config().with({ [key]: value })), ConfigError, key);
 });
 
-Deno.test("A LocalCluster does not take the contact address of another cluster", async () => {
+Deno.test("A LocalCluster ignores a contact address that was configured for another cluster", async () => {
   const config = new Config().with({ "distributed.scheduler.contact-address": "tcp://192.0.2.1:8786" });
   await using cluster = await LocalCluster.start({ nWorkers: 0, security: false, config });
   assert(cluster.schedulerAddress.startsWith("tcp://127.0.0.1:"), cluster.schedulerAddress);
@@ -134,7 +134,7 @@ Deno.test("Cluster.scale honours its timeout and signal while queued behind anot
   assertEquals(cluster.workers.size, 2);
 });
 
-Deno.test("A function of a SpecCluster that returns no role is named", async () => {
+Deno.test("SpecCluster's error names a factory function that does not return a role", async () => {
   const nothing = () => Promise.resolve(undefined as unknown as ClusterRole);
   await assertRejects(() => SpecCluster.start({ scheduler: nothing }), TypeError, "starts the scheduler");
   const options = { scheduler: () => Scheduler.start(PLAIN), workers: { bob: nothing } };

@@ -19,7 +19,7 @@ function stalling(): { stream: ReadableStream<number>; cancelled: Promise<unknow
   return { stream: new ReadableStream({ start: (controller) => controller.enqueue(1), cancel }), cancelled };
 }
 
-Deno.test("A signal ends a map that waits for its source with an error, not as if it was complete", async () => {
+Deno.test("Aborting a map that is waiting for its source throws an error instead of ending normally", async () => {
   await withClient(1, async (client) => {
     const maps: ((source: Numbers, signal: AbortSignal) => AsyncIterator<unknown>)[] = [
       (source, signal) => client.mapStream(double, source, { signal }),
@@ -40,7 +40,7 @@ Deno.test("A signal ends a map that waits for its source with an error, not as i
   });
 });
 
-Deno.test("A loop over a map can be left while its source is waited for", async () => {
+Deno.test("A loop over a map can exit while the map is waiting for its source", async () => {
   await withClient(0, async (client) => {
     const { stream, cancelled } = stalling();
     for await (const _ of client.map(double, stream)) break;
@@ -53,7 +53,7 @@ Deno.test("A loop over a map can be left while its source is waited for", async 
   });
 });
 
-Deno.test("A map lets a source clean up before the loop ends, and leaves no stream locked", async () => {
+Deno.test("A map lets its source clean up before the loop ends, and leaves no stream locked", async () => {
   await withClient(1, async (client) => {
     async function* slow(): AsyncGenerator<number> {
       try {
@@ -76,7 +76,7 @@ Deno.test("A map lets a source clean up before the loop ends, and leaves no stre
   });
 });
 
-Deno.test("A source that fails as a signal stops it does not end the program", async () => {
+Deno.test("A source that throws while it is being aborted does not crash the process", async () => {
   await withClient(1, async (client) => {
     const controller = new AbortController();
     const source: Iterable<number> = {
@@ -90,7 +90,7 @@ Deno.test("A source that fails as a signal stops it does not end the program", a
   });
 });
 
-Deno.test("A gather that gives up stops its stream", async () => {
+Deno.test("A gather that is aborted stops its input stream", async () => {
   await withClient(0, async (client) => {
     const wraps = [
       (source: Numbers) => source,
@@ -107,7 +107,7 @@ Deno.test("A gather that gives up stops its stream", async () => {
   });
 });
 
-Deno.test("asCompleted ends when it is left in a wait, and when its signal is aborted", async () => {
+Deno.test("asCompleted ends when it is closed during a wait, and when its signal is aborted", async () => {
   await withClient(0, async (client) => {
     const futures = client.map(double, [1, 2]);
     const left = asCompleted(futures);
@@ -126,7 +126,7 @@ Deno.test("asCompleted ends when it is left in a wait, and when its signal is ab
   });
 });
 
-Deno.test("A client that closes fails pending streams, and none ends as if it was complete", async () => {
+Deno.test("Closing a client fails its pending streams instead of ending them normally", async () => {
   await withClient(0, async (client) => {
     const futures = client.map(double, [5]);
     const waits: Promise<unknown>[] = [
@@ -156,7 +156,7 @@ Deno.test("A stream stops its source if an element can't be sent", async () => {
   });
 });
 
-Deno.test("A stream that is left while a result is waited for ends that wait without an error", async () => {
+Deno.test("Closing a stream while it waits for a result ends that wait without an error", async () => {
   await withClient(0, async (client) => {
     for (const ordered of [true, false]) {
       const results = client.mapStream(double, [1], { ordered });
@@ -168,7 +168,7 @@ Deno.test("A stream that is left while a result is waited for ends that wait wit
   });
 });
 
-Deno.test("A stream ends with a source that returns non-native promises", async () => {
+Deno.test("A stream ends normally if its source returns non-native promises", async () => {
   await withClient(1, async (client) => {
     const elements = [1, 2].values();
     const next = () => ({ then: (resolve: (step: unknown) => void) => resolve(elements.next()) });

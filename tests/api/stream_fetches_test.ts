@@ -30,14 +30,14 @@ async function stream(count: number, nbytes: number, ordered: boolean) {
   return { requests, ahead };
 }
 
-Deno.test("Client.mapStream fetches small results together", async () => {
+Deno.test("Client.mapStream fetches small results in batches", async () => {
   for (const ordered of [true, false]) {
     const { requests } = await stream(500, 4000, ordered);
     assert(requests <= 50, `${requests} requests`);
   }
 });
 
-Deno.test("Client.mapStream fetches large results one by one, and few ahead", async () => {
+Deno.test("Client.mapStream fetches large results one by one, and prefetches only a few", async () => {
   const { requests, ahead } = await stream(30, 1_000_000, true);
   assertEquals(requests, 30);
   assert(ahead <= 8 + 1, `${ahead} results, with the one that the loop is about to get`);

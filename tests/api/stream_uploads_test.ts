@@ -6,7 +6,7 @@ import { startCluster } from "../support/clusters/cluster.ts";
 const MIB = 2 ** 20;
 
 for (const method of ["map", "mapStream"] as const) {
-  Deno.test(`Client.${method} reads large elements no faster than its scheduler takes them`, async () => {
+  Deno.test(`Client.${method} reads large elements no faster than the scheduler accepts them`, async () => {
     await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
     const { client } = cluster;
     let read = 0;

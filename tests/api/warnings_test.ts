@@ -13,7 +13,7 @@ async function warningsOf(act: (client: Client) => void): Promise<string[]> {
   return captureLog(() => act(client)).filter((line) => line.includes("distributed.client - WARNING"));
 }
 
-Deno.test("Client.submit warns once of a function that depends on time or randomness", async () => {
+Deno.test("Client.submit warns once about a function that depends on time or randomness", async () => {
   const impure: Readonly<Record<string, (x: number) => unknown>> = {
     "Math.random()": (x) => x * Math.random(),
     "Date.now()": (x) => x + Date.now(),
@@ -59,7 +59,7 @@ Deno.test("Client.submit detects time and randomness however they are written", 
   }
 });
 
-Deno.test("Client.submit does not warn of functions that only look impure, nor if pure is set", async () => {
+Deno.test("Client.submit does not warn about functions that only look impure, or if pure is set", async () => {
   const random = (x: number) => x + Math.random();
   assertEquals(
     await warningsOf((client) => {
@@ -81,7 +81,7 @@ Deno.test("Client.submit does not warn of functions that only look impure, nor i
   );
 });
 
-Deno.test("Client.with warns once of options, functions and arguments that a known key ignores", async () => {
+Deno.test("Client.with warns once if options, a function or arguments are ignored because the key already exists", async () => {
   const ignored: readonly (readonly [(client: Client) => void, RegExp])[] = [
     [(client) => {
       client.with({ workers: ["nobody"] }).submit(inc, 1);
@@ -118,7 +118,7 @@ Deno.test("Client.with warns once of options, functions and arguments that a kno
   );
 });
 
-Deno.test("Client.submit warns of restrictions and retries that the task of another client ignores", async () => {
+Deno.test("Client.submit warns if restrictions and retries are ignored because another client submitted the task first", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 1, protocol: "inproc" });
   await using first = await cluster.connectClient();
   await using second = await cluster.connectClient();

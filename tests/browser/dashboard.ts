@@ -103,7 +103,7 @@ async function openEmpty(stack: AsyncDisposableStack) {
   return { ...await browser.open(url, pairOf(security)), address, security, url };
 }
 
-test("The dashboard shows what the scheduler knows", async (t) => {
+test("The dashboard shows the scheduler's state", async (t) => {
   await using stack = new AsyncDisposableStack();
   const security = await Security.temporary();
   const { scheduler: { address }, state, url } = stack.use(await startScheduler(security));
@@ -126,7 +126,7 @@ test("The dashboard shows what the scheduler knows", async (t) => {
   assertEquals(await sum.result(), 8);
   await assertRejects(() => refused.result());
 
-  await t.step("its progress", async () => {
+  await t.step("progress bars", async () => {
     const { tasks } = state.snapshot();
     const byName = Map.groupBy(tasks, ({ key }) => key.split("-")[0] ?? "");
     const expected = [...byName.values()].map((all) =>
@@ -136,7 +136,7 @@ test("The dashboard shows what the scheduler knows", async (t) => {
     await shows(page, "#progress li a", [...byName.keys()]);
     await shows(page, "#progress li b", expected);
   });
-  await t.step("its figures", async () => {
+  await t.step("summary figures", async () => {
     const workers = [...machineOf(state).workers.values()];
     const sum = (valueOf: (ws: WorkerState) => number) => workers.reduce((all, ws) => all + valueOf(ws), 0);
     const moved = sum((ws) => ws.returnedTasks);
@@ -149,7 +149,7 @@ test("The dashboard shows what the scheduler knows", async (t) => {
     ]);
     await shows(page, "#figures section:nth-child(5) strong", ["0 s"]);
   });
-  await t.step("its task stream, which has a colour for each function", async () => {
+  await t.step("task stream, with one colour per function", async () => {
     await shows(page, "#stream .note", ["The last minute of 2 threads"]);
     const colours = await page.evaluate(`(() => {
       const canvas = document.querySelector("#stream canvas");
@@ -160,7 +160,7 @@ test("The dashboard shows what the scheduler knows", async (t) => {
     })()`) as number;
     assert(colours > 2, "the blocks of three functions are drawn");
   });
-  await t.step("its memory, and the tasks of each worker, under the pointer", async () => {
+  await t.step("memory and per-worker tasks, shown on hover", async () => {
     const { workers } = state.snapshot();
     const [first] = workers;
     await shows(page, "#figures section:nth-child(3) span", ["of 2.0 GiB"]);
@@ -169,7 +169,7 @@ test("The dashboard shows what the scheduler knows", async (t) => {
     await page.locator("#processing .u-over").hover({ position: { x: 20, y: 20 } });
     await page.getByText(`${first?.name}: 0 tasks for 1 thread`).waitFor({ timeout: PATIENCE });
   });
-  await t.step("its workers", async () => {
+  await t.step("worker table", async () => {
     await page.getByRole("link", { name: "Workers" }).click();
     const { workers } = state.snapshot();
     await shows(page, "#workers tbody td:nth-child(1)", workers.map(({ name }) => name).sort());
@@ -180,7 +180,7 @@ test("The dashboard shows what the scheduler knows", async (t) => {
     ]);
     await shows(page, "#workers tbody td:nth-child(13)", workers.map(({ address }) => address));
   });
-  await t.step("its tasks, and why one failed", async () => {
+  await t.step("task list, and the error of a failed task", async () => {
     await page.getByRole("link", { name: "Tasks" }).click();
     await page.getByLabel("State").selectOption("erred");
     await page.getByRole("button", { name: "Find" }).click();
@@ -192,48 +192,54 @@ test("The dashboard shows what the scheduler knows", async (t) => {
     await page.getByRole("heading", { name: "Dependencies (8)" }).waitFor();
     assertEquals(await unaccessible(page), []);
   });
-  await t.step("its graph", async () => {
+  await t.step("task graph", async () => {
     await page.getByRole("link", { name: "Graph" }).click();
     await page.getByText(`${state.snapshot().tasks.length} tasks. Filled: done`).waitFor();
   });
-  await t.step("its log, and events", async () => {
+  await t.step("log and events", async () => {
     await page.getByRole("link", { name: "Log" }).click();
     await page.getByText("Register worker addr").first().waitFor();
     await page.locator("#log select").selectOption("topic all");
     await page.getByText("action: add-worker").first().waitFor();
   });
-  await t.step("its connections, and when their certificates expire", async () => {
+  await t.step("connections, and the expiry of their certificates", async () => {
     await page.getByRole("link", { name: "Connections" }).click();
     await page.getByRole("cell", { name: "trusted authority" }).waitFor();
     assert(await page.getByRole("cell", { name: "peer" }).count() >= 2);
   });
-  await t.step("each view that the guide has a picture of, in light, in dark and on a phone", async () => {
-    const views = [
-      {
-        place: "overview",
-        texts: ["#progress li a", ["double", "total", "refuse"]],
-        charts: ["#stream canvas", "#memory canvas", "#processing canvas"],
-      },
-      { place: "workers", texts: ["#workers tbody td:nth-child(1)", ["alice", "bob"]], charts: [] },
-      { place: "graph", texts: ["#graph h2", ["Graph"]], charts: ["#graph canvas"] },
-      { place: `task/${refused.key}`, texts: ["#task .answer", ["erred it failed"]], charts: [] },
-    ] as const;
-    for (const [colorScheme, width] of [["dark", 1280], ["light", 390], ["light", 1280]] as const) {
-      await page.emulateMedia({ colorScheme });
-      await page.setViewportSize({ width, height: 800 });
-      for (const { place, texts: [selector, texts], charts } of views) {
-        await page.goto(`${url}#${place}`);
-        await shows(page, `${selector}:visible`, texts);
-        const shown = await page.locator("main:visible").evaluateAll((all) => all.map(({ id }) => id));
-        assertEquals(shown, place.split("/", 1));
-        for (const chart of charts) await drawn(page, chart);
+  await t.step(
+    "each view that the guide has a screenshot of, in light mode, in dark mode and on a phone",
+    async () => {
+      const views = [
+        {
+          place: "overview",
+          texts: ["#progress li a", ["double", "total", "refuse"]],
+          charts: ["#stream canvas", "#memory canvas", "#processing canvas"],
+        },
+        { place: "workers", texts: ["#workers tbody td:nth-child(1)", ["alice", "bob"]], charts: [] },
+        { place: "graph", texts: ["#graph h2", ["Graph"]], charts: ["#graph canvas"] },
+        { place: `task/${refused.key}`, texts: ["#task .answer", ["erred it failed"]], charts: [] },
+      ] as const;
+      for (const [colorScheme, width] of [["dark", 1280], ["light", 390], ["light", 1280]] as const) {
+        await page.emulateMedia({ colorScheme });
+        await page.setViewportSize({ width, height: 800 });
+        for (const { place, texts: [selector, texts], charts } of views) {
+          await page.goto(`${url}#${place}`);
+          await shows(page, `${selector}:visible`, texts);
+          const shown = await page.locator("main:visible").evaluateAll((all) => all.map(({ id }) => id));
+          assertEquals(shown, place.split("/", 1));
+          for (const chart of charts) await drawn(page, chart);
+        }
+        const [text, background] = [
+          await brightness(page, "color"),
+          await brightness(page, "backgroundColor"),
+        ];
+        const contrast = colorScheme === "dark" ? text - background : background - text;
+        assert(contrast > 128, `In ${colorScheme}, text has brightness ${text} on ${background}`);
       }
-      const [text, background] = [await brightness(page, "color"), await brightness(page, "backgroundColor")];
-      const contrast = colorScheme === "dark" ? text - background : background - text;
-      assert(contrast > 128, `In ${colorScheme}, text has brightness ${text} on ${background}`);
-    }
-  });
-  await t.step("accessibility: axe finds no violations, in light and in dark", async () => {
+    },
+  );
+  await t.step("accessibility: axe finds no violations in light or dark mode", async () => {
     for (const colorScheme of ["light", "dark"] as const) {
       await page.emulateMedia({ colorScheme });
       for (const name of ["Overview", "Workers", "Tasks", "Graph", "Log", "Connections"]) {
@@ -275,7 +281,7 @@ test("The dashboard fits a phone: nothing is cut off, and no list scrolls inside
   }
 });
 
-test("The dashboard finds the scheduler again after a restart", async () => {
+test("The dashboard reconnects after a scheduler restart", async () => {
   await using stack = new AsyncDisposableStack();
   const security = await Security.temporary();
   const first = await startScheduler(security);
@@ -293,7 +299,7 @@ test("The dashboard finds the scheduler again after a restart", async () => {
   await shows(page, "#workers tbody td:nth-child(1)", ["carol"]);
 });
 
-test("The dashboard says nothing of tasks before the scheduler has told of any time", async () => {
+test("The dashboard shows no task information before the scheduler's first update", async () => {
   await using stack = new AsyncDisposableStack();
   const security = await Security.temporary();
   const { url } = stack.use(await startScheduler(security));
@@ -306,7 +312,7 @@ test("The dashboard says nothing of tasks before the scheduler has told of any t
   assertEquals(await page.locator("#stream .note").innerText(), "");
 });
 
-test("The dashboard says when a certificate is refused", async () => {
+test("The dashboard reports a rejected certificate", async () => {
   await using stack = new AsyncDisposableStack();
   const rules = [
     { cn: "scheduler", role: "scheduler" },
@@ -332,7 +338,7 @@ test("The dashboard says when a certificate is refused", async () => {
   await page.getByText(/Refused|no longer accepts this browser's certificate/).waitFor({ timeout: PATIENCE });
 });
 
-test("The dashboard draws groups that all need each other", async () => {
+test("The dashboard draws task groups with cyclic dependencies", async () => {
   await using stack = new AsyncDisposableStack();
   const { page, problems, address, security } = await openEmpty(stack);
   const client = stack.use(await Client.connect(address, { security }));
@@ -345,7 +351,7 @@ test("The dashboard draws groups that all need each other", async () => {
   assertEquals([problems, steps.length], [[], 1300]);
 });
 
-test("The dashboard does not deny tasks that it has not looked at", async () => {
+test("The dashboard does not report a task as missing if the search was incomplete", async () => {
   await using stack = new AsyncDisposableStack();
   const { page } = await openEmpty(stack);
   await page.route("**/tasks.json?*", (route) => route.fulfill({ json: { tasks: [], isPart: true } }));
@@ -353,7 +359,7 @@ test("The dashboard does not deny tasks that it has not looked at", async () => 
   assertMatch(await page.locator("#found p").innerText(), /too many/);
 });
 
-test("The dashboard's other parts are up to date without a visit to the overview or the workers", async (t) => {
+test("The dashboard's other views update without opening the overview or the worker view", async (t) => {
   await using stack = new AsyncDisposableStack();
   const { page, problems, address, security, url } = await openEmpty(stack);
   stack.use(await Worker.start(address, { name: "alice", nthreads: 1, security }));
@@ -365,11 +371,11 @@ test("The dashboard's other parts are up to date without a visit to the overview
   await t.step("tasks that can't run", async () => {
     await shows(page, "#waiting li", [`1 task can't run: no worker has the resources {"GPU":1}`]);
   });
-  await t.step("the same search again", async () => {
+  await t.step("repeating the same search", async () => {
     await page.getByRole("button", { name: "Find" }).click();
     await shows(page, "#found tbody td:nth-child(1)", [future.key]);
   });
-  await t.step("the workers that have a log, also on a page that is opened there", async () => {
+  await t.step("the list of workers with logs, also when the page is opened at the log view", async () => {
     await page.goto(`${url}#log`);
     await page.reload();
     await page.locator("#log option", { hasText: "alice" }).waitFor({ state: "attached", timeout: PATIENCE });
@@ -377,7 +383,7 @@ test("The dashboard's other parts are up to date without a visit to the overview
   assertEquals(problems, []);
 });
 
-test("The dashboard says that it leaves out groups", async () => {
+test("The dashboard reports when it omits task groups", async () => {
   await using stack = new AsyncDisposableStack();
   const { page, address, security } = await openEmpty(stack);
   const client = stack.use(await Client.connect(address, { security }));
@@ -390,7 +396,7 @@ test("The dashboard says that it leaves out groups", async () => {
   assertMatch(note, new RegExp(`Showing the first 500 of their ${futures.length} groups`));
 });
 
-test("The dashboard's charts go on between two tables of workers", async () => {
+test("The dashboard's charts keep updating between updates of the worker table", async () => {
   await using stack = new AsyncDisposableStack();
   const { page, url } = await openEmpty(stack);
   const moment = await page.evaluate(`new Promise((done) => {
@@ -405,7 +411,7 @@ test("The dashboard's charts go on between two tables of workers", async () => {
   await shows(page, "#figures section:nth-child(1) span", ["0 on 0 workers"]);
 });
 
-test("The dashboard opens in more tabs than a browser has connections to a host", async () => {
+test("The dashboard works in more tabs than the browser's connection limit per host", async () => {
   await using stack = new AsyncDisposableStack();
   const { page, url } = await openEmpty(stack);
   // Without a screen no tab is hidden.
@@ -426,7 +432,7 @@ test("The dashboard opens in more tabs than a browser has connections to a host"
   await shows(tab, "#link", ["Live"]);
 });
 
-test("The dashboard says that its table lacks workers", async () => {
+test("The dashboard reports when its table omits workers", async () => {
   await using stack = new AsyncDisposableStack();
   const { page, url, address, security } = await openEmpty(stack);
   stack.use(await Worker.start(address, { name: "alice", nthreads: 1, security }));

@@ -32,7 +32,7 @@ async function check(...args: string[]): Promise<{ code: number; stdout: string;
   });
 }
 
-Deno.test("checkEncryption names the certificate that a server shows without having its key", async () => {
+Deno.test("checkEncryption names the certificate that a server presents without holding its private key", async () => {
   const ca = await OddCa.make("our-ca");
   await using server = new RawServer(claim([(await ca.issue()).cert]), "1.2");
   const address = formatAddress("tls", "127.0.0.1", server.port);
@@ -55,7 +55,7 @@ Deno.test("client.ts check explains why a connection works or fails", async (t) 
     await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
     await using plain = await Scheduler.start({ host: "127.0.0.1", port: 0 });
 
-    await t.step("a good connection", async () => {
+    await t.step("a working connection", async () => {
       const { code, stdout, stderr } = await check(scheduler.address, ...flags);
       assertEquals(code, 0, stderr);
       assertMatch(
@@ -67,7 +67,7 @@ Deno.test("client.ts check explains why a connection works or fails", async (t) 
       assertMatch(stdout, /peer +Scheduler Scheduler-.*, 0 workers/);
       assertMatch(stdout, /The connection works/);
     });
-    await t.step("another CA: both certificates are shown, and what differs", async () => {
+    await t.step("a different CA: both certificates and their differences are shown", async () => {
       const { code, stdout, stderr } = await check(scheduler.address, ...foreign);
       assertEquals(code, 1);
       assertMatch(stdout, /trusted CA +CN=dask-internal-ca/);
@@ -77,14 +77,14 @@ Deno.test("client.ts check explains why a connection works or fails", async (t) 
         /This client refuses "tls:.*": its certificate "CN=scheduler,.*" says that "CN=dask-internal-ca,O=dask-internal" signed it, but not the one in --tls-ca-file/,
       );
     });
-    await t.step("TLS at a plain port", async () => {
+    await t.step("TLS to a plain-text port", async () => {
       const address = plain.address.replace("tcp:", "tls:");
       const { code, stdout, stderr } = await check(address, ...flags, "--timeout", "3s");
       assertEquals(code, 1);
       assertMatch(stdout, /peer's certificate +none: the TLS handshake failed/);
       assertMatch(stderr, /TLS/);
     });
-    await t.step("nothing listens", async () => {
+    await t.step("nothing is listening", async () => {
       const { code, stderr } = await check("tls://127.0.0.1:1", ...flags);
       assertEquals(code, 1);
       assertMatch(stderr, /Nothing accepts connections at "tls:\/\/127\.0\.0\.1:1"/);
@@ -111,7 +111,7 @@ Deno.test("client.ts check explains why a connection works or fails", async (t) 
       assertMatch(stdout, /network +tls:\/\/127\.0\.0\.1:\d+ accepts connections/);
       assertMatch(stderr, /Timed out trying to connect|no answer/);
     });
-    await t.step("plain text is reported", async () => {
+    await t.step("a plain-text connection is reported", async () => {
       const { code, stdout } = await check(plain.address);
       assertEquals(code, 0);
       assertMatch(stdout, /TLS +no: plain text/);
@@ -121,7 +121,7 @@ Deno.test("client.ts check explains why a connection works or fails", async (t) 
   }
 });
 
-Deno.test("client.ts check judges both ends by rules, as a client would find out", async () => {
+Deno.test("client.ts check applies the authorization rules to both ends, as a real client connection would", async () => {
   const pki = await RuledPki.make();
   const folder = await Deno.makeTempDir({ prefix: "check-test-" });
   try {

@@ -54,7 +54,7 @@ async function workersOf(address: string, security: Security, count: number): Pr
   return Object.keys((await client.schedulerInfo()).workers);
 }
 
-Deno.test("a cluster runs on one file of settings, given by --config to each role", async () => {
+Deno.test("a cluster runs from one config file, passed to each role with --config", async () => {
   await using certificates = await Certificates.make();
   const config = await write(certificates, "dask.yaml", tlsSettings(certificates));
   await using scheduler = start({ module: "scheduler.ts", args: [...LISTEN, "--config", config] });
@@ -88,7 +88,7 @@ Deno.test("settings take precedence in Dask's order: flag, variable, file", asyn
   );
 });
 
-Deno.test("variables with rules and with whole sections count if only Dask's variables may be read", async () => {
+Deno.test("environment variables that hold rules or whole sections apply when only DASK_* variables are readable", async () => {
   await using certificates = await Certificates.make();
   const args = [...LISTEN, "--idle-timeout", "1ms", ...certificates.flags("scheduler")];
   const permissions = ["--allow-env=DASK_*,HOME"];
@@ -105,7 +105,7 @@ Deno.test("variables with rules and with whole sections count if only Dask's var
   }
 });
 
-Deno.test("a role logs once which sources it may not read, with the flags to add, and never prompts", async () => {
+Deno.test("a role logs once which config sources it lacks permission to read, with the flags to add, and never prompts", async () => {
   const args = [...LISTEN, "--protocol", "tcp", "--idle-timeout", "1ms"];
   const without = await ending({ module: "scheduler.ts", args });
   const lines = without.stderr.split("\n").filter((line) => line.includes("Configuration not read"));
@@ -127,7 +127,7 @@ Deno.test("a role logs once which sources it may not read, with the flags to add
   );
 });
 
-Deno.test("a bad setting ends a role with 1, naming file and setting", async () => {
+Deno.test("an invalid setting makes a role exit with code 1, naming the file and the setting", async () => {
   await using certificates = await Certificates.make();
   const cases: readonly [text: string, message: RegExp][] = [
     [
@@ -162,7 +162,7 @@ Deno.test("a bad setting ends a role with 1, naming file and setting", async () 
   }
 });
 
-Deno.test("distributed.comm.limits holds for scheduler and worker, from files and variables", async () => {
+Deno.test("distributed.comm.limits applies to scheduler and worker, from files and environment variables", async () => {
   await using certificates = await Certificates.make();
   const startWith = async (name: string, limits: string) => {
     const config = await write(certificates, name, `distributed: {comm: {limits: {${limits}}}}\n`);
@@ -204,7 +204,7 @@ Deno.test("distributed.comm.limits holds for scheduler and worker, from files an
   for (const peer of peers) peer.close();
 });
 
-Deno.test("settings that do nothing are named in one warning", async () => {
+Deno.test("settings that have no effect are listed in one warning", async () => {
   await using certificates = await Certificates.make();
   const config = await write(
     certificates,
@@ -221,7 +221,7 @@ Deno.test("settings that do nothing are named in one warning", async () => {
   );
 });
 
-Deno.test("logging sets levels by logger", async () => {
+Deno.test("the logging section sets the level of each logger", async () => {
   await using certificates = await Certificates.make();
   const config = await write(
     certificates,
@@ -234,7 +234,7 @@ Deno.test("logging sets levels by logger", async () => {
   assertEquals((await ending({ module: "scheduler.ts", args: [...args.slice(0, -1), quiet] })).stderr, "");
 });
 
-Deno.test("a listener in plain text that nobody asked for is warned about", async () => {
+Deno.test("a plain-text listener that was not explicitly requested causes a warning", async () => {
   const plain = /WARNING - Listening in plain text at tcp:\/\/127\.0\.0\.1:\d+/;
   const args = [...LISTEN, "--idle-timeout", "1ms"];
   const permissions = ["--allow-env=DASK_*,HOME"];
@@ -247,7 +247,7 @@ Deno.test("a listener in plain text that nobody asked for is warned about", asyn
   assertNotMatch((await ending({ module: "scheduler.ts", args, env, permissions })).stderr, plain);
 });
 
-Deno.test("require-encryption in a file forbids plain text to every role", async () => {
+Deno.test("require-encryption in a config file forbids plain text for every role", async () => {
   await using certificates = await Certificates.make();
   const config = await write(
     certificates,
@@ -283,7 +283,7 @@ Deno.test("require-encryption in a file forbids plain text to every role", async
 });
 
 Deno.test({
-  name: "at SIGHUP the file of settings is read again, beside certificates that flags name",
+  name: "SIGHUP reloads the config file, even if the certificates are given by flags",
   ignore: Deno.build.os === "windows",
   fn: async () => {
     await using certificates = await Certificates.make();
@@ -360,7 +360,7 @@ Deno.test("--scheduler-file without permission is refused with the flag to add",
   assertNotMatch(stderr, /Scheduler at/);
 });
 
-Deno.test("--scheduler-file that does not come, or holds no address, ends with 1", async () => {
+Deno.test("--scheduler-file that never appears, or contains no address, causes exit code 1", async () => {
   await using certificates = await Certificates.make();
   const file = await write(certificates, "s.json", "{}");
   const empty = await ending({ module: "client.ts", args: ["status", "--scheduler-file", file] });
@@ -372,7 +372,7 @@ Deno.test("--scheduler-file that does not come, or holds no address, ends with 1
   assertMatch(late.stderr, /There was no scheduler file ".*none" within 0\.2 s/);
 });
 
-Deno.test("--listen-address and --contact-address: the worker listens on one and is known by the other", async () => {
+Deno.test("--listen-address and --contact-address: the worker listens on the first and advertises the second", async () => {
   await using certificates = await Certificates.make();
   await using scheduler = start({
     module: "scheduler.ts",
@@ -397,7 +397,7 @@ Deno.test("--listen-address and --contact-address: the worker listens on one and
   assertEquals(await workersOf(address, certificates.security, 1), [`tls://127.0.0.1:${port}`]);
 });
 
-Deno.test("--listen-address and --contact-address that contradict are refused with 2", async () => {
+Deno.test("conflicting --listen-address and --contact-address are rejected with exit code 2", async () => {
   const scheduler = "tcp://127.0.0.1:1";
   const cases: readonly [args: readonly string[], message: RegExp][] = [
     [["--contact-address", "tcp://h:1"], /--contact-address needs --listen-address/],

@@ -35,7 +35,7 @@ async function inFolder(run: (folder: string) => Promise<void>): Promise<void> {
   }
 }
 
-Deno.test("security/create makes certificates that a whole cluster runs on", async () => {
+Deno.test("security/create generates working certificates for a whole cluster", async () => {
   await inFolder(async (folder) => {
     const { code, stdout, stderr } = await create(
       folder,
@@ -67,7 +67,7 @@ Deno.test("security/create makes certificates that a whole cluster runs on", asy
   });
 });
 
-Deno.test("security/create prints a configuration that works as it is pasted, with a role for each certificate", async () => {
+Deno.test("security/create prints a configuration that works unchanged, with a role for each certificate", async () => {
   await inFolder(async (folder) => {
     const { stdout } = await create(folder, folder);
     const settings = parse(stdout.slice(stdout.indexOf("distributed:"))) as ConfigSection;
@@ -92,7 +92,7 @@ Deno.test("security/create prints a configuration that works as it is pasted, wi
   });
 });
 
-Deno.test("security/create makes a CA that outlives its pairs and signs no other CA", async () => {
+Deno.test("security/create generates a CA that outlives the certificates it issues and can't sign other CAs", async () => {
   await inFolder(async (folder) => {
     const read = async (name: string) => parseCertificate(await Deno.readTextFile(`${folder}/${name}.pem`));
     const dayMs = 86_400_000;
@@ -118,7 +118,7 @@ Deno.test("security/create makes keys readable only by their owner", async () =>
   });
 });
 
-Deno.test("security/create replaces nothing without --force, and with it keys stay secret", async () => {
+Deno.test("security/create overwrites files only with --force, and overwritten keys stay private", async () => {
   await inFolder(async (folder) => {
     await Deno.writeTextFile(`${folder}/worker.key`, "mine", { mode: 0o644 });
     const refused = await create(folder, folder);
@@ -133,7 +133,7 @@ Deno.test("security/create replaces nothing without --force, and with it keys st
   });
 });
 
-Deno.test("security/create names the permission that is missing, and the argument", async () => {
+Deno.test("security/create names a missing permission or argument", async () => {
   await inFolder(async (folder) => {
     const { code, stderr } = await runToEnd({
       command: [Deno.execPath(), "run", "--no-prompt", `--allow-read=${folder}`, ENTRY, folder],
@@ -155,7 +155,7 @@ async function openssl(...args: string[]): Promise<string> {
   return stdout;
 }
 
-Deno.test("security/create makes certificates that stand OpenSSL's strict reading of RFC 5280", async () => {
+Deno.test("security/create generates certificates that pass OpenSSL's strict RFC 5280 checks", async () => {
   await inFolder(async (folder) => {
     await create(folder, folder);
     for (const role of ["scheduler", "worker", "client"]) {
@@ -165,7 +165,7 @@ Deno.test("security/create makes certificates that stand OpenSSL's strict readin
   });
 });
 
-Deno.test("security/create names the machine itself, so that curl and browsers accept the dashboard there", async () => {
+Deno.test("security/create includes the local host's names, so that curl and browsers accept the local dashboard", async () => {
   await inFolder(async (folder) => {
     await create(folder, folder);
     await create(folder, folder, "--pair", "far", "--role", "scheduler", "--ip", "10.0.0.5");
@@ -189,7 +189,7 @@ Deno.test("security/create names the machine itself, so that curl and browsers a
   });
 });
 
-Deno.test("security/create --shared makes one pair that all roles of a cluster show", async () => {
+Deno.test("security/create --shared generates one certificate and key for all roles of a cluster", async () => {
   await inFolder(async (folder) => {
     const { code, stdout, stderr } = await create(folder, folder, "--shared");
     assertEquals(code, 0, stderr);
@@ -264,7 +264,7 @@ Deno.test("security/create --pair signs another certificate with the existing CA
   });
 });
 
-Deno.test("security/create --pair renews a pair with --force, and leaves the CA alone", async () => {
+Deno.test("security/create --pair --force renews a certificate and key, and leaves the CA unchanged", async () => {
   await inFolder(async (folder) => {
     await create(folder, folder);
     const read = (name: string) => Deno.readTextFile(`${folder}/${name}`);
@@ -280,7 +280,7 @@ Deno.test("security/create --pair renews a pair with --force, and leaves the CA 
   });
 });
 
-Deno.test("security/create --pair signs with the CA that the key belongs to, while a CA is changed", async () => {
+Deno.test("security/create --pair signs with the CA that matches the key during a CA rotation", async () => {
   await inFolder(async (folder) => {
     await create(folder, `${folder}/old`);
     await create(folder, `${folder}/new`);
@@ -298,7 +298,7 @@ Deno.test("security/create --pair signs with the CA that the key belongs to, whi
   });
 });
 
-Deno.test("security/create --pair refuses what it can't do, with the reason", async () => {
+Deno.test("security/create --pair rejects invalid requests, with the reason", async () => {
   await inFolder(async (folder) => {
     const attempt = async (code: number, said: RegExp, ...args: string[]): Promise<void> => {
       const ended = await create(folder, folder, ...args);

@@ -17,7 +17,7 @@ const BOTH_WAYS = /--tls-ca-file.*--protocol tcp/;
 /** The warning of a role that serves other machines in plain text. */
 const OPEN = /WARNING - Listening in plain text at tcp:\/\/0\.0\.0\.0:\d+: everybody who .*--tls-ca-file/;
 
-Deno.test("scheduler.ts without certificates serves this machine only, and says how to open it", async () => {
+Deno.test("scheduler.ts without certificates serves only localhost, and says how to allow remote access", async () => {
   const { stderr } = await run("scheduler.ts", "--port", "0", "--idle-timeout", "1ms");
   assertMatch(stderr, /Scheduler at: +tcp:\/\/127\.0\.0\.1:\d+$/m);
   assertNotMatch(stderr, /0\.0\.0\.0/);
@@ -34,7 +34,7 @@ Deno.test("scheduler.ts without certificates logs its listen address, not its co
   assertMatch(stderr, /Listening in plain text at tcp:\/\/127\.0\.0\.1:\d+, for this machine only/);
 });
 
-Deno.test("scheduler.ts --protocol tcp serves all interfaces, as in Dask, and says so", async () => {
+Deno.test("scheduler.ts --protocol tcp listens on all interfaces, as in Dask, and logs it", async () => {
   const { stderr } = await run("scheduler.ts", "--protocol", "tcp", "--port", "0", "--idle-timeout", "1ms");
   assertMatch(stderr, /Listening on: +tcp:\/\/0\.0\.0\.0:\d+$/m);
   assertNotMatch(stderr, /for this machine only\. For other/);
@@ -50,7 +50,7 @@ const REFUSED: readonly (readonly [module: string, ...args: string[]])[] = [
 ];
 
 for (const [module, ...args] of REFUSED) {
-  Deno.test(`${module} ${args.join(" ")} ends with 2, and names both alternatives`, async () => {
+  Deno.test(`${module} ${args.join(" ")} exits with code 2, and names both alternatives`, async () => {
     const { code, stderr } = await run(module, ...args);
     assertEquals(code, 2, stderr);
     const last = stderr.trimEnd().split("\n").at(-1) ?? "";
@@ -58,7 +58,7 @@ for (const [module, ...args] of REFUSED) {
   });
 }
 
-Deno.test("Scheduler.start, Worker.start and Client.connect refuse it with the code PLAIN_TEXT", async () => {
+Deno.test("Scheduler.start, Worker.start and Client.connect reject implicit plain text with the code PLAIN_TEXT", async () => {
   const starts = [
     () => Scheduler.start({ host: "0.0.0.0", port: 0 }),
     () => Worker.start("127.0.0.1:9", { host: "0.0.0.0" }),
@@ -68,7 +68,7 @@ Deno.test("Scheduler.start, Worker.start and Client.connect refuse it with the c
   for (const start of starts) assertEquals((await assertRejects(start, DistributedError)).code, "PLAIN_TEXT");
 });
 
-Deno.test("A worker of a tcp:// scheduler may listen on all interfaces, and says so", async () => {
+Deno.test("A worker of a tcp:// scheduler may listen on all interfaces, and logs it", async () => {
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0 });
   const cases = [[{ host: "0.0.0.0" }, 1], [{ listenAddress: "tcp://0.0.0.0:0" }, 1], [{}, 0]] as const;
   for (const [options, count] of cases) {

@@ -34,7 +34,7 @@ async function startScheduler(
   }
 }
 
-Deno.test("scheduler.ts --idle-timeout ends with 0 when nothing is to be done for that long", async () => {
+Deno.test("scheduler.ts --idle-timeout exits with code 0 after being idle for that long", async () => {
   await using certificates = await Certificates.make();
   const [scheduler] = await startScheduler(certificates, "--idle-timeout", "300ms");
   await using _ = scheduler;
@@ -42,7 +42,7 @@ Deno.test("scheduler.ts --idle-timeout ends with 0 when nothing is to be done fo
   assertMatch(scheduler.stderr, /Scheduler closing after being idle for 0\.3 s/);
 });
 
-Deno.test("worker.ts --death-timeout ends with 1 and names the scheduler that did not answer", async () => {
+Deno.test("worker.ts --death-timeout exits with code 1 and names the scheduler that did not answer", async () => {
   // Taken, so that nobody else answers there; and it does not answer.
   using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const address = `tcp://127.0.0.1:${silent.addr.port}`;
@@ -52,7 +52,7 @@ Deno.test("worker.ts --death-timeout ends with 1 and names the scheduler that di
   assert(last.startsWith(`worker: No scheduler answered at "${address}" within 0.5 s`), last);
 });
 
-Deno.test("worker.ts --nworkers, --name and --worker-port: named workers on ports of the range", async () => {
+Deno.test("worker.ts --nworkers, --name and --worker-port start named workers on ports in the range", async () => {
   await using certificates = await Certificates.make();
   const [scheduler, address] = await startScheduler(certificates);
   await using _ = scheduler;
@@ -87,7 +87,7 @@ function freePort(): number {
   return Math.min(listener.addr.port, 65_000);
 }
 
-Deno.test("worker.ts on a port that is taken ends with 1 and names the address", async () => {
+Deno.test("worker.ts exits with code 1 and names the address if its port is in use", async () => {
   await using certificates = await Certificates.make();
   const [scheduler, address] = await startScheduler(certificates);
   await using _ = scheduler;
@@ -104,7 +104,7 @@ Deno.test("worker.ts on a port that is taken ends with 1 and names the address",
   assert(last.includes(port), last);
 });
 
-Deno.test("scheduler.ts on a port that is taken ends with 1 and names the address", async () => {
+Deno.test("scheduler.ts exits with code 1 and names the address if its port is in use", async () => {
   using taken = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const port = String(taken.addr.port);
   await using scheduler = startRole("scheduler.ts", ["--host", "127.0.0.1", "--port", port]);
@@ -113,7 +113,7 @@ Deno.test("scheduler.ts on a port that is taken ends with 1 and names the addres
   assert(last.includes(port), last);
 });
 
-Deno.test("scheduler.ts that may not listen ends with 1 and names the flag to add", async () => {
+Deno.test("scheduler.ts without permission to listen exits with code 1 and names the flag to add", async () => {
   await using certificates = await Certificates.make();
   const flags = ["--host", "127.0.0.1", "--port", "0", ...certificates.flags("scheduler")];
   await using scheduler = startRole("scheduler.ts", flags, ["--deny-net"]);
@@ -123,7 +123,7 @@ Deno.test("scheduler.ts that may not listen ends with 1 and names the flag to ad
 });
 
 for (const signal of ["SIGINT", "SIGTERM"] as const) {
-  Deno.test(`${signal} ends a scheduler with 0, and with it its workers and clients`, async () => {
+  Deno.test(`${signal} makes a scheduler exit with code 0, and closes its workers and clients`, async () => {
     await using certificates = await Certificates.make();
     const [scheduler, address] = await startScheduler(certificates);
     await using _ = scheduler;
@@ -157,7 +157,7 @@ const badFiles: readonly (readonly [what: string, flag: string, text: string | n
 ];
 
 for (const [what, flag, text, reason] of badFiles) {
-  Deno.test(`${what} ends scheduler and worker with 1 and a line that names file and reason`, async () => {
+  Deno.test(`${what} makes scheduler and worker exit with code 1 and a line that names the file and the reason`, async () => {
     await using certificates = await Certificates.make();
     const path = `${certificates.folder}/bad.pem`;
     if (text !== null) await Deno.writeTextFile(path, text);
@@ -174,14 +174,14 @@ for (const [what, flag, text, reason] of badFiles) {
   });
 }
 
-Deno.test("A role's log names a TLS problem by the flag that was given", async () => {
+Deno.test("A role's log message about a TLS problem names the flag that was passed", async () => {
   await using certificates = await Certificates.make();
   const [scheduler] = await startScheduler(certificates, "--tls-ciphers", "ECDHE+AESGCM:NONSENSE");
   await using _ = scheduler;
   assertMatch(scheduler.stderr, / - WARNING - --tls-ciphers has "NONSENSE"/);
 });
 
-Deno.test("A key of another certificate ends a role with 1 and names the file", async () => {
+Deno.test("A key that does not match the certificate makes a role exit with code 1 and name the file", async () => {
   await using certificates = await Certificates.make();
   const flags = certificates.flags("scheduler");
   flags[flags.indexOf("--tls-key") + 1] = `${certificates.folder}/worker.key`;
@@ -191,7 +191,7 @@ Deno.test("A key of another certificate ends a role with 1 and names the file", 
   assertMatch(last, /worker\.key/);
 });
 
-Deno.test("A command line that can't be used ends with 2 and names what is wrong", async () => {
+Deno.test("An invalid command line causes exit code 2 and a message that names the problem", async () => {
   await using certificates = await Certificates.make();
   const tls = certificates.flags("scheduler");
   const wrong: [module: string, args: string[], text: string][] = [

@@ -12,7 +12,7 @@ async function ending(process: TestProcess): Promise<[code: number, last: string
 /** Name of the loopback interface. */
 const LOOPBACK = Deno.networkInterfaces().find(({ address }) => address === "127.0.0.1")?.name ?? "lo";
 
-Deno.test("--pid-file holds the process id while scheduler and worker run, and is gone after them", async () => {
+Deno.test("--pid-file holds the process id while a scheduler or worker runs, and is removed on exit", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-pid-" });
   try {
     const write = [`--allow-write=${folder}`];
@@ -33,7 +33,7 @@ Deno.test("--pid-file holds the process id while scheduler and worker run, and i
   }
 });
 
-Deno.test("--pid-file without permission to write ends the start, and names the flag", async () => {
+Deno.test("--pid-file without write permission fails start-up, and the error names the flag", async () => {
   await using scheduler = startRole("scheduler.ts", ["--port", "0", "--pid-file", "/tmp/dask.pid"]);
   assertEquals(await ending(scheduler), [
     1,
@@ -83,7 +83,7 @@ Deno.test("scheduler.ts --contact-address is advertised, with the port and schem
   }
 });
 
-Deno.test("A start that fails leaves the pid file of the role that runs", async () => {
+Deno.test("A failed start does not remove the pid file of a role that is already running", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-pid-" });
   try {
     const start = (port: string) =>
@@ -98,7 +98,7 @@ Deno.test("A start that fails leaves the pid file of the role that runs", async 
   }
 });
 
-Deno.test("Roles clean up if they are ended in a preload, whose arguments need no ADDRESS", async () => {
+Deno.test("Roles clean up if they are terminated during a preload, and preload arguments work without ADDRESS", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-start-" });
   try {
     const source = `export function daskSetup(_, argv) {
@@ -127,7 +127,7 @@ Deno.test("Roles clean up if they are ended in a preload, whose arguments need n
   }
 });
 
-Deno.test("One port for several workers ends them with 2, so that they are not started again", async () => {
+Deno.test("A single port for several workers causes exit code 2, so that they are not restarted", async () => {
   await using worker = startRole("worker.ts", [
     "tcp://127.0.0.1:9",
     "--host",
@@ -138,7 +138,7 @@ Deno.test("One port for several workers ends them with 2, so that they are not s
   assertEquals((await worker.ended).code, 2, worker.stderr);
 });
 
-Deno.test("A third signal ends a role whose teardown hangs, and leaves no scheduler file", async () => {
+Deno.test("A third signal terminates a role whose teardown hangs, and the scheduler file is removed", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-end-" });
   try {
     const source = `export const daskTeardown = () => new Promise(() => console.error("tearing down"));`;
@@ -158,7 +158,7 @@ Deno.test("A third signal ends a role whose teardown hangs, and leaves no schedu
   }
 });
 
-Deno.test("Permissions of tasks without processes end a worker with 2, with and without a nanny", async () => {
+Deno.test("Task permissions without the process executor make a worker exit with code 2, with or without a nanny", async () => {
   for (const more of [[], ["--allow-run"]]) {
     await using worker = startRole("worker.ts", ["tcp://127.0.0.1:9", "--task-permissions", "none"], more);
     const [code, last] = await ending(worker);

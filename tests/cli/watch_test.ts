@@ -4,7 +4,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { startRole } from "../support/processes.ts";
 
-Deno.test("client status --watch goes on until it is told to end, also without a scheduler", async () => {
+Deno.test("client status --watch runs until it is interrupted, even without a scheduler", async () => {
   const cluster = await startCluster({ nWorkers: 0, protocol: "tcp" });
   const { address } = cluster.scheduler;
   await using process = startRole("client.ts", ["status", "--watch", "--interval", "10ms", address]);
@@ -15,7 +15,7 @@ Deno.test("client status --watch goes on until it is told to end, also without a
   assertEquals((await process.ended).code, 0);
 });
 
-Deno.test("client dump names the flag that it lacks, and writes to stdout without one", async () => {
+Deno.test("client dump names the missing permission flag, and writes to stdout without needing one", async () => {
   await using cluster = await startCluster({ nWorkers: 0, protocol: "tcp" });
   const { address } = cluster.scheduler;
   await using refused = startRole("client.ts", ["dump", "/tmp/x.json", address]);

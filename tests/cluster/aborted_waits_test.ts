@@ -50,19 +50,19 @@ async function impatient(op: string) {
   };
 }
 
-Deno.test("MultiLock.acquire gives back locks that it gets when nobody waits for them any more", async () => {
+Deno.test("MultiLock.acquire releases locks that are granted after the wait was aborted", async () => {
   await using client = await impatient("multi_lock_acquire");
   await assertRejects(() => new MultiLock(client.late, ["a"]).acquire(), DOMException, "Given up");
   await using _lease = await new MultiLock(client.session, ["a"]).acquire(PATIENCE);
 });
 
-Deno.test("Semaphore.acquire gives back a lease that it gets when nobody waits for it any more", async () => {
+Deno.test("Semaphore.acquire releases a lease that is granted after the wait was aborted", async () => {
   await using client = await impatient("semaphore_acquire");
   await assertRejects(() => new Semaphore(client.late, "a", 1).acquire(), DOMException, "Given up");
   await using _lease = await new Semaphore(client.session, "a", 1).acquire(PATIENCE);
 });
 
-Deno.test("Queue.get leaves an item to others that comes when nobody waits for it any more", async () => {
+Deno.test("Queue.get leaves an item for other consumers if it arrives after the wait was aborted", async () => {
   await using client = await impatient("queue_get");
   const { session } = client;
   await session.ask(SCHEDULER_OPERATIONS.queue_create, { name: "q" as Key, maxsize: 0 }, undefined, "q");

@@ -66,14 +66,14 @@ const CLUSTERS: Readonly<Record<string, () => Promise<AsyncDisposable & { readon
 };
 
 for (const [name, start] of Object.entries(CLUSTERS)) {
-  Deno.test(`An actor is an argument of tasks, on its worker and on others (${name})`, async (t) => {
+  Deno.test(`An actor can be passed to tasks on its own worker and on other workers (${name})`, async (t) => {
     await using cluster = await start();
     const { client } = cluster;
     const workers = Object.keys(await client.nthreads());
     const places = workers.map((worker) => on(client, worker));
     const notes = await client.actor(Notes);
 
-    await t.step("calls keep their order, and their arguments as they were", async () => {
+    await t.step("calls keep their order, and use their arguments as they were at call time", async () => {
       const write = async ({ notes }: { notes: Actor<Notes> }) => {
         const large = new Uint8Array(200_000);
         const calls = [1, 2, 3].map((n) => notes.add(large.fill(n)));
@@ -96,7 +96,7 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
       }
     });
 
-    await t.step("equal tasks all run, unless they are marked as pure", async () => {
+    await t.step("identical tasks all run, unless they are marked as pure", async () => {
       assertEquals(new Set(await client.gather(client.map(addOne, [notes, notes]))), new Set([1, 2]));
       assertEquals(await client.gather(client.with({ pure: true }).map(addOne, [notes, notes])), [3, 3]);
       const [first, second, ...plain] = client.map((_: object) => 1, [
@@ -117,7 +117,7 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
       await assertRejects(() => client.submit((notes) => notes.fail(), notes).result(), NotesFull, "full");
     });
 
-    await t.step("actors, clients of tasks and Client.run take it, too", async () => {
+    await t.step("other actors, worker clients and Client.run also accept the actor", async () => {
       using keeper = await client.actor((kept: Actor<Notes>) => ({ add: () => kept.add(1) }), notes);
       await notes.add(keeper);
       assert(await notes.has(keeper)); // it is the same object in each call
@@ -136,7 +136,7 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
       await notes.take();
     });
 
-    await t.step("a task that is stopped gets an error, and can clean up", async () => {
+    await t.step("a task that is cancelled gets an error, and can clean up", async () => {
       using slow = await client.actor(Notes);
       assertEquals([await slow.tell(notes), await client.submit((a, b) => a.tell(b), slow, notes).result()], [
         1,
@@ -157,7 +157,7 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
       await assertRejects(() => limited.result(), TaskTimeoutError);
     });
 
-    await t.step("calls fail when the program has disposed of it", async () => {
+    await t.step("calls fail after the client has disposed of the actor", async () => {
       const endless = async (notes: Actor<Notes>) => {
         for (;;) await notes.take();
       };
@@ -169,7 +169,7 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
   });
 }
 
-Deno.test("An actor that was passed stays when its program no longer refers to it", async () => {
+Deno.test("An actor that was passed to a task stays alive after the client drops its reference", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const begin = async () => {
@@ -184,7 +184,7 @@ Deno.test("An actor that was passed stays when its program no longer refers to i
   assertEquals(await task.result(), 1);
 });
 
-Deno.test("Tasks wait for an actor whose machine has vanished only until the scheduler knows", async () => {
+Deno.test("Tasks stop waiting for an actor on a vanished machine once the scheduler detects the loss", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 2, threadsPerWorker: 1 });
   const { client } = cluster;
   const [home = "", other = ""] = cluster.workers.keys();
@@ -200,7 +200,7 @@ Deno.test("Tasks wait for an actor whose machine has vanished only until the sch
   assert(cluster.now - known < 1000); // virtual time
 });
 
-Deno.test("Nested calls of actors end, also if more are open than a pool has connections by default", async () => {
+Deno.test("Nested actor calls complete, even if more are pending than the default connection pool size", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 2, threadsPerWorker: 1 });
   const [here = "", there = ""] = cluster.workers.keys();
   type Relay = { pass(): Promise<number> };
@@ -212,7 +212,7 @@ Deno.test("Nested calls of actors end, also if more are open than a pool has con
   assertEquals(await on(cluster.client, here).submit(callAll, firsts).result({ timeout: "5m" }), 600);
 });
 
-Deno.test("Tasks call an actor of their own worker only if their client could", async () => {
+Deno.test("Tasks can call an actor on their own worker only if their client would be allowed to", async () => {
   const pki = await RuledPki.make();
   const units = { scheduler: "schedulers", worker: "workers", client: "users" };
   await using cluster = await startCluster({ nWorkers: 0, securityOf: (role) => pki.security(units[role]) });
@@ -228,7 +228,7 @@ Deno.test("Tasks call an actor of their own worker only if their client could", 
   await assertRejects(() => callAs("watchers"), Error, 'refuses "actor_execute"');
 });
 
-Deno.test("Tasks call no actor without the permission net, or if the worker blocks that", async () => {
+Deno.test("Tasks can't call actors without the net permission, or if the worker blocks the operation", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const config = new Config().with({ "distributed.worker.blocked-handlers": ["actor_execute"] }, "a test");
   await cluster.addWorker({ executor: "processes", config });
@@ -238,7 +238,7 @@ Deno.test("Tasks call no actor without the permission net, or if the worker bloc
   await assertRejects(() => call("net"), Error, "actor_execute");
 });
 
-Deno.test("An actor runs ahead of a task that computes as long as results are small, and the task is wanted", async () => {
+Deno.test("An actor runs a busy task's queued calls only while their results are small and the task is not cancelled", async () => {
   await using cluster = await startWith("threads");
   const { client } = cluster;
   using notes = await on(client, "w0").actor(Notes);
@@ -260,7 +260,7 @@ Deno.test("An actor runs ahead of a task that computes as long as results are sm
   assert(await on(client, "w0").submit(addOne, notes).result() < 1000);
 });
 
-Deno.test("A task that garbles its calls by changing built-ins fails, and its worker goes on", async () => {
+Deno.test("A task that corrupts its actor calls by modifying built-ins fails, and its worker keeps running", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   using notes = await cluster.client.actor(Notes);
   const garble = (notes: Actor<Notes>) => {
@@ -271,7 +271,7 @@ Deno.test("A task that garbles its calls by changing built-ins fails, and its wo
   assertEquals(await cluster.client.submit(addOne, notes).result(), 1);
 });
 
-Deno.test("An input that a task passes to a busy actor keeps its contents, though the task does not wait", async () => {
+Deno.test("An input that a task passes to a busy actor keeps its contents, even if the task does not await the call", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   await using notes = await client.actor(() => {

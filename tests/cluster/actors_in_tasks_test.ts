@@ -19,7 +19,7 @@ const CLUSTERS: Readonly<Record<string, () => Promise<AsyncDisposable & { readon
 };
 
 for (const [name, start] of Object.entries(CLUSTERS)) {
-  Deno.test(`workerClient keeps the slot of a task until the task secedes (${name})`, async () => {
+  Deno.test(`workerClient keeps a task's slot occupied until the task secedes (${name})`, async () => {
     await using cluster = await start();
     const { client } = cluster;
     using _room = await client.with({ key: "room" }).actor(
@@ -48,7 +48,7 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
     await assertRejects(() => stuck.result(), TaskTimeoutError);
   });
 
-  Deno.test(`Client.getActor gives no actor for the key of a result (${name})`, async () => {
+  Deno.test(`Client.getActor rejects the key of an ordinary result (${name})`, async () => {
     await using cluster = await start();
     const { client } = cluster;
     using result = client.with({ key: "seven" }).submit(() => 7);
@@ -58,7 +58,7 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
     assertEquals(await result.result(), 7);
   });
 
-  Deno.test(`An actor keeps the client that it was made with, and no other (${name})`, async () => {
+  Deno.test(`An actor keeps only the client that it opened during construction (${name})`, async () => {
     await using cluster = await start();
     const { client } = cluster;
     using _neighbour = await client.actor(class {}); // so a shared thread stays
@@ -84,7 +84,7 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
   });
 }
 
-Deno.test("workerClient frees the slot of its task when the client is open, not sooner", async () => {
+Deno.test("workerClient frees its task's slot only once the client has connected", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const open = async (_: number) => {
     const thread = globalThis as { opening?: number };

@@ -34,7 +34,7 @@ class Counter {
   }
 }
 
-Deno.test("Client.actor keeps one object, whose calls have the order of the program", async () => {
+Deno.test("Client.actor keeps one stateful object, and runs calls in the order they were made", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });
   const { client } = cluster;
   using counter = await client.actor(Counter, 10);
@@ -44,7 +44,7 @@ Deno.test("Client.actor keeps one object, whose calls have the order of the prog
   assertEquals([await second.now(), await second.now(), await counter.add(0)], [5, 6, 16]);
 });
 
-Deno.test("Calls of an actor take large and small arguments as they were at the call", async () => {
+Deno.test("Actor calls use large and small arguments as they were at call time", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   using echo = await cluster.client.actor(() => ({ of: (value: unknown) => value }));
   const bytes = new Uint8Array(100_000);
@@ -55,14 +55,14 @@ Deno.test("Calls of an actor take large and small arguments as they were at the 
   assertEquals(await Promise.all(answers), expected);
 });
 
-Deno.test("Client.actor makes an instance of a class of a remote module", async () => {
+Deno.test("Client.actor instantiates a class from a remote module", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { URLSearchParams: Params } = remoteModule<typeof import("node:url")>("node:url");
   using params = await cluster.client.actor(Params as new (text: string) => URLSearchParams, "a=1&b=2");
   assertEquals([await params.get("b"), await params.has("c")], ["2", false]);
 });
 
-Deno.test("An actor's errors arrive as those of tasks do, and it goes on", async () => {
+Deno.test("An actor's errors are reported like task errors, and the actor keeps running", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   using counter = await client.actor(Counter, 3);
@@ -89,7 +89,7 @@ class Broken {
   }
 }
 
-Deno.test("An actor's errors have the lines of its class, or those of the calls that made it", async () => {
+Deno.test("An actor's error stack has the source lines of its class, or of the calls that created it", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const source = (await Deno.readTextFile(new URL(import.meta.url))).split("\n");
@@ -116,7 +116,7 @@ Deno.test("An actor's errors have the lines of its class, or those of the calls 
   ]);
 });
 
-Deno.test("An actor whose thread ends is lost, and is made again if retries allow it", async () => {
+Deno.test("An actor whose thread exits is lost, and is recreated if it has retries left", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   using counter = await cluster.client.with({ retries: 1 }).actor(Counter, 3);
   await counter.add(1);
@@ -128,7 +128,7 @@ Deno.test("An actor whose thread ends is lost, and is made again if retries allo
   await assertRejects(() => counter.add(1), ActorLostError);
 });
 
-Deno.test("An actor whose worker leaves fails its calls by name; another one is made elsewhere", async () => {
+Deno.test("Calls fail with a specific error when an actor's worker leaves, and another actor can be created elsewhere", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   using once = await client.actor(Counter);
@@ -143,7 +143,7 @@ Deno.test("An actor whose worker leaves fails its calls by name; another one is 
   await first;
 });
 
-Deno.test("An actor's answer does not wait for the next call, nor do many calls each for a round trip", async () => {
+Deno.test("An actor's reply does not wait for the next call, and many calls do not need one round trip each", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   using counter = await cluster.client.actor(() => {
     let count = 0;
@@ -156,7 +156,7 @@ Deno.test("An actor's answer does not wait for the next call, nor do many calls 
   await never;
 });
 
-Deno.test("An actor can wait for tasks while it is made, on a worker with one thread", async () => {
+Deno.test("An actor's constructor can wait for tasks on a single-threaded worker", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   using actor = await cluster.client.actor(async () => {
     const seven = await (await workerClient()).submit(() => 7).result();
@@ -165,7 +165,7 @@ Deno.test("An actor can wait for tasks while it is made, on a worker with one th
   assertEquals(await actor.get(), 7);
 });
 
-Deno.test("An actor's answer is not kept while later calls of its batch are open", async () => {
+Deno.test("An actor's reply can be garbage-collected while later calls of its batch are pending", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   using actor = await cluster.client.actor(() => ({ get: () => ({}), hang: () => new Promise(() => {}) }));
   const first = actor.get().then((value) => new WeakRef(value));
@@ -176,7 +176,7 @@ Deno.test("An actor's answer is not kept while later calls of its batch are open
   assertEquals(answer.deref(), undefined);
 });
 
-Deno.test("An actor that was released takes no calls", async () => {
+Deno.test("A released actor rejects calls", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const counter = await cluster.client.actor(Counter);
   assertEquals(await counter.add(1), 1);
@@ -184,7 +184,7 @@ Deno.test("An actor that was released takes no calls", async () => {
   await assertRejects(() => counter.add(1), CancelledError, "disposed of this actor");
 });
 
-Deno.test("Programs that name the same key share an actor", async () => {
+Deno.test("Clients that use the same key share an actor", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });
   const other = await cluster.connect();
   using first = await cluster.client.with({ key: "counter" }).actor(Counter);
@@ -200,7 +200,7 @@ Deno.test("Converting an actor to a string or JSON calls none of its methods", a
   assertEquals(await counter.add(1), 1); // a call before it would have been answered by now
 });
 
-Deno.test("An actor whose thread ended says why, also to later calls", async () => {
+Deno.test("An actor whose thread exited reports the reason, also to later calls", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   using counter = await cluster.client.actor(Counter);
   for (const call of [() => counter.exit(), () => counter.add(1)]) {
@@ -209,7 +209,7 @@ Deno.test("An actor whose thread ended says why, also to later calls", async () 
   }
 });
 
-Deno.test("The loss of an actor that a call has reported is not logged as unobserved", async () => {
+Deno.test("An actor loss that a call has already reported is not logged as unobserved", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const counter = await cluster.client.actor(Counter);
   await assertRejects(() => counter.exit(), ActorLostError);
@@ -217,7 +217,7 @@ Deno.test("The loss of an actor that a call has reported is not logged as unobse
   assertEquals(captureLog(counter[Symbol.dispose]), []);
 });
 
-Deno.test("An actor's calls end by signal, and those that would be sent later never run", async () => {
+Deno.test("A signal aborts actor calls, and calls that were not yet sent never run", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   const shared = cluster.client.with({ key: "counter" });
   const controller = new AbortController();
@@ -232,7 +232,7 @@ Deno.test("An actor's calls end by signal, and those that would be sent later ne
   assertEquals(await same.add(0), 1);
 });
 
-Deno.test("An actor's calls that would never be answered end by timeout", async () => {
+Deno.test("Actor calls that never get a reply time out", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1, realWait: 0 });
   using actor = await cluster.client.with({ timeout: "5s" }).actor(() => ({
     hang: () => new Promise(() => {}),
@@ -240,7 +240,7 @@ Deno.test("An actor's calls that would never be answered end by timeout", async 
   for (let i = 0; i < 2; i++) await assertRejects(() => actor.hang(), TimeoutError, '"hang" of actor');
 });
 
-Deno.test("A client that dials no worker calls its actors through the scheduler", async () => {
+Deno.test("A client that does not connect to workers calls its actors through the scheduler", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { scheduler, security } = cluster;
   await using client = await Client.connect(scheduler.address, {

@@ -23,7 +23,7 @@ const PASSES: readonly ((array: Float64Array) => Float64Array | Promise<Float64A
   (array) => new Promise((resolve) => setTimeout(() => resolve(array.slice()))),
 ];
 
-Deno.test("Arrays keep their numbers while pipelines release others of the same size", async () => {
+Deno.test("Arrays keep their contents while pipelines release other arrays of the same size", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });
   const { client } = cluster;
   const kept = new Map<number, Future<Float64Array>>();
@@ -42,7 +42,7 @@ Deno.test("Arrays keep their numbers while pipelines release others of the same 
   for (const [value, array] of kept) assertEquals([...new Set(await array.result())], [value]);
 });
 
-Deno.test("An actor keeps the array that it has made and returned", async () => {
+Deno.test("An actor can still use an array that it created and returned", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await using actor = await cluster.client.actor((length: number) => {
     const weights = new Float64Array(length).fill(7);

@@ -5,7 +5,7 @@ import { Client, type ClientOptions, Config, Scheduler, Worker } from "../../mod
 
 const OPTIONS = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
 
-Deno.test("Client.connect: directToWorkers says whether values go through the scheduler", async () => {
+Deno.test("Client.connect: directToWorkers controls whether values go through the scheduler", async () => {
   await using scheduler = await Scheduler.start(OPTIONS);
   await using worker = await Worker.start(scheduler.address, { nthreads: 1 });
   /** Whether a client linked to the worker to fetch a value, and to give one. */
@@ -35,7 +35,7 @@ Deno.test("Client.connect: directToWorkers says whether values go through the sc
   assertEquals(await directLinks({ config, directToWorkers: true }), [true, true]);
 });
 
-Deno.test("Client.connect loads the modules of its configuration, and tells them when it closes", async () => {
+Deno.test("Client.connect loads the configured preload modules, and tears them down on close", async () => {
   const seen: unknown[] = [];
   Object.assign(globalThis, { preloadedClients: seen });
   const module = `data:text/javascript,${

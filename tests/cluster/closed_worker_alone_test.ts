@@ -4,7 +4,7 @@ import { pollUntil } from "../support/poll.ts";
 
 const BYTES = 300e6;
 
-Deno.test("A closed worker gives its memory back, also that of the inputs of a task that ran", async () => {
+Deno.test("A closed worker frees its memory, including the inputs of a task that ran", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const worker = await cluster.addWorker({ memoryLimit: 0 });
   const before = Deno.memoryUsage().rss;

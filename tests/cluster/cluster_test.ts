@@ -21,7 +21,7 @@ for (const protocol of ["tcp", "tls"] as const) {
   });
 }
 
-Deno.test("Client.map computes thousands of tasks, each once, on every worker", async () => {
+Deno.test("Client.map runs thousands of tasks exactly once each, using all workers", async () => {
   await using cluster = await startCluster();
   const inputs = Array.from({ length: 3000 }, (_, i) => i);
   const futures = cluster.client.map((x: number) => x + 1, inputs);
@@ -31,7 +31,7 @@ Deno.test("Client.map computes thousands of tasks, each once, on every worker", 
   assertEquals(used, new Set(cluster.workers.map((worker) => worker.address)));
 });
 
-Deno.test("Client.submit puts Futures inside nested arguments in place as values", async () => {
+Deno.test("Client.submit replaces Futures in nested arguments by their values", async () => {
   await using cluster = await startCluster();
   const { client } = cluster;
   const [a, b, c] = client.map((x: number) => x * 10, [1, 2, 3]);
@@ -55,7 +55,7 @@ Deno.test("Client.submit puts Futures inside nested arguments in place as values
   });
 });
 
-Deno.test("Client.gather keeps the structure it was asked for", async () => {
+Deno.test("Client.gather preserves the structure of its argument", async () => {
   await using cluster = await startCluster();
   const { client } = cluster;
   const one = client.submit(() => 1);
@@ -64,7 +64,7 @@ Deno.test("Client.gather keeps the structure it was asked for", async () => {
   assertEquals<unknown>(gathered, { a: [1, { b: "two" }], c: new Map([["d", 1]]), e: "as it is" });
 });
 
-Deno.test("Results come back exactly: structured clone's types, typed arrays, large buffers", async () => {
+Deno.test("Results round-trip exactly: structured clone types, typed arrays, large buffers", async () => {
   await using cluster = await startCluster();
   const { client } = cluster;
   const value = {
@@ -123,7 +123,7 @@ Deno.test("An async task is awaited, also when it rejects", async () => {
   );
 });
 
-Deno.test("A task that can't be sent back fails by itself and names the place", async () => {
+Deno.test("A task whose result can't be serialized fails alone, and the error gives the path of the value", async () => {
   await using cluster = await startCluster();
   const { client } = cluster;
   const failing = client.submit(() => ({ rows: [{ callback: () => 1 }] }) as unknown);
@@ -131,7 +131,7 @@ Deno.test("A task that can't be sent back fails by itself and names the place", 
   assertEquals(await client.submit(() => 1).result(), 1);
 });
 
-Deno.test("Client.submit names what can't be shipped before anything is sent", async () => {
+Deno.test("Client.submit reports what can't be serialized before it sends anything", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const outside = 3;
@@ -168,7 +168,7 @@ Deno.test("Releasing Futures frees the results on the workers", async () => {
   if (released !== undefined) assertEquals(await client.whoHas([released]), { [released.key]: [] });
 });
 
-Deno.test("A second client shares nothing with the first, and its end releases only its own", async () => {
+Deno.test("A second client shares nothing with the first, and closing it releases only its own results", async () => {
   await using cluster = await startCluster();
   const other = await cluster.connect();
   const mine = cluster.client.submit((x: number) => x, 1);
@@ -179,7 +179,7 @@ Deno.test("A second client shares nothing with the first, and its end releases o
   await assertRejects(() => theirs.result(), CancelledError);
 });
 
-Deno.test("A worker that joins later is given functions that were sent before", async () => {
+Deno.test("A worker that joins later receives the functions that were sent earlier", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const inc = (x: number) => x + 1;
@@ -200,7 +200,7 @@ Deno.test("Results of a worker that is lost are computed again", async () => {
   assertEquals(values.map((value) => value.big[0]), [1, 2, 3, 4, 5, 6]);
 });
 
-Deno.test("Waits give up by signal and by time-out, and the task goes on", async () => {
+Deno.test("Waits can be aborted or time out while the task keeps running", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   const future = client.submit((x: number) => x, 5);
@@ -214,7 +214,7 @@ Deno.test("Waits give up by signal and by time-out, and the task goes on", async
   assertEquals(await future.result(), 5);
 });
 
-Deno.test("Closing the scheduler ends its workers and tells its clients", async () => {
+Deno.test("Closing the scheduler closes its workers and notifies its clients", async () => {
   await using cluster = await startCluster();
   const [worker] = cluster.workers;
   const future = cluster.client.submit(() => 1);
@@ -232,7 +232,7 @@ Deno.test("Closing the scheduler ends its workers and tells its clients", async 
   assertMatch(error.message, /Lost the scheduler at "tls:/);
 });
 
-Deno.test("A client without certificates of the cluster's CA is refused", async () => {
+Deno.test("A client without a certificate from the cluster's CA is refused", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const foreign = await Security.temporary();
   const error = await assertRejects(() => Client.connect(cluster.scheduler.address, { security: foreign }));
@@ -251,7 +251,7 @@ Deno.test("Client.links reports each peer, and how it was authenticated", async 
   assert(ofScheduler.some((one) => !one.dialled && one.tls !== undefined));
 });
 
-Deno.test("Worker.start refuses a name that is taken", async () => {
+Deno.test("Worker.start rejects a name that is already in use", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await assertRejects(() => cluster.addWorker({ name: "w0" }), Error, "name taken, w0");
 });

@@ -47,7 +47,7 @@ Deno.test("asCompleted yields a Future as often as it was given, and nothing for
   assertThrows(() => dry.add(future), TypeError, "its loop has ended");
 });
 
-Deno.test("asCompleted takes one Future any number of times while its task has not ended", async () => {
+Deno.test("asCompleted accepts the same pending Future any number of times", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const future = cluster.client.submit(() => 1);
   const completed = asCompleted([future], { timeout: "10s" });
@@ -56,7 +56,7 @@ Deno.test("asCompleted takes one Future any number of times while its task has n
   assertEquals((await Array.fromAsync(completed.batches())).flat().length, 50_000);
 });
 
-Deno.test("asCompleted gives up by time-out and by signal", async () => {
+Deno.test("asCompleted can time out or be aborted", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const future = cluster.client.submit(() => 1);
   await assertRejects(() => Array.fromAsync(asCompleted([future], { timeout: 1 })), TimeoutError);
@@ -66,7 +66,7 @@ Deno.test("asCompleted gives up by time-out and by signal", async () => {
   await assertRejects(() => waiting, Error, "enough");
 });
 
-Deno.test("wait returns when all have ended, or when the first has", async () => {
+Deno.test("wait returns when all Futures have finished, or when the first one has", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const fine = client.submit(() => 1);
@@ -103,19 +103,19 @@ async function withLoss<T>(use: (client: Client, futures: Future<number>[]) => P
   return await outcome;
 }
 
-Deno.test("wait goes on for a result that is lost while it waits for others", async () => {
+Deno.test("wait keeps waiting for a result that is lost while other results are pending", async () => {
   const { done, notDone } = await withLoss((_, futures) => wait(futures));
   assertEquals([done.length, notDone.length], [2, 0]);
 });
 
-Deno.test("A result that is lost while others are waited for is not taken for a failure", async (t) => {
-  await t.step("by gather", async () => {
+Deno.test("A result that is lost while other results are pending is not treated as a failure", async (t) => {
+  await t.step("in gather", async () => {
     assertEquals(await withLoss((client, futures) => client.gather(futures, { errors: "skip" })), [1, 2]);
   });
-  await t.step("by replicate", () => withLoss((client, futures) => client.replicate(futures)));
+  await t.step("in replicate", () => withLoss((client, futures) => client.replicate(futures)));
 });
 
-Deno.test("gather skips a value that turns out to be lost for good while it is fetched", async () => {
+Deno.test("gather skips a value that turns out to be permanently lost while it is fetched", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 0, seed: 1 });
   const { client } = cluster;
   for (const name of ["dies", "stays"]) await cluster.addWorker({ name });
@@ -125,7 +125,7 @@ Deno.test("gather skips a value that turns out to be lost for good while it is f
   assertEquals(await client.gather(futures, { errors: "skip" }), ["stays".repeat(1000)]);
 });
 
-Deno.test("Future.cancel cancels waits and dependents, and a new submit starts again", async () => {
+Deno.test("Future.cancel cancels waits and dependents, and resubmitting runs the task again", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   const inc = (x: number) => x + 1;
@@ -144,7 +144,7 @@ Deno.test("Future.cancel cancels waits and dependents, and a new submit starts a
   assertEquals(again.status, "finished");
 });
 
-Deno.test("Future.cancel leaves the task to other clients, and with force takes it from them", async () => {
+Deno.test("Future.cancel keeps the task for other clients, unless force is set", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   const other = await cluster.connect();
@@ -161,7 +161,7 @@ Deno.test("Future.cancel leaves the task to other clients, and with force takes 
   await assertRejects(() => theirs2.result(), CancelledError, "was cancelled: by force");
 });
 
-Deno.test("Future.retry runs a failed task again, from a dependent too", async () => {
+Deno.test("Future.retry reruns a failed task, also when called on a dependent", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const failed = client.submit(failsFirst, "a");
@@ -177,7 +177,7 @@ Deno.test("Future.retry runs a failed task again, from a dependent too", async (
   assertEquals(await client.gather([dependent, root]), [20, 2]);
 });
 
-Deno.test("Future.retry of a task that the scheduler does not rerun reports its state again", async () => {
+Deno.test("Future.retry restores the Future's status if the scheduler does not rerun the task", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const failed = client.submit((): number => {
@@ -188,7 +188,7 @@ Deno.test("Future.retry of a task that the scheduler does not rerun reports its 
   await assertRejects(() => failed.result(), TaskError, "always");
 });
 
-Deno.test("Future.addDoneCallback is called once it ended, or soon if it has", async () => {
+Deno.test("Future.addDoneCallback fires when the task finishes, or soon if it has already finished", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const future = client.submit(() => 1);
@@ -230,7 +230,7 @@ Deno.test("Client.nthreads, hasWhat and processing report on each worker", async
   ]);
 });
 
-Deno.test("asCompleted.batches yields all that have ended since the last step, also added ones", async () => {
+Deno.test("asCompleted.batches yields all Futures that finished since the last batch, including ones added later", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const early = client.map((x: number) => x, [1, 2, 3]);
@@ -244,7 +244,7 @@ Deno.test("asCompleted.batches yields all that have ended since the last step, a
   assertThrows(() => completed.add(early), TypeError, "its loop has ended");
 });
 
-Deno.test("asCompleted.batches gives up by time-out, and can be left while it waits", async () => {
+Deno.test("asCompleted.batches can time out, and can be closed while it waits", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const future = cluster.client.submit(() => 1);
   await assertRejects(() => asCompleted([future], { timeout: 1 }).batches().next(), TimeoutError);
@@ -254,14 +254,14 @@ Deno.test("asCompleted.batches gives up by time-out, and can be left while it wa
   assertEquals(await waiting, { done: true, value: undefined });
 });
 
-Deno.test("Future.exception goes on if the task is retried just as it has failed", async () => {
+Deno.test("Future.exception keeps waiting if the task is retried right after it failed", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   const future = cluster.client.submit(failsFirst, "retried by a callback");
   future.addDoneCallback(() => future.retry());
   assertEquals(await future.exception(), undefined);
 });
 
-Deno.test("Waits for a Future end with its release, even if another Future with its key is kept", async () => {
+Deno.test("Releasing a Future ends waits for it, even if another Future with the same key is kept", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 0 });
   const [released, twin] = cluster.client.map((x: number) => x, [1, 1]) as [Future<number>, Future<number>];
   const options = { timeout: "1m" };

@@ -32,7 +32,7 @@ Deno.test("Graphs of delayed tasks", async (t) => {
     assertNotEquals(client.compute(once).key, client.compute(delayed(count, { pure: false })()).key);
   });
 
-  await t.step("graph names its tasks, and refuses values that are not tasks", async () => {
+  await t.step("graph uses the given task names, and rejects values that are not tasks", async () => {
     const a = inc(1);
     const { a: first, b } = client.graph({ a, b: add(a, 2) });
     assertEquals([first.key.startsWith("a-"), b.key.startsWith("b-"), await b.result()], [true, true, 4]);
@@ -56,7 +56,7 @@ Deno.test("Graphs of delayed tasks", async (t) => {
     assertEquals(calls, before + 1);
   });
 
-  await t.step("compute takes options of tasks, which override those of the client", async () => {
+  await t.step("compute accepts per-task options, which override the client's", async () => {
     const flaky = delayed((from: number) => {
       const runs = globalThis as { runs?: number };
       runs.runs = (runs.runs ?? from) + 1;
@@ -67,7 +67,7 @@ Deno.test("Graphs of delayed tasks", async (t) => {
     assertEquals([await future.result(), future.key as string], [3, "flaky"]);
   });
 
-  await t.step("compute keeps nothing of a graph that it can't send", async () => {
+  await t.step("compute leaves nothing behind if it can't send the graph", async () => {
     await client.gather([]);
     const before = Object.values(await client.hasWhat()).flat().length;
     assertThrows(() => client.compute([inc(41), inc((() => 1) as never)]), SerializationError, "args[0]");
@@ -79,7 +79,7 @@ Deno.test("Graphs of delayed tasks", async (t) => {
     assert(Object.values(await client.hasWhat()).flat().length <= before + 1);
   });
 
-  await t.step("a task that fails fails those that need it", async () => {
+  await t.step("a failed task fails its dependents", async () => {
     const broken = delayed((): number => {
       throw new RangeError("no");
     })();
@@ -102,7 +102,7 @@ Deno.test("Graphs of delayed tasks", async (t) => {
   });
 });
 
-Deno.test("compute refuses different calls with one key", async () => {
+Deno.test("compute rejects different calls with the same key", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const load = delayed((x: number) => x + 1, { key: "load" });
@@ -115,7 +115,7 @@ Deno.test("compute refuses different calls with one key", async () => {
   assertEquals(await client.gather(client.compute([load(5), load(5)])), [6, 6]);
 });
 
-Deno.test("compute submits inputs again while their Futures are held: they may be out of date", async () => {
+Deno.test("compute resubmits inputs even while their Futures are held, because they may be out of date", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const numbers = [1, 2];

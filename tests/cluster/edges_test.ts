@@ -12,7 +12,7 @@ import { startCluster } from "../support/clusters/cluster.ts";
 
 const sum = (a: Float64Array) => a.reduce((x, y) => x + y, 0);
 
-Deno.test("Client.submit and scatter take buffers as they are at the call; the program may reuse them", async () => {
+Deno.test("Client.submit and scatter snapshot buffers at call time, so the caller may reuse them", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client } = cluster;
   const buffer = new Float64Array(10_000);
@@ -33,7 +33,7 @@ Deno.test("Future.result rejects if the Future is released before a large result
   await assertRejects(() => waiting, CancelledError);
 });
 
-Deno.test("Client.gather gives each place its own value, and resolves Sets and iterators", async () => {
+Deno.test("Client.gather returns a separate value for each occurrence of a Future, and resolves Sets and iterators", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client } = cluster;
   const large = client.submit(() => new Uint8Array(100_000));
@@ -49,7 +49,7 @@ Deno.test("Client.gather gives each place its own value, and resolves Sets and i
   await assertRejects(() => client.gather([new Box()]), TypeError, `"value[0].inside"`);
 });
 
-Deno.test("Client.submit refuses a released Future, and one of another scheduler; gather takes it", async () => {
+Deno.test("Client.submit rejects a released Future, and one from another scheduler, which gather accepts", async () => {
   await using here = await startCluster({ nWorkers: 1, protocol: "tcp" });
   await using there = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const released = here.client.submit(() => 1);
@@ -79,7 +79,7 @@ Deno.test("Future.addDoneCallback survives an async callback that rejects", asyn
   assertEquals(await future.result(), 1);
 });
 
-Deno.test("asCompleted ends when it is left before its first step", async () => {
+Deno.test("asCompleted ends when it is closed before its first iteration", async () => {
   await using cluster = await startCluster({ nWorkers: 0, protocol: "tcp" });
   const futures = asCompleted([cluster.client.submit(() => 1)]);
   assertEquals(await futures.return?.(), { done: true, value: undefined });
@@ -101,7 +101,7 @@ Deno.test("A dependent that is submitted again right after a cancellation is com
   await assertRejects(() => dependent.result(), CancelledError);
 });
 
-Deno.test("Client.connect gives up in time if nobody answers its registration", async () => {
+Deno.test("Client.connect times out if its registration gets no reply", async () => {
   const silent = await listen("tcp://127.0.0.1:0", {
     onComm: async (comm) => {
       await comm.read().catch(() => {});
@@ -121,7 +121,7 @@ Deno.test("Client.connect gives up in time if nobody answers its registration", 
   await silent.close();
 });
 
-Deno.test("A closed client says so, and cancels what it was fetching", async () => {
+Deno.test("A closed client reports that it is closed, and cancels its pending fetches", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const client = await cluster.connect();
   const large = client.submit(() => new Uint8Array(20_000_000));

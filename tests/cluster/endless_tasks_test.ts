@@ -24,7 +24,7 @@ const WAYS: Readonly<Record<string, (future: Future<void>, client: Client) => un
 };
 
 for (const [name, task] of Object.entries({ waits, spins })) {
-  Deno.test(`Worker goes on after a task that ${name} for ever and is not wanted any more`, async (t) => {
+  Deno.test(`Worker keeps working after a task that ${name} forever is no longer wanted`, async (t) => {
     for (const [way, giveUp] of Object.entries(WAYS)) {
       await t.step(way, async () => {
         await using cluster = await startCluster();
@@ -37,7 +37,7 @@ for (const [name, task] of Object.entries({ waits, spins })) {
     }
   });
 
-  Deno.test(`Worker replaces its threads when all of them have a cancelled task that ${name} for ever`, async () => {
+  Deno.test(`Worker replaces its threads when each is stuck in a cancelled task that ${name} forever`, async () => {
     await using cluster = await startCluster({ nWorkers: 1, nthreads: 2 });
     await using endless = new EndlessTasks();
     const { client } = cluster;
@@ -45,7 +45,7 @@ for (const [name, task] of Object.entries({ waits, spins })) {
     await checkSmallTasks(client);
   });
 
-  Deno.test(`Scheduler moves tasks away from behind one that ${name} for ever`, async () => {
+  Deno.test(`Scheduler moves tasks that are queued behind a task that ${name} forever`, async () => {
     await using cluster = await startCluster();
     await using endless = new EndlessTasks();
     const { client } = cluster;
@@ -82,7 +82,7 @@ Deno.test("Status, log and thread count report a cancelled task that can't be st
   while (Object.values(await client.nthreads())[0] !== 2);
 });
 
-Deno.test("Worker waits for a cancelled task as long as distributed.worker.cancel-grace says", async () => {
+Deno.test("Worker waits for a cancelled task for the duration of distributed.worker.cancel-grace", async () => {
   using log = new LogWatch();
   await using cluster = await startCluster({ nWorkers: 0 });
   const config = new Config().with({ "distributed.worker.cancel-grace": "2s" });

@@ -69,7 +69,7 @@ async function errorClasses(): Promise<{ file: string; name: string }[]> {
   return classes.filter(({ base }) => isError(base));
 }
 
-Deno.test("DistributedError is the base of every class of errors that reaches programs, and all are exported", async () => {
+Deno.test("Every error class that reaches user code extends DistributedError and is exported", async () => {
   const inside = new Set(Object.values(INSIDE).flat());
   const unused = new Set(inside);
   const wrong: string[] = [];

@@ -30,7 +30,7 @@ Deno.test("Worker logs each failed run of a task: key, attempt, function, argume
   assertEquals(counted, 2);
 });
 
-Deno.test("The failure of a forgotten Future is logged, unless the program has seen it", async () => {
+Deno.test("The failure of a garbage-collected Future is logged, unless user code has observed it", async () => {
   const script = new URL("../support/fixtures/forgotten_failure.ts", import.meta.url).href;
   const { code, stderr } = await runToEnd({
     command: [Deno.execPath(), "run", "-A", "--no-check", "--v8-flags=--expose-gc", script],
@@ -77,7 +77,7 @@ Deno.test("A released Future logs a failure that user code never observed, not e
   assertMatch(told[0] ?? "", /RangeError: unseen/);
 });
 
-Deno.test("A task that fails again is a new failure, though the program saw the first one", async () => {
+Deno.test("A task that fails again counts as a new failure, even if user code observed the first one", async () => {
   using log = new LogWatch();
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const client = cluster.client.with({ key: "x" });
@@ -100,7 +100,7 @@ Deno.test("A task that fails again is a new failure, though the program saw the 
   assertEquals(told(), 2);
 });
 
-Deno.test("A program without permission to read this package is told so, once", async () => {
+Deno.test("A program without permission to read this package gets one warning", async () => {
   const script = new URL("../support/fixtures/local_client.ts", import.meta.url).href;
   const { code, stderr } = await runToEnd({
     command: [Deno.execPath(), "run", "--no-prompt", "--allow-net", "--no-check", script],
@@ -110,7 +110,7 @@ Deno.test("A program without permission to read this package is told so, once", 
   assertEquals(stderr.match(/allow-read/g)?.length, 1, stderr);
 });
 
-Deno.test("A program that is done and does not end is told that its client is open", async () => {
+Deno.test("A program that has finished but does not exit is warned that its client is still open", async () => {
   const script = new URL("../support/fixtures/lingering_program.ts", import.meta.url).href;
   await using program = new TestProcess({
     command: [Deno.execPath(), "run", "-A", "--no-check", script],
@@ -122,7 +122,7 @@ Deno.test("A program that is done and does not end is told that its client is op
   assertEquals(program.stdout, "2\npending\n");
 });
 
-Deno.test("A client logs the first unseen failures of each kind, and counts the others", async () => {
+Deno.test("A client logs the first unobserved failures of each kind, and counts the rest", async () => {
   using log = new LogWatch();
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client } = cluster;

@@ -24,7 +24,7 @@ import {
 } from "../../mod.ts";
 import { LogWatch } from "../support/logs.ts";
 
-Deno.test("Deno.inspect shows what a Future, a Client, a LocalCluster and the roles are", async () => {
+Deno.test("Deno.inspect shows a readable summary of a Future, a Client, a LocalCluster and the roles", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 1 });
   await using client = await cluster.connectClient();
   const future = client.submit((x) => x + 1, 1);
@@ -106,7 +106,7 @@ Deno.test("FunctionSourceError names the file and the line of the call that subm
   }
 });
 
-Deno.test("asCompleted takes more Futures while it goes on", async () => {
+Deno.test("asCompleted accepts more Futures during iteration", async () => {
   await using client = await Client.connect(undefined, { security: {} });
   const first = client.map((x: number) => x, [1, 2]);
   const ends = asCompleted(first);
@@ -121,7 +121,7 @@ Deno.test("asCompleted takes more Futures while it goes on", async () => {
   assertEquals(seen.sort((a, b) => a - b), [1, 2, 10, 20]);
 });
 
-Deno.test("A large argument is warned about once, with the fix", async () => {
+Deno.test("A large argument causes one warning, which suggests the fix", async () => {
   await using client = await Client.connect(undefined, { security: {} });
   using log = new LogWatch();
   const length = (x: Float64Array) => x.length;
@@ -133,7 +133,7 @@ Deno.test("A large argument is warned about once, with the fix", async () => {
   );
 });
 
-Deno.test("loadConfig takes old names of settings as Dask does, with its warning", () => {
+Deno.test("loadConfig accepts deprecated setting names with a warning, as Dask does", () => {
   using log = new LogWatch();
   const config = loadConfig({ env: { DASK_WORKER_TTL: "7s", DASK_TCP_TIMEOUT: "9s" } });
   assertEquals(config.seconds("distributed.scheduler.worker-ttl"), 7);
@@ -157,7 +157,7 @@ Deno.test("loadConfig lets the old name of a setting override the new one, as Da
   }
 });
 
-Deno.test("Client.gather leaves out what failed, if it is told to", async () => {
+Deno.test("Client.gather can skip failed tasks", async () => {
   await using client = await Client.connect(undefined, { security: {} });
   const futures = client.map((x: number) => {
     if (x === 2) throw new Error("two");

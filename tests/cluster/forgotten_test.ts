@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 
-Deno.test("Futures that a program forgets are released, and their results freed; one that it keeps stays", async () => {
+Deno.test("Unreferenced Futures are released and their results freed, while a referenced Future is kept", async () => {
   const script = new URL("../support/fixtures/forgotten.ts", import.meta.url);
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
     args: ["run", "-A", "--quiet", "--no-check", "--v8-flags=--expose-gc", script.href],

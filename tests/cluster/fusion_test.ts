@@ -32,7 +32,7 @@ Deno.test("Fused chains", async (t) => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client, scheduler, security } = cluster;
 
-  await t.step("are one task, whose key names the steps", async () => {
+  await t.step("run as one task, whose key names the steps", async () => {
     const keyOf = delayed(function tell(size: number) {
       return [size, currentTask().key];
     });
@@ -41,7 +41,7 @@ Deno.test("Fused chains", async (t) => {
     assertEquals(await future.result(), [3, future.key]);
   });
 
-  await t.step("are made by graph, persist and Delayed.compute, and by Dask's setting", async () => {
+  await t.step("can be enabled in graph, persist and Delayed.compute, and by Dask's setting", async () => {
     const ownKey = delayed((_: unknown) => currentTask().key);
     const last = ownKey(split("a b", " "));
     const twoKeys = delayed((first: string) => first === currentTask().key)(ownKey(0));
@@ -56,16 +56,19 @@ Deno.test("Fused chains", async (t) => {
     assertMatch(fusing.compute(last, { fuse: false }).key, /^lambda-/);
   });
 
-  await t.step("take inputs, and put each result wherever it stands in the next arguments", async () => {
-    const pair = delayed((a: number, b: number) => [a, b]);
-    const wrap = delayed((all: { at: Date; one: number[]; more: Map<string, number[]> }) => all);
-    const first = pair(await client.scatter(1), count([0, 0]));
-    const given = { at: new Date(5), one: first, more: new Map([["k", first]]) };
-    const expected = { at: new Date(5), one: [1, 2], more: new Map([["k", [1, 2]]]) };
-    assertEquals(await wrap(given).compute(FUSED), expected);
-  });
+  await t.step(
+    "accept inputs, and pass each result at its position in the next step's arguments",
+    async () => {
+      const pair = delayed((a: number, b: number) => [a, b]);
+      const wrap = delayed((all: { at: Date; one: number[]; more: Map<string, number[]> }) => all);
+      const first = pair(await client.scatter(1), count([0, 0]));
+      const given = { at: new Date(5), one: first, more: new Map([["k", first]]) };
+      const expected = { at: new Date(5), one: [1, 2], more: new Map([["k", [1, 2]]]) };
+      assertEquals(await wrap(given).compute(FUSED), expected);
+    },
+  );
 
-  await t.step("give each step arguments of its own", async () => {
+  await t.step("give each step its own copy of its arguments", async () => {
     const grow = delayed((list: number[], before: number) => 10 * before + list.push(0));
     const list = [0];
     assertEquals(await grow(list, grow(list, grow(list, 0))).compute(FUSED), 222);
@@ -78,7 +81,7 @@ Deno.test("Fused chains", async (t) => {
     assertEquals(await twice(later(twice(later(count([0]))))).compute(FUSED), 10);
   });
 
-  await t.step("give a step that may use `buffer` an array that has one of its own", async () => {
+  await t.step("give a step that may access `buffer` an array with its own ArrayBuffer", async () => {
     const rest = delayed((length: number) => Uint8Array.from({ length }, (_, i) => i).subarray(8));
     const first = delayed((bytes: Uint8Array) => new DataView(bytes.buffer).getUint8(0));
     assertEquals(await client.gather(client.compute([first(rest(16)), first(rest(1e6))], FUSED)), [8, 8]);
@@ -86,7 +89,7 @@ Deno.test("Fused chains", async (t) => {
     assertEquals(await client.gather(client.compute([offset(rest(16)), offset(rest(1e6))], FUSED)), [0, 0]);
   });
 
-  await t.step("take a small table as an argument of a later step", async () => {
+  await t.step("accept a small table as an argument of a later step", async () => {
     const table = Array.from({ length: 1000 }, (_, id) => ({ id, at: new Date(id) }));
     const find = delayed((rows: typeof table, index: number) => [rows[index], currentTask().key]);
     const future = client.compute(find(table, count([0, 0])), FUSED);
@@ -94,7 +97,7 @@ Deno.test("Fused chains", async (t) => {
     assertMatch(future.key, /^fused_/);
   });
 
-  await t.step("have one key for an impure task, and another for the next call", () => {
+  await t.step("keep the same key for one impure task, and get a new key for the next call", () => {
     const impure = delayed(() => "a b", { pure: false });
     const chainOf = (text: Delayed<string>) => client.compute(count(split(text, " ")), FUSED).key;
     const text = impure();
@@ -102,7 +105,7 @@ Deno.test("Fused chains", async (t) => {
     assertNotEquals(chainOf(text), chainOf(impure()));
   });
 
-  await t.step("fail with the error of their step, and with its line", async () => {
+  await t.step("fail with the error and source line of the failing step", async () => {
     const fail = delayed(function refuse(size: number): number[] {
       throw new RangeError(`${size} are too many`);
     });
@@ -116,7 +119,7 @@ Deno.test("Fused chains", async (t) => {
     assertMatch(log.lines.join("\n"), /Arguments: \[\[0,0\]\], then \[null\], then \[null\]\n/);
   });
 
-  await t.step("begin no further step when they are cancelled", async () => {
+  await t.step("start no further steps once cancelled", async () => {
     const wait = delayed(async () => {
       const { signal } = currentTask();
       {
@@ -132,13 +135,13 @@ Deno.test("Fused chains", async (t) => {
     assertEquals(await client.submit(tally, "after").result(), before + 1);
   });
 
-  await t.step("refuse a released Future at its place in the arguments of its step", async () => {
+  await t.step("reject a released Future, and report its position in the step's arguments", async () => {
     const gone = await client.scatter("gone");
     gone.release();
     assertThrows(() => client.compute(count(split("a b", gone)), FUSED), TypeError, '"args[1]"');
   });
 
-  await t.step("let no step change an input that others have", async () => {
+  await t.step("do not let a step modify a shared input", async () => {
     const table = await client.scatter({ column: new Float64Array(LENGTH), names: ["a"] });
     type Table = { column: Float64Array; names: string[] };
     const change = delayed(({ column, names }: Table, i: number) => (column[0] = names.push(`${i}`)));
@@ -154,7 +157,7 @@ Deno.test("Fused chains", async (t) => {
   });
 });
 
-Deno.test("A fused chain goes on after the call of an actor, whatever task ran before it", async () => {
+Deno.test("A fused chain continues after an actor call, whichever task ran before it", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   await using actor = await client.actor(() => ({ one: () => 1 }));
@@ -165,7 +168,7 @@ Deno.test("A fused chain goes on after the call of an actor, whatever task ran b
   await failing.exception();
 });
 
-Deno.test("A fused chain frees what its earlier steps took and returned", async () => {
+Deno.test("A fused chain frees the inputs and results of its earlier steps", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   await cluster.addWorker({ threadHeap: "200MB" });
   const { client } = cluster;
@@ -211,7 +214,7 @@ const JOINS: readonly ((parts: Parts) => Float64Array)[] = [
   ({ first, second = first }) => new Float64Array(second.buffer).fill(first[0] as number, 0, 10),
 ];
 
-Deno.test("Fused chains of arrays give the numbers that separate tasks give", async () => {
+Deno.test("Fused chains of array operations give the same results as separate tasks", async () => {
   await using _cluster = await startCluster({ nWorkers: 1 });
   const make = delayed((length: number) => new Float64Array(length).fill(1), { pure: false });
   const choices = fc.array(fc.tuple(fc.nat(ARRAY_STEPS.length - 1), fc.nat(JOINS.length - 1)), {

@@ -70,7 +70,7 @@ function filesOf(program: string): Record<string, string> {
   };
 }
 
-Deno.test("remoteModule: scopes, workspaces and mapped paths count as they do in the program", async () => {
+Deno.test("remoteModule: import map scopes, workspaces and mapped paths resolve as they do in the client program", async () => {
   const folder = await Deno.realPath(await Deno.makeTempDir({ prefix: "import-maps-" }));
   await using _folder = { [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0 });
@@ -98,7 +98,7 @@ for (const path of ${JSON.stringify(Object.keys(MODULES))}) {
   }
 });
 
-Deno.test("remoteModule: a name for a package of npm is sent as that, and not as its place in the cache", async () => {
+Deno.test("remoteModule: an alias of an npm package is sent as an npm specifier, not as its cache path", async () => {
   const folder = await Deno.makeTempDir({ prefix: "import-maps-" });
   await using _folder = { [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
   await Deno.writeTextFile(`${folder}/tasks.js`, 'export { parse } from "acorn";');

@@ -12,7 +12,7 @@ import { Scheduler, Security } from "../../mod.ts";
 import { call } from "../../comm/rpc/call.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
-Deno.test("A graph of more tasks than fit into one part is computed, each task with the results that it takes", async () => {
+Deno.test("A graph that is sent in several parts is computed, and each task gets the right inputs", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });
   const { client } = cluster;
   const numbers = Array.from({ length: 2500 }, (_, i) => i);
@@ -22,7 +22,7 @@ Deno.test("A graph of more tasks than fit into one part is computed, each task w
 });
 
 for (const protocol of ["tcp", "tls"] as const) {
-  Deno.test(`A scheduler has released all that a client wanted once the client is closed, over ${protocol}`, async () => {
+  Deno.test(`The scheduler has released all of a client's keys once the client is closed, over ${protocol}`, async () => {
     const secured = protocol === "tls" ? { security: await Security.temporary() } : {};
     await using scheduler = await Scheduler.start({
       host: "127.0.0.1",

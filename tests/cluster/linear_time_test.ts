@@ -23,7 +23,7 @@ function linkedList<T>(length: number, value: T): Link<T> | undefined {
   return next;
 }
 
-Deno.test("compute and gather take a long linked list with a task in each node", async () => {
+Deno.test("compute and gather handle a long linked list with a task in each node", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   const futures: unknown = cluster.client.compute<unknown>(linkedList(50_000, delayed(inc)(1)));
   let sum = 0;
@@ -32,7 +32,7 @@ Deno.test("compute and gather take a long linked list with a task in each node",
   assertEquals(sum, 100_000);
 });
 
-Deno.test("submit refuses a long linked list of Futures before their paths fill the memory", async () => {
+Deno.test("submit rejects a long linked list of Futures before their paths exhaust memory", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 0 });
   const list = linkedList(10_000, cluster.client.submit(inc, 1));
   assertThrows(() => cluster.client.submit((_: unknown) => 0, list), MessageTooLarge, "nested too deeply");
@@ -62,7 +62,7 @@ function assertLess(count: number, limit: number): void {
   assertEquals(count < limit, true, `${count} is not less than ${limit}`);
 }
 
-Deno.test("Many calls of an actor that is disposed of fail in linear time", async () => {
+Deno.test("Many pending calls of a disposed actor fail in linear time", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   const actor = await cluster.client.actor(() => ({ hang: () => new Promise(() => {}) }));
   const first = actor.hang();
@@ -73,7 +73,7 @@ Deno.test("Many calls of an actor that is disposed of fail in linear time", asyn
   assertEquals(new Set((await calls).map(({ status }) => status)), new Set(["rejected"]));
 });
 
-Deno.test("A subscription that is far behind is read in linear time", async () => {
+Deno.test("A subscription with a large backlog is read in linear time", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 0 });
   const topic = cluster.client.topic<number>("numbers");
   await using news = await topic.subscribe();
@@ -84,7 +84,7 @@ Deno.test("A subscription that is far behind is read in linear time", async () =
   assertLess(moves, 10 * MANY);
 });
 
-Deno.test("Futures of one task that was submitted in many turns are released in linear time", async () => {
+Deno.test("Futures of one task that was submitted in many event-loop turns are released in linear time", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   const futures: Future<number>[] = [];
   for (let i = 0; i < MANY; i++) futures.push(await Promise.resolve(cluster.client.submit(inc, 1)));
@@ -95,7 +95,7 @@ Deno.test("Futures of one task that was submitted in many turns are released in 
   assertEquals(new Set(others.map(({ status }) => status)), new Set(["cancelled"]));
 });
 
-Deno.test("Streams that share a signal share one listener, as each would slow down the next", async () => {
+Deno.test("Streams that share a signal share one abort listener, because adding listeners gets slower with each one", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 0 });
   const controller = new AbortController();
   const { signal } = controller;

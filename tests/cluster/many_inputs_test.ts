@@ -14,7 +14,7 @@ Deno.test("A task with many small inputs", async (t) => {
   const first = client.with({ workers: ["w0"], pure: false });
 
   for (const worker of ["w1", "processes"]) {
-    await t.step(`gets each in its place on ${worker}`, async () => {
+    await t.step(`gets each input in the right position on ${worker}`, async () => {
       // Two of them can't be carried: a large one, and one that is no plain data.
       const make = (i: number) => i === 7 ? "ü".repeat(500) : i === 8 ? new Date(i) : { i, text: `é${i}` };
       const values = NUMBERS.map(make);
@@ -31,18 +31,21 @@ Deno.test("A task with many small inputs", async (t) => {
     });
   }
 
-  await t.step("gets its own copy of each, and one object for a result that it takes twice", async () => {
-    const lists = first.map((i: number) => [i], NUMBERS);
-    await wait(lists);
-    const change = (all: number[][], more: number) => all.map((list) => list.push(more));
-    for (const more of [1, 2]) {
-      assertEquals(await client.submit(change, lists, more).result(), NUMBERS.map(() => 2));
-    }
-    const isSame = (all: number[][]) => all[0] === all.at(-1);
-    assertEquals(await client.submit(isSame, [...lists, ...lists.slice(0, 1)]).result(), true);
-  });
+  await t.step(
+    "gets its own copy of each input, and the same object for an input that is passed twice",
+    async () => {
+      const lists = first.map((i: number) => [i], NUMBERS);
+      await wait(lists);
+      const change = (all: number[][], more: number) => all.map((list) => list.push(more));
+      for (const more of [1, 2]) {
+        assertEquals(await client.submit(change, lists, more).result(), NUMBERS.map(() => 2));
+      }
+      const isSame = (all: number[][]) => all[0] === all.at(-1);
+      assertEquals(await client.submit(isSame, [...lists, ...lists.slice(0, 1)]).result(), true);
+    },
+  );
 
-  await t.step("can make an actor", async () => {
+  await t.step("can create an actor", async () => {
     class Total {
       readonly all: number[];
       constructor(all: number[]) {
@@ -65,7 +68,7 @@ Deno.test("A task with many small inputs", async (t) => {
   });
 });
 
-Deno.test("A task with many small inputs goes on when their only holder dies, and they are not lost", async () => {
+Deno.test("A task with many small inputs completes if their only holder dies, and the inputs are not lost", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 2 });
   const [one, other] = [cluster.client.with({ workers: ["w1"] }), cluster.client.with({ workers: ["w2"] })];
   const parts = one.map((i: number) => [i], NUMBERS); // no other worker may compute them again

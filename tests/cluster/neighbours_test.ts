@@ -4,7 +4,7 @@ import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { CancelledError, currentTask, delayed, remoteModule, SerializationError, span } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
-Deno.test("Tasks of one function count each in its own span", async () => {
+Deno.test("Tasks of the same function are each counted in their own span", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const same = (n: number) => n;
@@ -15,7 +15,7 @@ Deno.test("Tasks of one function count each in its own span", async () => {
   assertEquals(spans.map(({ name, results }) => `${name} ${results}`).sort(), ["first 2", "second 1"]);
 });
 
-Deno.test("A signal of an input cancels no equal task whose input is without it", async () => {
+Deno.test("Aborting an input's signal does not cancel an identical task whose input has no signal", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const [job, part] = [new AbortController(), new AbortController()];
@@ -28,7 +28,7 @@ Deno.test("A signal of an input cancels no equal task whose input is without it"
   assertEquals(await free?.result(), 2);
 });
 
-Deno.test("A function of a module gets one array for a Future in two places", async () => {
+Deno.test("A module function gets the same array for a Future that is passed twice", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const source = "export const isOne = (x, y) => { y[0] = 7; return x[0] === 7; };";
   const { isOne } = remoteModule<{ isOne(x: Float64Array, y: Float64Array): boolean }>(
@@ -44,7 +44,7 @@ Deno.test("A Future is found in a long sparse array", async () => {
   assertEquals(await cluster.client.submit((all: unknown[]) => all[5], sparse).result(), 1);
 });
 
-Deno.test("A retry policy applies as it was given", async () => {
+Deno.test("A retry policy applies as it was when it was passed", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const retries = { times: 2, delay: 0 };
   const retrying = cluster.client.with({ retries });
@@ -55,7 +55,7 @@ Deno.test("A retry policy applies as it was given", async () => {
   await retrying.compute(third()).result();
 });
 
-Deno.test("A string that the wire would mistake for a key or a payload fails the call that passed it", async () => {
+Deno.test("A string that the wire format would mistake for a key or a payload fails the call that passed it", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client } = cluster;
   const one = client.submit(() => 1);

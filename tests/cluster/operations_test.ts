@@ -42,7 +42,7 @@ async function checkServed(address: string, table: OperationTable): Promise<void
   assertEquals(await answerOf(address, ENDS_ROLE), "OK");
 }
 
-Deno.test("Roles serve every operation in their tables, and refuse with a message those marked as lacking", async () => {
+Deno.test("Roles serve every operation in their tables, and reject unimplemented ones with a message", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { scheduler, workers: [worker] } = cluster;
   assert(worker !== undefined);
@@ -52,7 +52,7 @@ Deno.test("Roles serve every operation in their tables, and refuse with a messag
   await scheduler.finished;
 });
 
-Deno.test("Roles raise an exception at Python's peers for what they lack", async () => {
+Deno.test("Unimplemented operations raise an exception in Python peers", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { scheduler, workers: [worker] } = cluster;
   assert(worker !== undefined);
@@ -131,7 +131,7 @@ Deno.test("ncores, has_what and processing answer for the workers that a request
   assertEquals(Object.keys(await call(comm, ncores, { workers: null })).length, 3);
 });
 
-Deno.test("Scheduler takes values by the request update_data, and goes on", async () => {
+Deno.test("Scheduler accepts scattered values through an update_data request, and keeps running", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { scheduler, workers: [worker] } = cluster;
   assert(worker !== undefined);

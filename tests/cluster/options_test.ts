@@ -22,7 +22,7 @@ Deno.test("Client.submit computes the same function with the same arguments once
   assertNotEquals(await client.submit(random, 1).result(), value);
 });
 
-Deno.test("Client.with makes impure keys, explicit keys, and keys with a given prefix", async () => {
+Deno.test("Client.with supports impure keys, explicit keys, and key prefixes", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const inc = (x: number) => x + 1;
@@ -40,7 +40,7 @@ Deno.test("Client.with makes impure keys, explicit keys, and keys with a given p
   assertEquals(await client.gather(mapped), [2, 3]);
 });
 
-Deno.test("Client.with runs tasks on the workers named, by name or address", async () => {
+Deno.test("Client.with restricts tasks to the given workers, by name or address", async () => {
   await using cluster = await startCluster();
   const { client, workers } = cluster;
   const [first, second] = workers;
@@ -56,7 +56,7 @@ Deno.test("Client.with runs tasks on the workers named, by name or address", asy
   assertEquals(await wish.result(), 7);
 });
 
-Deno.test("Client.with runs a failing task again as often as retries says", async () => {
+Deno.test("Client.with retries a failing task up to the given number of retries", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const flaky = (name: string, fails: number): number => {
@@ -69,7 +69,7 @@ Deno.test("Client.with runs a failing task again as often as retries says", asyn
   await assertRejects(() => client.with({ retries: 1 }).submit(flaky, "b", 2).result(), TaskError, "try 2");
 });
 
-Deno.test("Client.with begins tasks of higher priority earlier", async () => {
+Deno.test("Client.with starts tasks of higher priority first", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   const note = (name: string): number => {
@@ -85,7 +85,7 @@ Deno.test("Client.with begins tasks of higher priority earlier", async () => {
   assertEquals(await client.gather([high, usual, low]), [1, 2, 3]);
 });
 
-Deno.test("Client.with cancels its tasks that have not ended when its signal is aborted", async () => {
+Deno.test("Client.with cancels its unfinished tasks when its signal is aborted", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   const controller = new AbortController();
@@ -102,7 +102,7 @@ Deno.test("Client.with cancels its tasks that have not ended when its signal is 
   assertEquals([...await client.processing().then(Object.values)].flat(), []);
 });
 
-Deno.test("Client.with refuses options that it does not know or can't use, by name", async () => {
+Deno.test("Client.with rejects unknown and invalid options, and names the option", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const refused: readonly (readonly [Record<string, unknown>, string])[] = [
     [{ timeOut: "1s" }, `Client.with has no option "timeOut"`],

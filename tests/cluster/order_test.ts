@@ -63,14 +63,14 @@ const endTurn = (client: Client) => client.schedulerInfo();
 
 const TWELVE = Array.from({ length: 12 }, (_, i) => i);
 
-Deno.test("Tasks begin in the order of their submission if each has options of its own", async () => {
+Deno.test("Tasks start in submission order if each has its own options", async () => {
   const begun = await begunAfter((client) =>
     Promise.resolve(TWELVE.map((i) => client.with({ retries: i % 3 }).submit(note, i)))
   );
   assertEquals(begun, TWELVE);
 });
 
-Deno.test("Tasks begin in the order of their submission if each is submitted in a turn of its own", async () => {
+Deno.test("Tasks start in submission order if each is submitted in a separate event-loop turn", async () => {
   const begun = await begunAfter(async (client) => {
     const futures: Future<unknown>[] = [];
     for (const i of TWELVE) {
@@ -82,7 +82,7 @@ Deno.test("Tasks begin in the order of their submission if each is submitted in 
   assertEquals(begun, TWELVE);
 });
 
-Deno.test("Tasks of several maps begin in the order of the maps, whatever takes their results", async () => {
+Deno.test("Tasks of several maps start in the order of the maps, regardless of their dependents", async () => {
   const begun = await begunAfter(async (client) => {
     const first = client.map(note, TWELVE.slice(0, 4));
     const second = client.with({ pure: false }).map(note, TWELVE.slice(4, 8));
@@ -94,7 +94,7 @@ Deno.test("Tasks of several maps begin in the order of the maps, whatever takes 
   assertEquals(begun, TWELVE);
 });
 
-Deno.test("Tasks that become ready together begin in the order of their submission", async () => {
+Deno.test("Tasks that become ready together start in submission order", async () => {
   const begun = await begunAfter((client) => {
     const input = client.submit(() => "input");
     return Promise.resolve(TWELVE.map((i) => client.submit(note, i, input)));
@@ -102,13 +102,13 @@ Deno.test("Tasks that become ready together begin in the order of their submissi
   assertEquals(begun, TWELVE);
 });
 
-Deno.test("Tasks start in the order of their submission if the thread prefetches tasks", async () => {
+Deno.test("Tasks start in submission order if the thread prefetches tasks", async () => {
   const names = Array.from({ length: 1000 }, (_, i) => i);
   const begun = await begunAfter((client) => Promise.resolve(client.map(note, names)));
   assertEquals(begun, names);
 });
 
-Deno.test("An urgent task overtakes those that its worker was given before, one of many as well", async () => {
+Deno.test("A high-priority task overtakes tasks already assigned to its worker, also if it is one of many", async () => {
   const begun = await begunAfter(async (client) => {
     const many = client.map(note, TWELVE); // the first of them waits at the worker
     await endTurn(client);
@@ -119,7 +119,7 @@ Deno.test("An urgent task overtakes those that its worker was given before, one 
   assertEquals(begun.filter((name) => typeof name === "string"), ["a", "b", "c", "d"]);
 });
 
-Deno.test("A chain of higher priority overtakes tasks that a thread was given before", async () => {
+Deno.test("A chain of higher priority overtakes tasks already sent to a thread", async () => {
   const begun = await begunAfter(async (client) => {
     const many = client.map(note, TWELVE);
     await endTurn(client);

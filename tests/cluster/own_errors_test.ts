@@ -51,7 +51,7 @@ Deno.test("RunError keeps the errors of its workers if a task throws it", () => 
   assert(error instanceof api.RunError && error.errors[ADDRESS] instanceof RangeError);
 });
 
-Deno.test("TimeoutError is not the class of other errors of that name", () => {
+Deno.test("Other errors named TimeoutError do not become instances of this package's TimeoutError", () => {
   class TimeoutError extends Error {
     override readonly name = "TimeoutError";
   }
@@ -60,14 +60,14 @@ Deno.test("TimeoutError is not the class of other errors of that name", () => {
   }
 });
 
-Deno.test("TaskError that a task throws again is of the class that its name has in this program", () => {
+Deno.test("A TaskError that a task rethrows gets the client's error class of the same name", () => {
   class OnlyHere extends Error {}
   const inner = taskError(KEY, { name: "OnlyHere", message: "m" });
   api.registerErrorClass(OnlyHere);
   assert(thrown(inner) instanceof OnlyHere);
 });
 
-Deno.test("FunctionSourceError and CancelledError keep their class on the way through a worker", async () => {
+Deno.test("FunctionSourceError and CancelledError keep their class when they pass through a worker", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const refused = await client.submit(async () => {

@@ -6,7 +6,7 @@ import { assertEquals, assertNotEquals, assertThrows } from "@std/assert";
 import { delayed, FunctionSourceError, LocalCluster, readOnly, remoteModule } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
-Deno.test("Two Futures with one key are two values in a task, and one Future is one value", async (t) => {
+Deno.test("A task gets two values for two Futures with the same key, and one value for a repeated Future", async (t) => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const count = (line: string) => ({ words: line.split(" ").length });
@@ -31,7 +31,7 @@ Deno.test("Two Futures with one key are two values in a task, and one Future is 
   });
 });
 
-Deno.test("What a library adds to a built-in can't change a stored result", async (t) => {
+Deno.test("Methods that a library adds to a built-in can't modify a stored result", async (t) => {
   const additions = {
     "a method": ["Float64Array.prototype.scale = double", "(x) => x.scale()"],
     "a method with a listed name": ["Float64Array.prototype.trim = double", "(x) => x.trim()"],
@@ -52,7 +52,7 @@ Deno.test("What a library adds to a built-in can't change a stored result", asyn
   }
 });
 
-Deno.test("A wrong readOnly mark can't reach a stored result through another marked function", async () => {
+Deno.test("An incorrect readOnly mark can't modify a stored result through another readOnly function", async () => {
   // The workers of `startCluster` validate, and would fail the task that sees the change.
   await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, silenceLogs: "error" });
   await using connected = await cluster.connectClient();
@@ -77,7 +77,7 @@ Deno.test("An input whose `length` is a buffer is not shared", async () => {
   for (let i = 0; i < 4; i++) assertEquals(await client.submit(count, odd).result(), 1);
 });
 
-Deno.test("An array that a task has left in its thread never shows the data of a later task", async () => {
+Deno.test("An array that a task leaks in its thread is never overwritten with a later task's data", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const client = cluster.client.with({ pure: false });
   const counts = (word: string) => {
@@ -90,7 +90,7 @@ Deno.test("An array that a task has left in its thread never shows the data of a
   assertEquals((await client.submit(counts, "constructor").result())[0], 1);
 });
 
-Deno.test("A fused step can't change a value that the step before it keeps", async () => {
+Deno.test("A fused step can't modify a value that the previous step still references", async () => {
   await using _cluster = await startCluster({ nWorkers: 1 });
   const url = "data:text/javascript,const list = []; export const cached = () => list";
   const cached = delayed(remoteModule<{ cached(): number[] }>(url).cached, { pure: false });
@@ -99,7 +99,7 @@ Deno.test("A fused step can't change a value that the step before it keeps", asy
   for (let i = 0; i < 2; i++) assertEquals(await grow(pass(cached())).compute({ fuse: true }), 1);
 });
 
-Deno.test("A fused step gets a value that can't be serialized as it is, at any size", async () => {
+Deno.test("A fused step receives a non-serializable value unchanged, at any size", async () => {
   await using _cluster = await startCluster({ nWorkers: 1 });
   const make = delayed((length: number) => ({ x: new Float64Array(length), norm: () => length }));
   const use = delayed((given: { norm: () => number }) => given.norm());
@@ -108,27 +108,27 @@ Deno.test("A fused step gets a value that can't be serialized as it is, at any s
 
 const AT_TOP_LEVEL = true;
 
-Deno.test("A function that a worker would understand differently is refused", async (t) => {
+Deno.test("A function that would behave differently on a worker is rejected", async (t) => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const refusedName = (fn: () => unknown) =>
     assertThrows(() => client.submit(fn), FunctionSourceError).variable;
 
-  await t.step("for typeof on a name that its file declares around it", () => {
+  await t.step("if it applies typeof to a variable of an enclosing scope", () => {
     const DEBUG = AT_TOP_LEVEL;
     assertEquals(refusedName(() => typeof DEBUG), "DEBUG");
     assertEquals(refusedName(() => typeof AT_TOP_LEVEL), "AT_TOP_LEVEL");
     assertEquals(refusedName(() => typeof startCluster), "startCluster");
   });
 
-  await t.step("but not for a test of a global, even if another scope declares that name", async () => {
+  await t.step("but not if it tests for a global, even if another scope declares that name", async () => {
     const widthOf = (document: number[]) => document.length;
     // @ts-expect-error: Deno has no such global
     const test = () => [typeof document, typeof Deno];
     assertEquals([await client.submit(test).result(), widthOf([])], [["undefined", "object"], 0]);
   });
 
-  await t.step("for an assignment to its own name, but not to an inner variable of that name", async () => {
+  await t.step("if it assigns to its own name, but not to an inner variable of that name", async () => {
     const lazy = (0, eval)("(function square() { [square] = [() => 9]; return square() })");
     assertEquals(refusedName(lazy), "square");
     const shadowed = (0, eval)("(function square(n) { let square; square = n * n; return square })");

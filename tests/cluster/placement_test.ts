@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { startCluster } from "../support/clusters/cluster.ts";
 import { FalseWorker } from "../support/false_worker.ts";
 
-Deno.test("A worker that pauses gets no new tasks; those for it alone wait until it runs again", async () => {
+Deno.test("A paused worker gets no new tasks, and tasks restricted to it wait until it resumes", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client, security } = cluster;
   assert(security !== undefined);
@@ -24,7 +24,7 @@ Deno.test("A worker that pauses gets no new tasks; those for it alone wait until
 const oneLoopback = Deno.build.os === "darwin";
 
 Deno.test(
-  "Client.with workers by host: a task waits for a worker there",
+  "Client.with workers given as a host: a task waits for a worker on that host",
   { ignore: oneLoopback },
   async () => {
     await using cluster = await startCluster({ nWorkers: 1 });
@@ -39,14 +39,14 @@ Deno.test(
   },
 );
 
-Deno.test("Client.with allowOtherWorkers runs elsewhere if the workers named are not there", async () => {
+Deno.test("Client.with allowOtherWorkers runs a task elsewhere if the named workers are absent", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const loose = client.with({ workers: ["nobody"], allowOtherWorkers: true }).submit((x: number) => x + 1, 1);
   assertEquals(await loose.result(), 2);
 });
 
-Deno.test("Tasks for one worker wait when it is lost, although others are free", async () => {
+Deno.test("Tasks restricted to one worker wait when it is lost, even if other workers are idle", async () => {
   await using cluster = await startCluster();
   const { client, workers: [, second] } = cluster;
   const there = client.with({ workers: ["w1"] });
@@ -60,7 +60,7 @@ Deno.test("Tasks for one worker wait when it is lost, although others are free",
   assertEquals(await dependent.result(), 2001);
 });
 
-Deno.test("Releasing the end of a chain frees every task of it, on scheduler and workers", async () => {
+Deno.test("Releasing the last task of a chain frees the whole chain, on the scheduler and the workers", async () => {
   await using cluster = await startCluster();
   const { client } = cluster;
   let last = client.submit((x: number) => x, 0);
@@ -77,7 +77,7 @@ Deno.test("Releasing the end of a chain frees every task of it, on scheduler and
   assertEquals((await held()).filter((key) => key === last.key), []);
 });
 
-Deno.test("Client.with resources: tasks run only where the resources are, and no more at once than suffice", async () => {
+Deno.test("Client.with resources: tasks run only on workers with the resources, and never exceed them", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const gpu = await cluster.addWorker({ resources: { GPU: 2 }, nthreads: 4 });
   const { client } = cluster;

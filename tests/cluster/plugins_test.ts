@@ -63,7 +63,7 @@ class Cluster implements AsyncDisposable {
   }
 }
 
-Deno.test("A worker's plugins see its start, its tasks and its close; one that throws affects none of these", async () => {
+Deno.test("Worker plugins are notified of start, tasks and close, and a plugin that throws disrupts none of these", async () => {
   const seen: string[] = [];
   const watcher: WorkerPlugin = {
     name: "watcher",
@@ -84,7 +84,7 @@ Deno.test("A worker's plugins see its start, its tasks and its close; one that t
   assertEquals(seen.at(-1), "gone");
 });
 
-Deno.test("A scheduler's plugins see peers and tasks; one that throws harms none of that", async () => {
+Deno.test("Scheduler plugins are notified of peers and tasks, and a plugin that throws disrupts neither", async () => {
   const seen: string[] = [];
   const watcher: SchedulerPlugin = {
     setup: ({ address }) => void seen.push(address),
@@ -119,7 +119,7 @@ Deno.test("A scheduler's plugins see peers and tasks; one that throws harms none
   assertEquals(seen.at(-1), "gone");
 });
 
-Deno.test("Client.registerPlugin reaches workers that are there and that join later, until it is removed", async () => {
+Deno.test("Client.registerPlugin applies to current and future workers until the plugin is removed", async () => {
   await using cluster = await Cluster.start();
   const { client } = cluster;
   await cluster.worker("first");
@@ -140,7 +140,7 @@ Deno.test("Client.registerPlugin reaches workers that are there and that join la
   await news.return?.();
 });
 
-Deno.test("Client.registerPlugin of one name several times at once fails in none of the calls", async () => {
+Deno.test("Concurrent Client.registerPlugin calls with the same name all succeed", async () => {
   await using cluster = await Cluster.start();
   const { client } = cluster;
   await cluster.worker("w");
@@ -156,7 +156,7 @@ Deno.test("Client.registerPlugin of one name several times at once fails in none
   await news.return?.();
 });
 
-Deno.test("Client.registerPlugin reports where a plugin failed, and its worker goes on", async () => {
+Deno.test("Client.registerPlugin reports where a plugin failed, and that worker keeps running", async () => {
   await using cluster = await Cluster.start();
   const { client } = cluster;
   await cluster.worker("w");
@@ -174,7 +174,7 @@ Deno.test("Client.registerPlugin reports where a plugin failed, and its worker g
   assertEquals(await client.submit((x: number) => x + 1, 1).result(), 2);
 });
 
-Deno.test("A plugin's event is what it was when it was logged, and one with a wrong topic harms nothing", async () => {
+Deno.test("A plugin's event is copied when it is logged, and an event with an invalid topic does no harm", async () => {
   await using cluster = await Cluster.start();
   const news = await cluster.client.topic<number[]>("batches").subscribe();
   await cluster.worker("w", [{
@@ -189,7 +189,7 @@ Deno.test("A plugin's event is what it was when it was logged, and one with a wr
   await news.return?.();
 });
 
-Deno.test("A worker that joins later logs a plugin that can't be created, as no client gets the error", async () => {
+Deno.test("A worker that joins later logs a plugin that fails to load, because no client receives the error", async () => {
   using log = new LogWatch();
   await using cluster = await Cluster.start();
   await cluster.client.registerPlugin(workerPlugin("unmade", () => {
@@ -199,7 +199,7 @@ Deno.test("A worker that joins later logs a plugin that can't be created, as no 
   assertMatch(log.lines.join("\n"), /Plugin unmade was not added: too far/);
 });
 
-Deno.test("Plugins of clients are refused where tasks have permissions of their own", async () => {
+Deno.test("Client plugins are rejected on workers that restrict task permissions", async () => {
   await using cluster = await Cluster.start();
   const sandbox = { executor: "processes", taskPermissions: "none" } as const;
   await cluster.worker("w", [], [], sandbox);
@@ -211,7 +211,7 @@ Deno.test("Plugins of clients are refused where tasks have permissions of their 
   );
 });
 
-Deno.test("environ gives all workers with nannies environment variables", async () => {
+Deno.test("environ sets environment variables on all workers with nannies", async () => {
   await using cluster = await Cluster.start();
   const { client } = cluster;
   const nanny = await cluster.nanny("w");
@@ -224,7 +224,7 @@ Deno.test("environ gives all workers with nannies environment variables", async 
   assertEquals(await client.submit(() => Deno.env.get("PLUGIN_TEST")).result(), "on");
 });
 
-Deno.test("A nanny's plugin replaces a worker that began to start while the plugin was set up", async () => {
+Deno.test("A nanny plugin restarts a worker that was already starting while the plugin was set up", async () => {
   await using cluster = await Cluster.start();
   const { client } = cluster;
   const watched = await cluster.nanny("w");
@@ -247,7 +247,7 @@ Deno.test("A nanny's plugin replaces a worker that began to start while the plug
   assertEquals(await client.submit(() => Deno.env.get("PLUGIN_TEST")).result(), "on");
 });
 
-Deno.test("environ adds to earlier ones, also for nannies that join later", async () => {
+Deno.test("environ adds to the variables of earlier calls, also for nannies that join later", async () => {
   await using cluster = await Cluster.start();
   const { client } = cluster;
   await client.registerPlugin(environ({ PLUGIN_A: "1", PLUGIN_B: "1" }));
@@ -257,7 +257,7 @@ Deno.test("environ adds to earlier ones, also for nannies that join later", asyn
   assertEquals(await client.submit(read).result(), ["1", "2"]);
 });
 
-Deno.test("A nanny refuses a variable of a plugin with which no worker could start", async () => {
+Deno.test("A nanny rejects a plugin's environment variable that would prevent workers from starting", async () => {
   await using cluster = await Cluster.start();
   const { client } = cluster;
   await cluster.nanny("w");
@@ -267,7 +267,7 @@ Deno.test("A nanny refuses a variable of a plugin with which no worker could sta
   assertEquals(await client.submit(() => Deno.env.has("PLUGIN_TEST")).result(), false);
 });
 
-Deno.test("killWorker ends workers, which their nannies replace; the program goes on", async () => {
+Deno.test("killWorker kills workers, their nannies replace them, and the computation continues", async () => {
   await using cluster = await Cluster.start();
   const { client } = cluster;
   const nanny = await cluster.nanny("w");
@@ -280,7 +280,7 @@ Deno.test("killWorker ends workers, which their nannies replace; the program goe
   assertEquals(await client.submit((x: number) => x + 1, 1).result({ timeout: "60s" }), 2);
 });
 
-Deno.test("Preloaded modules are called at the start and the end; one that can't be loaded ends the start", async () => {
+Deno.test("Preload modules are called at start-up and on close, and one that can't be loaded fails start-up", async () => {
   const module = (text: string) => `data:text/javascript,${encodeURIComponent(text)}`;
   const counting = module(`
     globalThis.preloads = [];

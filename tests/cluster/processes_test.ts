@@ -3,7 +3,7 @@ import { type Client, delayed, LocalCluster, type Submitter, workerClient } from
 import { waitForFile } from "../support/executor_harness.ts";
 import { untilEnded } from "../support/processes.ts";
 
-Deno.test("LocalCluster runs tasks in processes, whose cores are free after a cancellation", async () => {
+Deno.test("LocalCluster runs tasks in processes, and cancelling a task frees its core", async () => {
   await using cluster = await LocalCluster.start({
     ...{ nWorkers: 1, threadsPerWorker: 2, executor: "processes", protocol: "inproc" },
     taskPermissions: { read: true, write: true },
@@ -23,7 +23,7 @@ Deno.test("LocalCluster runs tasks in processes, whose cores are free after a ca
   await Deno.remove(path);
 });
 
-Deno.test("Client.with gives tasks fewer permissions, where they run in processes", async () => {
+Deno.test("Client.with restricts the permissions of tasks that run in processes", async () => {
   const path = await Deno.makeTempFile();
   await Deno.writeTextFile(path, "text");
   const read = (client: Client, permissions: string) =>
@@ -45,7 +45,7 @@ Deno.test("Client.with gives tasks fewer permissions, where they run in processe
   await Deno.remove(path);
 });
 
-Deno.test("Tasks that are submitted together have each their own permissions", async () => {
+Deno.test("Tasks that are submitted together each keep their own permissions", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 1, executor: "processes", protocol: "inproc" });
   await using client = await cluster.connectClient();
   const mayRead = (_: number) => Deno.permissions.querySync({ name: "read" }).state === "granted";
@@ -56,7 +56,8 @@ Deno.test("Tasks that are submitted together have each their own permissions", a
 });
 
 Deno.test({
-  name: "A task in a process goes on after SIGTERM, which supervisors send to all processes of a worker",
+  name:
+    "A task in a process keeps running after SIGTERM, which supervisors send to all processes of a worker",
   ignore: Deno.build.os === "windows",
   fn: async () => {
     await using cluster = await LocalCluster.start({
@@ -78,7 +79,7 @@ const WAITING = {
 };
 
 for (const [why, { tasksPerProcess, inner }] of Object.entries(WAITING)) {
-  Deno.test(`Tasks can wait for tasks of their own, although the only process ${why}`, async () => {
+  Deno.test(`Tasks can wait for their subtasks, although the only process ${why}`, async () => {
     await using cluster = await LocalCluster.start({
       ...{ nWorkers: 1, threadsPerWorker: 1, executor: "processes", processes: false },
       ...tasksPerProcess !== undefined && { tasksPerProcess },
@@ -104,7 +105,7 @@ for (const [why, { tasksPerProcess, inner }] of Object.entries(WAITING)) {
   });
 }
 
-Deno.test("The permissions of Client.with are not lost on the way", async () => {
+Deno.test("Permissions given to Client.with are part of the task key, and are never silently dropped", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 0, protocol: "inproc" });
   await using client = await cluster.connectClient();
   const permissions = { read: ["/data"] };
@@ -119,7 +120,7 @@ Deno.test("The permissions of Client.with are not lost on the way", async () => 
   assertThrows(() => careful.python("os:getcwd")(), TypeError, '"permissions" to a Python function');
 });
 
-Deno.test("LocalCluster.start refuses permissions of tasks in threads", async () => {
+Deno.test("LocalCluster.start rejects task permissions if tasks run in threads", async () => {
   const error = await assertRejects(
     () => LocalCluster.start({ nWorkers: 1, protocol: "inproc", taskPermissions: "none" }),
     TypeError,
@@ -145,7 +146,7 @@ Deno.test("Client.actor keeps its state in a process, with its permissions", asy
   assertEquals(await counter.add(1), 6);
 });
 
-Deno.test("Steps of a graph that is fused keep their own permissions", async () => {
+Deno.test("Steps of a fused graph keep their own permissions", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 1, executor: "processes", protocol: "inproc" });
   await using client = await cluster.connectClient();
   const ask = (

@@ -17,7 +17,7 @@ import { runToEnd } from "../support/processes.ts";
 
 const URL_OF_TASKS = import.meta.resolve("../support/fixtures/tasks.ts");
 
-Deno.test("remoteModule: workers import the module, and its functions use what it declares", async () => {
+Deno.test("remoteModule: workers import the module, and its functions can use its top-level declarations", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const tasks = remoteModule<typeof import("../support/fixtures/tasks.ts")>(URL_OF_TASKS);
@@ -31,7 +31,7 @@ Deno.test("remoteModule: workers import the module, and its functions use what i
   assertEquals(norm.key.split("-")[0], "norm");
 });
 
-Deno.test("remoteModule takes data: URLs, and npm: packages", async () => {
+Deno.test("remoteModule accepts data: URLs and npm: packages", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const twice = remoteModule<{ twice: (x: number) => number }>(
@@ -42,7 +42,7 @@ Deno.test("remoteModule takes data: URLs, and npm: packages", async () => {
   assertEquals(await client.submit(acorn.isNewLine, 10).result(), true);
 });
 
-Deno.test("remoteModule: what can't be imported, or is not there, fails the task with the reason", async () => {
+Deno.test("remoteModule: a failed import or a missing export fails the task with the reason", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const tasks = remoteModule<{ missing: () => void; number: () => void }>(URL_OF_TASKS);
@@ -56,7 +56,7 @@ Deno.test("remoteModule: what can't be imported, or is not there, fails the task
   await assertRejects(() => client.submit(nowhere.f).result(), TaskError, "Cannot import");
 });
 
-Deno.test("remoteModule refuses URLs that workers can't resolve, and calls here", () => {
+Deno.test("remoteModule rejects URLs that workers can't resolve, and local calls of its functions", () => {
   assertThrows(() => remoteModule("./tasks.ts"), TypeError, `import.meta.resolve("./tasks.ts")`);
   assertThrows(() => remoteModule("blob:null/1"), TypeError, "not from blob:");
   assertThrows(() => remoteModule("npm:ms"), TypeError, "Give the exact version, such as npm:ms@1.2.3");
@@ -115,7 +115,7 @@ Deno.test("remoteModule: after a change of an imported module, all workers run t
   assert(Math.min(...more) > Math.max(...calls));
 });
 
-Deno.test("remoteModule: a CommonJS module is there in the version of the job, too", async () => {
+Deno.test("remoteModule: a CommonJS module is also loaded in the job's version", async () => {
   await using folder = await makeModules("");
   const url = new URL("versions.js", folder.url);
   await Deno.writeTextFile(
@@ -133,7 +133,7 @@ Deno.test("remoteModule: a CommonJS module is there in the version of the job, t
   assertEquals(seen, ["a", "b", "a", "c"]);
 });
 
-Deno.test("remoteModule: a CommonJS module requires JSON, in the version of the job", async () => {
+Deno.test("remoteModule: a JSON file that a CommonJS module requires is loaded in the job's version", async () => {
   await using folder = await makeModules("");
   const url = new URL("versions.js", folder.url);
   await Deno.writeTextFile(
@@ -179,7 +179,7 @@ const require = createRequire(import.meta.url), load = () => require("./${data}"
   };
 }
 
-Deno.test("remoteModule: a file that is required late is of the job that requires it", async (t) => {
+Deno.test("remoteModule: a lazily required file is loaded in the version of the job that requires it", async (t) => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const run = (fn: () => unknown) => cluster.client.with({ pure: false }).submit(fn).result();
   for (const name of ["common.js", "created.js"]) {
@@ -221,7 +221,7 @@ Deno.test("remoteModule: a file that is required late is of the job that require
   });
 });
 
-Deno.test("remoteModule: a task that has frozen Error is told why it can't require a file of its job", async () => {
+Deno.test("remoteModule: a task that has frozen Error gets an explanation when it can't require a file of its job", async () => {
   await using folder = await makeModules("");
   const url = new URL("frozen.js", folder.url);
   await Deno.writeTextFile(
@@ -236,7 +236,7 @@ export const get = () => (Object.freeze(Error), require("./data.json"));`,
   await assertRejects(() => cluster.client.submit(get).result(), TaskError, "has frozen or replaced Error");
 });
 
-Deno.test("remoteModule: a native addon that is required is not taken for JavaScript", async () => {
+Deno.test("remoteModule: a required native addon is not treated as JavaScript", async () => {
   await using folder = await makeModules("");
   const url = new URL("addon.js", folder.url);
   await Deno.writeTextFile(url, 'import load from "./load.cjs";\nexport const run = () => load();\n');
@@ -247,7 +247,7 @@ Deno.test("remoteModule: a native addon that is required is not taken for JavaSc
   await assertRejects(() => cluster.client.submit(run).result(), Error, "a.node");
 });
 
-Deno.test("remoteModule: after a file was deleted, tasks fail and run no earlier version", async () => {
+Deno.test("remoteModule: after a file is deleted, tasks fail instead of running an earlier version", async () => {
   await using modules = await makeModules("");
   await using cluster = await startCluster({ nWorkers: 1 });
   const answer = () => cluster.client.submit(remoteModule<Tasks>(modules.url).answer, 1).result();
@@ -265,7 +265,7 @@ Deno.test("remoteModule: after a file was deleted, tasks fail and run no earlier
   assertMatch(log.lines[0] ?? "", /Cannot read "file:.*tasks\.ts": there is no such file/);
 });
 
-Deno.test("remoteModule warns once of a file that the program may not read, and names the flag", async () => {
+Deno.test("remoteModule warns once about a file that the client lacks permission to read, and names the flag", async () => {
   await using modules = await makeModules("");
   const [main, tasks] = [new URL("main.ts", modules.url), fileURLToPath(modules.url)];
   await Deno.writeTextFile(tasks, 'import "./helper.ts";');
@@ -285,7 +285,7 @@ for (let i = 0; i < 2; i++) remoteModule("${modules.url}");`,
   }
 });
 
-Deno.test("remoteModule: a worker refuses a version that it does not have, and a fixed mistake stays fixed", async () => {
+Deno.test("remoteModule: a worker rejects a module version that it does not have, and does not cache a fixed error", async () => {
   await using modules = await makeModules('export const version: string = "v1 ";');
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
@@ -310,7 +310,7 @@ Deno.test("remoteModule: workers import packages in the version of the program's
   assertEquals(await cluster.client.submit(tasks.found).result(), "8.19.0");
 });
 
-Deno.test("remoteModule: workers refuse a module from the Web that is not as in the program's lock file", async () => {
+Deno.test("remoteModule: workers reject an HTTP module that does not match the program's lock file", async () => {
   const folder = await Deno.makeTempDir({ prefix: "remote-module-" });
   const texts: Record<string, string> = {
     "/tasks.js": 'export { version } from "./version.js";',
@@ -358,7 +358,7 @@ console.log(await client.submit(version).result().catch((error) => error.message
   }
 });
 
-Deno.test("remoteModule: a mistake in an imported module is named with its place", async () => {
+Deno.test("remoteModule: an error in an imported module is reported with its location", async () => {
   await using modules = await makeModules('export const version: string = "v1 ";');
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
@@ -380,7 +380,7 @@ Deno.test("remoteModule: a mistake in an imported module is named with its place
   }
 });
 
-Deno.test("remoteModule: workers import WebAssembly before and after, and with what it needs", async () => {
+Deno.test("remoteModule: workers import WebAssembly with its dependencies, before and after other modules", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const folder = await Deno.makeTempDir({ prefix: "remote-module-" });
@@ -421,7 +421,7 @@ Deno.test("remoteModule: workers import WebAssembly before and after, and with w
   assertEquals(await client.submit(compile, url).result(), 1);
 });
 
-Deno.test("remoteModule with upload names the file of a mistake", async () => {
+Deno.test("remoteModule with upload names the file that contains an error", async () => {
   await using modules = await makeModules("export const version: string = ;");
   const { message } = assertThrows(
     () => remoteModule<Tasks>(modules.url, { upload: true }).answer,
@@ -430,7 +430,7 @@ Deno.test("remoteModule with upload names the file of a mistake", async () => {
   assertMatch(message, /^Cannot upload "file:.*helper\.ts": [^]*Expression expected[^]*helper\.ts:1:32/);
 });
 
-Deno.test("remoteModule with upload: workers need no file, and a changed module is another one", async () => {
+Deno.test("remoteModule with upload: workers need no local files, and a changed module is a new version", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const results: unknown[] = [];
@@ -444,7 +444,7 @@ Deno.test("remoteModule with upload: workers need no file, and a changed module 
   assertEquals(results, ["onetrue", "twotrue"]);
 });
 
-Deno.test("remoteModule with upload: its sources are used before and after a job that sent none", async () => {
+Deno.test("remoteModule with upload: uploaded sources work before and after a job that uploaded none", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await using modules = await makeModules('export const version: string = "late";');
   const write = (name: string, text: string) => Deno.writeTextFileSync(new URL(name, modules.url), text);
@@ -461,7 +461,7 @@ Deno.test("remoteModule with upload: its sources are used before and after a job
   assertEquals(await run(uploaded.late), "late");
 });
 
-Deno.test("remoteModule with upload: workers need no file of a package in node_modules", async () => {
+Deno.test("remoteModule with upload: workers need no local copy of a package in node_modules", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await using modules = await makeModules("");
   const folder = new URL("node_modules/library/", modules.url);
@@ -475,7 +475,7 @@ Deno.test("remoteModule with upload: workers need no file of a package in node_m
   }
 });
 
-Deno.test("remoteModule: a worker that lacks a file names the option that sends it", async () => {
+Deno.test("remoteModule: a worker that lacks a file suggests the upload option", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await using modules = await makeModules('export const version: string = "";');
   const { answer } = remoteModule<Tasks>(modules.url);
@@ -484,7 +484,7 @@ Deno.test("remoteModule: a worker that lacks a file names the option that sends 
   assertMatch(message, /helper\.ts": this worker has no such file.*upload: true/);
 });
 
-Deno.test("remoteModule with upload: errors name the line of the file", async () => {
+Deno.test("remoteModule with upload: errors give the line in the source file", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await using modules = await makeModules(
     "export type Text = string;\nexport const version: Text = (undefined as any).x;",
@@ -501,14 +501,14 @@ Deno.test("remoteModule refuses to upload anything but a readable file", () => {
   assertThrows(upload("file:///nowhere/tasks.ts"), TypeError, "it must be a file that this program can read");
 });
 
-Deno.test("A function that imports a name unknown to its worker fails with advice", async () => {
+Deno.test("A function that imports a specifier that its worker can't resolve fails with advice", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const future = cluster.client.submit(async (name: string) => await import(name), "no-such-name");
   const { message } = await assertRejects(() => future.result(), Error);
   assertMatch(message, /^Module "no-such-name" not found: .* Import "npm:no-such-name" or a URL/);
 });
 
-Deno.test("remoteModule: a package can require an ES module that imports others, as those of Express do", async () => {
+Deno.test("remoteModule: a package can require an ES module that has imports, as Express's dependencies do", async () => {
   await using modules = await makeModules('export { default as version } from "./load.cjs";');
   await Deno.mkdir(new URL("node_modules/mixed", modules.url), { recursive: true });
   const files = {
@@ -532,7 +532,7 @@ Deno.test("remoteModule: a package can require an ES module that imports others,
   await assertRejects(() => cluster.client.submit(answer, 1).result(), TaskError, "differs on this worker");
 });
 
-Deno.test("remoteModule: a required ES module can import others, local ones and those of npm, as jsdom's do", async () => {
+Deno.test("remoteModule: a required ES module can import local and npm modules, as in jsdom", async () => {
   await using modules = await makeModules('export { default as version } from "./load.cjs";');
   const files = {
     "load.cjs": `const { constant } = require(${
@@ -552,7 +552,7 @@ module.exports = typeof constant + require("./outer.mjs").space;`,
   );
 });
 
-Deno.test("remoteModule: what a callback imports while a file is required has the version of the job", async () => {
+Deno.test("remoteModule: a module that a callback imports during a require is loaded in the job's version", async () => {
   await using modules = await makeModules('export const version = "v1";');
   const url = new URL("late.js", modules.url);
   await Deno.writeTextFile(new URL("calls.cjs", url), "module.exports = globalThis.callback();");

@@ -10,7 +10,7 @@ const restless = () => {
 };
 
 for (const executor of ["threads", "processes"] as const) {
-  Deno.test(`A task in ${executor} that throws Reschedule runs again, and has not failed`, async () => {
+  Deno.test(`A task in ${executor} that throws Reschedule runs again, and does not count as failed`, async () => {
     await using cluster = await LocalCluster.start({
       ...{ nWorkers: 1, threadsPerWorker: 1, executor, protocol: "inproc" },
     });

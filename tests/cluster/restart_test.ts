@@ -12,7 +12,7 @@ import { FalseWorker } from "../support/false_worker.ts";
 import { METRICS } from "../support/scheduler_fixture.ts";
 import { linkTo } from "../support/scripted_peer.ts";
 
-Deno.test("Client.restart cancels the tasks of all clients, also endless ones, and workers begin again", async () => {
+Deno.test("Client.restart cancels the tasks of all clients, including endless ones, and restarts the workers", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });
   const { client, scheduler, security } = cluster;
   await using other = await Client.connect(scheduler.address, { ...security !== undefined && { security } });
@@ -30,7 +30,7 @@ Deno.test("Client.restart cancels the tasks of all clients, also endless ones, a
   assertEquals(await other.submit((x) => x + 1, 1).result(), 2);
 });
 
-Deno.test("Client.shutdown ends the scheduler and its workers", async () => {
+Deno.test("Client.shutdown closes the scheduler and its workers", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client, scheduler, workers } = cluster;
   await client.shutdown();
@@ -40,7 +40,7 @@ Deno.test("Client.shutdown ends the scheduler and its workers", async () => {
   assert(refusal instanceof SchedulerClosed);
 });
 
-Deno.test("Client.restart cancels what was submitted right before it, too", async () => {
+Deno.test("Client.restart also cancels tasks that were submitted right before it", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client } = cluster;
   const futures = client.map((x: number) => x, Array(5000).keys());
@@ -52,7 +52,7 @@ Deno.test("Client.restart cancels what was submitted right before it, too", asyn
   assertEquals(new Set(futures.map(({ status }) => status)), new Set(["cancelled"]));
 });
 
-Deno.test("Client.cancel of nothing resolves at once, whatever runs", async () => {
+Deno.test("Client.cancel of an empty list resolves at once, even while tasks run", async () => {
   await using cluster = await startCluster({ nWorkers: 0, protocol: "tcp" });
   const { client } = cluster;
   const future = client.submit(() => 1);
@@ -60,7 +60,7 @@ Deno.test("Client.cancel of nothing resolves at once, whatever runs", async () =
   assertEquals(future.status, "pending");
 });
 
-Deno.test("Client.restartWorkers has workers without a nanny register again, with new threads", async () => {
+Deno.test("Client.restartWorkers makes workers without a nanny register again, with new threads", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const address = cluster.workers[0]?.address;
   const outcomes = await cluster.client.restartWorkers(["w0"]);
@@ -69,7 +69,7 @@ Deno.test("Client.restartWorkers has workers without a nanny register again, wit
   await assertRejects(() => cluster.client.restartWorkers(["w0"], { signal: AbortSignal.abort() }));
 });
 
-Deno.test("Client.restartWorkers restarts nobody if it does not know one of the workers", async () => {
+Deno.test("Client.restartWorkers restarts no workers if any of them is unknown", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client } = cluster;
   const kept = await client.scatter("lost in a restart");
@@ -77,7 +77,7 @@ Deno.test("Client.restartWorkers restarts nobody if it does not know one of the 
   assertEquals(await kept.result(), "lost in a restart");
 });
 
-Deno.test("A worker is not told to end while its nanny is asked to restart it: Python's would end the nanny", async () => {
+Deno.test("A worker is not told to close while its nanny restarts it, because a Python worker would close the nanny", async () => {
   using log = new LogWatch();
   const security = await Security.temporary();
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });

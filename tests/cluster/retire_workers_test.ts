@@ -16,7 +16,7 @@ async function held(cluster: TestCluster, futures: readonly Future<string>[]): P
   return cluster.workers.map(({ address }) => holders.filter((holder) => holder === address).length);
 }
 
-Deno.test("Scheduler.retireWorkers moves results, so that none is computed again, and ends the worker", async () => {
+Deno.test("Scheduler.retireWorkers moves results so that none is recomputed, and closes the worker", async () => {
   await using cluster = await startCluster({ nWorkers: 3 });
   const { client, scheduler, workers: [first] } = cluster;
   assert(first !== undefined);
@@ -32,7 +32,7 @@ Deno.test("Scheduler.retireWorkers moves results, so that none is computed again
   assertEquals([none, others.reduce((a, b) => a + b)], [0, 300]);
 });
 
-Deno.test("Client.retireWorkers moves scattered values, which nobody could compute again", async () => {
+Deno.test("Client.retireWorkers moves scattered values, which can't be recomputed", async () => {
   await using cluster = await startCluster();
   const { client, workers } = cluster;
   const future = await client.scatter({ table: new Uint8Array(5000).fill(7) }, { workers: ["w1"] });
@@ -52,7 +52,7 @@ Deno.test("Scheduler.retireWorkers by name drains two of three workers at once i
   assertEquals(await client.gather(futures), before);
 });
 
-Deno.test("A worker whose results nobody can take is not retired and goes on", async () => {
+Deno.test("A worker whose results can't be moved anywhere is not retired, and keeps running", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client, scheduler, workers: [only] } = cluster;
   assert(only !== undefined);
@@ -64,7 +64,7 @@ Deno.test("A worker whose results nobody can take is not retired and goes on", a
   assertEquals(scheduler.identity().workers[only.address]?.status, "running");
 });
 
-Deno.test("Scheduler.retireWorkers by number takes a worker that holds least", async () => {
+Deno.test("Scheduler.retireWorkers by count picks the worker that holds the least data", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client, scheduler } = cluster;
   const futures = unrepeatable(client, 5);
@@ -75,7 +75,7 @@ Deno.test("Scheduler.retireWorkers by number takes a worker that holds least", a
   await idle.finished;
 });
 
-Deno.test("Scheduler.retireWorkers without closing removes the worker, which learns of it by its heartbeat", async () => {
+Deno.test("Scheduler.retireWorkers without closing removes the worker, which finds out at its next heartbeat", async () => {
   await using cluster = await startCluster();
   const { client, scheduler, workers: [first, second] } = cluster;
   assert(first !== undefined && second !== undefined);
@@ -85,7 +85,7 @@ Deno.test("Scheduler.retireWorkers without closing removes the worker, which lea
   await first.finished;
 });
 
-Deno.test("Worker.closeGracefully of several hands their results to those that stay", async () => {
+Deno.test("Worker.closeGracefully of several workers moves their results to the remaining workers", async () => {
   await using cluster = await startCluster({ nWorkers: 3 });
   const { client, workers } = cluster;
   const futures = unrepeatable(client, 100);
@@ -95,7 +95,7 @@ Deno.test("Worker.closeGracefully of several hands their results to those that s
   assertEquals(await client.gather(futures), before);
 });
 
-Deno.test("Worker.closeGracefully closes within its time although the results could not be moved", async () => {
+Deno.test("Worker.closeGracefully closes within its timeout even if the results could not be moved", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client, workers } = cluster;
   const futures = unrepeatable(client, 3);
@@ -106,7 +106,7 @@ Deno.test("Worker.closeGracefully closes within its time although the results co
   assert(after.every((value, i) => value !== before[i]), "they were computed again");
 });
 
-Deno.test("Worker.close ends a closeGracefully that is in flight", async () => {
+Deno.test("Worker.close interrupts a closeGracefully that is in progress", async () => {
   await using cluster = await startCluster();
   const [first] = cluster.workers;
   assert(first !== undefined);
@@ -116,7 +116,7 @@ Deno.test("Worker.close ends a closeGracefully that is in flight", async () => {
   assertEquals(await cluster.client.submit(() => 1).result(), 1);
 });
 
-Deno.test("Tasks that are submitted while workers retire all end, whoever runs them", async () => {
+Deno.test("All tasks that are submitted while workers retire finish, whichever worker runs them", async () => {
   await using cluster = await startCluster({ nWorkers: 3 });
   const { client, scheduler } = cluster;
   const inc = (x: number): number => x + 1;

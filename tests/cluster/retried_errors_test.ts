@@ -4,7 +4,7 @@ import { assertEquals } from "@std/assert";
 import type { RetryPolicy, TaskError } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
-Deno.test("A policy for retries takes the errors that are an instanceof its classes", async () => {
+Deno.test("A retry policy matches errors by instanceof against its classes", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const attempts = async (errors: NonNullable<RetryPolicy["errors"]>, fails: () => void) => {
     const retrying = cluster.client.with({ retries: { times: 1, delay: 0, errors }, pure: false });

@@ -25,7 +25,7 @@ const waitFor = async (gate: string, mark?: string) => {
   }
 };
 
-Deno.test("run calls a function on each worker, whatever runs there, and reports what failed where", async () => {
+Deno.test("run calls a function on each worker, even a busy one, and reports errors per worker", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });
   const { client, workers } = cluster;
   const folder = await Deno.makeTempDir();
@@ -54,7 +54,7 @@ Deno.test("run calls a function on each worker, whatever runs there, and reports
   await Deno.remove(folder, { recursive: true });
 });
 
-Deno.test("run gives up after its timeout, and refuses options that it can't honour", async () => {
+Deno.test("run times out, and rejects unsupported options", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const endless = () => new Promise(() => {});
@@ -65,7 +65,7 @@ Deno.test("run gives up after its timeout, and refuses options that it can't hon
   await assertRejects(() => client.run((x) => x, client.submit(() => 1)), TypeError, "await its result()");
 });
 
-Deno.test("fireAndForget has a task run to its end after its Future is gone", async () => {
+Deno.test("fireAndForget runs a task to completion after its Future is released", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const folder = await Deno.makeTempDir();
@@ -84,7 +84,7 @@ Deno.test("fireAndForget has a task run to its end after its Future is gone", as
   await Deno.remove(folder, { recursive: true });
 });
 
-Deno.test("Clients read versions, logs, the stream of tasks and the speed of machines", async () => {
+Deno.test("Clients can read versions, logs, the task stream and hardware benchmarks", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });
   const { client, workers } = cluster;
   const { scheduler, workers: ofWorkers, client: own } = await client.getVersions({ check: true });

@@ -137,7 +137,7 @@ async function faultsOf(client: Client, scenario: Scenario): Promise<string[]> {
 }
 
 for (const executor of ["threads", "processes"] as const) {
-  Deno.test(`Tasks in ${executor} compute what local calls compute (seed ${SEED})`, async () => {
+  Deno.test(`Tasks in ${executor} give the same results as local calls (seed ${SEED})`, async () => {
     await using cluster = await LocalCluster.start({
       nWorkers: 1,
       threadsPerWorker: 1,

@@ -16,7 +16,7 @@ async function holdersOf(client: Client, future: Future<unknown>): Promise<strin
   return Object.values(await client.whoHas([future])).flat();
 }
 
-Deno.test("Client.scatter puts a value on a worker, for tasks to take", async () => {
+Deno.test("Client.scatter stores a value on a worker for tasks to use", async () => {
   await using cluster = await startCluster();
   const { client } = cluster;
   const data = await client.scatter(new Float64Array([1, 2, 3.5]));
@@ -29,7 +29,7 @@ Deno.test("Client.scatter puts a value on a worker, for tasks to take", async ()
 });
 
 for (const protocol of ["inproc", "tls"] as const) {
-  Deno.test(`Large values that are scattered in turn stay themselves, over ${protocol}`, async () => {
+  Deno.test(`Large values that are scattered one after another keep their contents, over ${protocol}`, async () => {
     await using cluster = await LocalCluster.start({ nWorkers: 2, protocol });
     const client = await cluster.connectClient();
     const give = (i: number) => client.scatter(new Uint8Array(2 ** 24).fill(i));
@@ -38,7 +38,7 @@ for (const protocol of ["inproc", "tls"] as const) {
     assertEquals(values.map((value) => [value[0], value.at(-1)]), [[1, 1], [2, 2], [3, 3], [4, 4]]);
   });
 
-  Deno.test(`Client.scatter without a copy leaves the memory to the program again, over ${protocol}`, async () => {
+  Deno.test(`Client.scatter with copy: false lets the caller reuse the buffer afterwards, over ${protocol}`, async () => {
     await using cluster = await LocalCluster.start({ nWorkers: 1, protocol });
     const client = await cluster.connectClient();
     const bytes = new Uint8Array(new ArrayBuffer(2 ** 23, { maxByteLength: 2 ** 24 })).fill(1);
@@ -53,7 +53,7 @@ for (const protocol of ["inproc", "tls"] as const) {
   });
 }
 
-Deno.test("Client.scatter copies only values with buffers of the program", async () => {
+Deno.test("Client.scatter copies only values that contain the caller's buffers", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 1, protocol: "tls" });
   const client = await cluster.connectClient();
   const { copy } = ReusableBuffer.prototype;
@@ -98,7 +98,7 @@ Deno.test("Client.scatter of an equal value gives the same key, and sends it onc
   );
 });
 
-Deno.test("Client.scatter chooses workers by name, broadcasts, and goes round-robin", async () => {
+Deno.test("Client.scatter supports named workers, broadcast, and round-robin placement", async () => {
   await using cluster = await startCluster({ nWorkers: 3 });
   const { client, workers } = cluster;
   await client.memoryManager("stop"); // it would drop the copies that are counted
@@ -118,7 +118,7 @@ Deno.test("Client.scatter chooses workers by name, broadcasts, and goes round-ro
   await assertRejects(() => client.scatter(1, { workers: ["nobody"], timeout: 1 }), TimeoutError);
 });
 
-Deno.test("Client.scatter: a value that is lost cancels its Future and what depends on it", async () => {
+Deno.test("Client.scatter: losing a value cancels its Future and its dependents", async () => {
   await using cluster = await startCluster();
   const { client, workers } = cluster;
   await client.memoryManager("stop"); // it would drop the copies that are counted
@@ -138,7 +138,7 @@ Deno.test("Client.scatter: a value that is lost cancels its Future and what depe
   assertEquals(message.match(/it takes/g)?.length, 1);
 });
 
-Deno.test("Client.scatter frees the value with its last Future", async () => {
+Deno.test("Client.scatter frees the value when its last Future is released", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const data = await client.scatter(new Uint8Array(100));
@@ -152,7 +152,7 @@ Deno.test("Client.scatter frees the value with its last Future", async () => {
   assertEquals((await again.result()).length, 100);
 });
 
-Deno.test("Client.scatter goes by way of the scheduler where no worker can be reached", async () => {
+Deno.test("Client.scatter goes through the scheduler if no worker is reachable", async () => {
   await using cluster = await startCluster();
   const { client, scheduler } = cluster;
   const session = await Session.open(
@@ -177,7 +177,7 @@ Deno.test("Client.scatter goes by way of the scheduler where no worker can be re
   }
 });
 
-Deno.test("Client.scatter that fails at one worker leaves nothing on those that took the value", async () => {
+Deno.test("Client.scatter that fails on one worker leaves no copies on the other workers", async () => {
   await using cluster = await startCluster({ protocol: "tcp" });
   const { client, scheduler, workers } = cluster;
   const taker = workers[0]?.address;
@@ -201,7 +201,7 @@ Deno.test("Client.scatter that fails at one worker leaves nothing on those that 
   assertEquals(await call(comm, WORKER_OPERATIONS.keys, {}), [after.key]);
 });
 
-Deno.test("Client.scatter of many values at once keeps a few in flight, and times only those", async () => {
+Deno.test("Client.scatter of many values keeps only a few in flight, and applies the timeout only to those", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   await using stack = new AsyncDisposableStack();
   const session = stack.adopt(await Session.open(cluster.scheduler.address, {}), (open) => open.close());
@@ -223,7 +223,7 @@ Deno.test("Client.scatter of many values at once keeps a few in flight, and time
 });
 
 for (const directToWorkers of [true, false]) {
-  Deno.test(`Client.scatter sends small values together, and spreads them (direct: ${directToWorkers})`, async () => {
+  Deno.test(`Client.scatter batches small values, and spreads them over the workers (direct: ${directToWorkers})`, async () => {
     await using cluster = await startCluster({ nWorkers: 2, protocol: "tcp" });
     await using stack = new AsyncDisposableStack();
     const session = stack.adopt(
@@ -243,7 +243,7 @@ for (const directToWorkers of [true, false]) {
   });
 }
 
-Deno.test("Client.scatter through the scheduler stores no value again that comes with new ones", async () => {
+Deno.test("Client.scatter through the scheduler does not store an existing value again when it is batched with new ones", async () => {
   await using cluster = await startCluster({ nWorkers: 2, protocol: "tcp" });
   await using other = await Client.connect(cluster.scheduler.address, { directToWorkers: false });
   const old = await Promise.all([1, 2].map((x) => cluster.client.scatter(x, { workers: ["w0"] })));
@@ -252,7 +252,7 @@ Deno.test("Client.scatter through the scheduler stores no value again that comes
   for (const future of old) assertEquals((await holdersOf(cluster.client, future)).length, 1);
 });
 
-Deno.test("Client.scatter sends an equal value once for calls at once that name the same places", async () => {
+Deno.test("Client.scatter sends an equal value once for concurrent calls with the same target workers", async () => {
   await using cluster = await startCluster({ protocol: "tcp" });
   await using stack = new AsyncDisposableStack();
   const session = stack.adopt(await Session.open(cluster.scheduler.address, {}), (open) => open.close());
@@ -268,7 +268,7 @@ Deno.test("Client.scatter sends an equal value once for calls at once that name 
   assertEquals(uploads, 3);
 });
 
-Deno.test("Scatter of many values and tasks leaves nothing behind when all is released", async () => {
+Deno.test("Scattering many values and running tasks leaves nothing behind once everything is released", async () => {
   await using cluster = await startCluster();
   const { client } = cluster;
   const data = await Promise.all(Array.from({ length: 20 }, (_, i) => client.scatter({ i })));
@@ -281,7 +281,7 @@ Deno.test("Scatter of many values and tasks leaves nothing behind when all is re
   assert(held.length <= 1, `held: ${held}`);
 });
 
-Deno.test("Client.scatter: a worker that retires hands its values to others", async () => {
+Deno.test("Client.scatter: a retiring worker moves its values to other workers", async () => {
   await using cluster = await startCluster();
   const { client, workers } = cluster;
   const data = await client.scatter(new Float64Array([1, 2]), { workers: ["w0"] });
@@ -290,7 +290,7 @@ Deno.test("Client.scatter: a worker that retires hands its values to others", as
   assertEquals(await client.submit((xs: Float64Array) => xs.length, data).result(), 2);
 });
 
-Deno.test("scatter names the workers that did not come", async () => {
+Deno.test("scatter's error names the requested workers that never joined", async () => {
   await using cluster = await startCluster({ protocol: "tcp" });
   await using comm = await connect(cluster.scheduler.address);
   const request = { client: "c" as ClientId, data: {}, workers: ["w9"], broadcast: false, timeout: 0 };
@@ -298,7 +298,7 @@ Deno.test("scatter names the workers that did not come", async () => {
   await assertRejects(answer, Error, 'No valid workers found: none of "w9" joined in time');
 });
 
-Deno.test("Client.scatter heeds a signal that is aborted, also if the cluster has the value", async () => {
+Deno.test("Client.scatter rejects if its signal is already aborted, even if the cluster has the value", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const known = await client.scatter([1, 2, 3]);
@@ -307,7 +307,7 @@ Deno.test("Client.scatter heeds a signal that is aborted, also if the cluster ha
   assertEquals(await known.result(), [1, 2, 3]);
 });
 
-Deno.test("Client.scatter turns to a worker that took the place of the one that it chose", async () => {
+Deno.test("Client.scatter falls back to a worker that replaced the chosen one", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   cluster.killWorker("w1", { silently: true }); // so the scheduler still names it
   const scattered = cluster.client.scatter("value");
@@ -317,7 +317,7 @@ Deno.test("Client.scatter turns to a worker that took the place of the one that 
   assertEquals(await (await scattered).result(), "value");
 });
 
-Deno.test("Client.scatter stores a value again while the order to free it is slow to reach the worker", async () => {
+Deno.test("Client.scatter stores a value again while a delayed free-keys message for it is in flight", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   const first = await cluster.client.scatter("value");
   cluster.slowDown("scheduler", { latency: "1s" }, "w1");
@@ -325,7 +325,7 @@ Deno.test("Client.scatter stores a value again while the order to free it is slo
   assertEquals(await (await cluster.client.scatter("value")).result(), "value");
 });
 
-Deno.test("Client.scatter through the scheduler does not wait for an order that finds nothing to free", async () => {
+Deno.test("Client.scatter through the scheduler does not wait for a free-keys message that frees nothing", async () => {
   await using cluster = await TestCluster.start({ seed: 2 });
   const { client } = cluster;
   const outsider = await cluster.connectClient({ directToWorkers: false });
@@ -343,7 +343,7 @@ Deno.test("Client.scatter through the scheduler does not wait for an order that 
   assertEquals(await (await again).result(), "value");
 });
 
-Deno.test("Client.scatter does not begin with the same worker in each client", async () => {
+Deno.test("Client.scatter does not start with the same worker in every client", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 4 });
   const holders = new Set<string>();
   for (let i = 0; i < 20; i++) {

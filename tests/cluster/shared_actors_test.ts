@@ -106,14 +106,14 @@ async function startSharing(
   return cluster;
 }
 
-Deno.test("Actors beyond the number of own threads share one, and each has its state", async () => {
+Deno.test("Actors beyond the limit of dedicated threads share a thread, and each keeps its own state", async () => {
   await using cluster = await startSharing("threads", 1);
   const guests = await Promise.all(Array.from({ length: 200 }, () => cluster.client.actor(Guest)));
   assertEquals(new Set(await Promise.all(guests.map((guest) => guest.room()))).size, 2);
   assertEquals(new Set(await Promise.all(guests.map((guest) => guest.add()))), new Set([1]));
 });
 
-Deno.test("An actor that is being made when its thread ends is told that a neighbour may be the cause", async () => {
+Deno.test("If a shared thread exits while an actor is being created, the error says that another actor may be the cause", async () => {
   await using cluster = await startSharing("threads");
   using culprit = await cluster.client.actor(Guest);
   const making = cluster.client.actor(() => {
@@ -130,7 +130,7 @@ Deno.test("An actor that is being made when its thread ends is told that a neigh
   await failed;
 });
 
-Deno.test("Actors that wait to be made behind a neighbour hold up no tasks", async () => {
+Deno.test("Actors whose creation is queued behind another actor do not block tasks", async () => {
   await using cluster = await startSharing("threads");
   const { client } = cluster;
   await using stack = new AsyncDisposableStack();
@@ -152,7 +152,7 @@ Deno.test("Actors that wait to be made behind a neighbour hold up no tasks", asy
   for (const guest of await Promise.all(making)) assertEquals(await guest.add(), 1);
 });
 
-Deno.test("An actor with permissions shares no process", async () => {
+Deno.test("An actor with its own permissions does not share a process", async () => {
   await using cluster = await startSharing("processes");
   using plain = await cluster.client.actor(Guest);
   using strict = await cluster.client.with({ permissions: {} }).actor(Guest);
@@ -161,7 +161,7 @@ Deno.test("An actor with permissions shares no process", async () => {
   assertEquals(await later.room(), await plain.room());
 });
 
-Deno.test("Calls of actors say why their process ended, though it named no culprit", async () => {
+Deno.test("Actor calls report why a shared process exited, even if the responsible actor is unknown", async () => {
   await using cluster = await startSharing("processes");
   using culprit = await cluster.client.actor(Guest);
   using neighbour = await cluster.client.actor(Guest);
@@ -172,7 +172,7 @@ Deno.test("Calls of actors say why their process ended, though it named no culpr
 });
 
 for (const executor of ["threads", "processes"] as const) {
-  Deno.test(`While an actor awaits, its neighbours answer, and its own calls wait (${executor})`, async () => {
+  Deno.test(`While an actor awaits, other actors on its thread reply, and its own calls wait (${executor})`, async () => {
     await using cluster = await startSharing(executor);
     using waiter = await cluster.client.with({ key: "waiter" }).actor(Guest);
     using same = await (await cluster.connect()).with({ key: "waiter" }).actor(Guest);
@@ -186,7 +186,7 @@ for (const executor of ["threads", "processes"] as const) {
     assertEquals([one, later.sort()], [1, [2, 3]]);
   });
 
-  Deno.test(`While an actor awaits, the answers of its neighbours leave at once (${executor})`, async () => {
+  Deno.test(`While an actor awaits, replies of other actors on its thread are sent at once (${executor})`, async () => {
     await using stack = new AsyncDisposableStack();
     const file = stack.adopt(await Deno.makeTempFile(), (path) => Deno.remove(path));
     await using cluster = await startSharing(executor);
@@ -201,7 +201,7 @@ for (const executor of ["threads", "processes"] as const) {
   });
 
   for (const method of ["spin", "spinWithSignal", "spinWithClient"] as const) {
-    Deno.test(`The loop of an actor that is disposed of stops (${method}, ${executor})`, async () => {
+    Deno.test(`Disposing of an actor stops its running loop (${method}, ${executor})`, async () => {
       await using cluster = await startSharing(executor, 0, "1h");
       const spinner = await cluster.client.actor(Guest);
       using neighbour = await cluster.client.actor(Guest);
@@ -215,7 +215,7 @@ for (const executor of ["threads", "processes"] as const) {
     });
   }
 
-  Deno.test(`A loop that begins after its actor was disposed of stops, too (${executor})`, async () => {
+  Deno.test(`A loop that starts after its actor was disposed of is also stopped (${executor})`, async () => {
     await using cluster = await startSharing(executor, 0, "1h");
     const spinner = await cluster.client.actor(Guest);
     using neighbour = await cluster.client.actor(Guest);
@@ -227,7 +227,7 @@ for (const executor of ["threads", "processes"] as const) {
     await neighbour.left();
   });
 
-  Deno.test(`The call of a disposed actor ends after the grace, whatever it awaits (${executor})`, async () => {
+  Deno.test(`A disposed actor's call ends after the grace period, whatever it awaits (${executor})`, async () => {
     await using cluster = await startSharing(executor, 0, "10ms");
     const holder = await cluster.client.actor(Guest);
     using neighbour = await cluster.client.actor(Guest);
@@ -239,7 +239,7 @@ for (const executor of ["threads", "processes"] as const) {
     assertEquals(await neighbour.add(), 1);
   });
 
-  Deno.test(`An actor whose constructor takes too long leaves its neighbours alive (${executor})`, async () => {
+  Deno.test(`An actor whose constructor times out does not kill the other actors on its thread (${executor})`, async () => {
     await using cluster = await startSharing(executor);
     using neighbour = await cluster.client.actor(Guest);
     assertEquals(await neighbour.add(), 1);
@@ -252,7 +252,7 @@ for (const executor of ["threads", "processes"] as const) {
     assertEquals(await neighbour.add(), 2);
   });
 
-  Deno.test(`Actors are lost with the one that ends their thread, and made again (${executor})`, async () => {
+  Deno.test(`Actors are lost when another actor kills their shared thread, and are recreated (${executor})`, async () => {
     await using cluster = await startSharing(executor);
     using culprit = await cluster.client.actor(Guest);
     using neighbour = await cluster.client.with({ retries: 1 }).actor(Guest);

@@ -23,7 +23,7 @@ import { waitForFile } from "../support/executor_harness.ts";
 import { LogWatch } from "../support/logs.ts";
 import { TestCluster } from "../../testing.ts";
 
-Deno.test("Queue, Variable, Topic, Metadata and Dataset share a value as it is at the call", async () => {
+Deno.test("Queue, Variable, Topic, Metadata and Dataset snapshot a value at call time", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   const made = () => ({ rows: [{ n: 1 }], bytes: Uint8Array.of(1) });
@@ -41,7 +41,7 @@ Deno.test("Queue, Variable, Topic, Metadata and Dataset share a value as it is a
   assertEquals(read, read.map(made));
 });
 
-Deno.test("Client.close gives back its leases, and what it had can be disposed of afterwards", async () => {
+Deno.test("Client.close releases the client's leases, and its handles can still be disposed of afterwards", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   await using other = await cluster.connect();
   await using _lease = await other.lock("l").acquire();
@@ -53,14 +53,14 @@ Deno.test("Client.close gives back its leases, and what it had can be disposed o
   assertEquals(await cluster.client.lock("l").count(), 0);
 });
 
-Deno.test("workerClient gives back the leases of a task that has ended", async () => {
+Deno.test("workerClient releases a task's leases when the task ends", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await cluster.client.submit(async () => void await (await workerClient()).lock("l").acquire()).result();
   // Less than the time after which the lease would end by itself.
   await using _lease = await cluster.client.lock("l").acquire({ timeout: "20s" });
 });
 
-Deno.test("Queue.put of a Future sets no limit of its own to the wait for room", async () => {
+Deno.test("Queue.put of a Future has no default timeout while it waits for space", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const future = cluster.client.submit(() => 1);
   const asked: unknown[] = [];
@@ -77,7 +77,7 @@ Deno.test("Queue.put of a Future sets no limit of its own to the wait for room",
   assertEquals(asked, [[null, 30], [null, undefined]]);
 });
 
-Deno.test("Queue.close ends the waits of this object and refuses further calls, while others go on", async () => {
+Deno.test("Queue.close ends this handle's waits and rejects further calls, while other handles keep working", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   await using open = await cluster.client.queue<number>("q");
   const queue = await cluster.client.queue<number>("q");
@@ -94,7 +94,7 @@ Deno.test("Queue.close ends the waits of this object and refuses further calls, 
   assertEquals([await open.get(), await open.size()], [1, 0]);
 });
 
-Deno.test("SharedEvent.wait and MultiLock.acquire time out while the scheduler is silent", async () => {
+Deno.test("SharedEvent.wait and MultiLock.acquire time out if the scheduler does not respond", async () => {
   // The request never gets an answer, so only the limits of the client can end it.
   const ask = async (_operation: unknown, request: RawMessage, options: DeadlineOptions | undefined) => {
     if (!("timeout" in request)) return null;
@@ -109,7 +109,7 @@ Deno.test("SharedEvent.wait and MultiLock.acquire time out while the scheduler i
   ]);
 });
 
-Deno.test("Topic.subscribe rejects a topic beyond the client's limit, until it has left one", async () => {
+Deno.test("Topic.subscribe rejects topics over the client's limit until it unsubscribes from one", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const topic = (i: number) => cluster.client.topic<number>(`t${i}`);
   const all = await Promise.all(Array.from({ length: 100 }, (_, i) => topic(i).subscribe()));
@@ -136,7 +136,7 @@ Deno.test("A cancelled task that can't be stopped does not keep its lock", async
   await using _lease = await client.multiLock(["m"]).acquire({ timeout: "20s" });
 });
 
-Deno.test("SharedEvent.wait takes an answer that waited while the program computed", async () => {
+Deno.test("SharedEvent.wait accepts a reply that arrived while the event loop was blocked past the timeout", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const event = cluster.client.event("e");
   await event.set();
@@ -145,7 +145,7 @@ Deno.test("SharedEvent.wait takes an answer that waited while the program comput
   await waiting;
 });
 
-Deno.test("Queue.close leaves a put in flight to the scheduler, which reports its outcome", async () => {
+Deno.test("Queue.close lets the scheduler complete a put that is in flight and report its outcome", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   await using open = await cluster.client.queue<number>("q");
   const queue = await cluster.client.queue<number>("q");
@@ -153,7 +153,7 @@ Deno.test("Queue.close leaves a put in flight to the scheduler, which reports it
   assertEquals(await open.size(), 1);
 });
 
-Deno.test("Dataset.get gives Futures that can be used while the dataset is replaced again and again", async () => {
+Deno.test("Dataset.get returns usable Futures while the dataset is repeatedly replaced", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await using reader = await cluster.connect();
   const publish = async (i: number) => {
@@ -175,13 +175,13 @@ Deno.test("Dataset.get gives Futures that can be used while the dataset is repla
   }
 });
 
-Deno.test("Dataset.publish says what to do with a task that was persisted", async () => {
+Deno.test("Dataset.publish gives advice when it is passed a persisted task", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const task = cluster.client.persist(delayed((x: number) => x)(1));
   await assertRejects(() => cluster.client.dataset("d").publish(task), SerializationError, "client.compute");
 });
 
-Deno.test("Delayed.release frees what was persisted, once the tasks that take it have run", async () => {
+Deno.test("Delayed.release frees a persisted result once its dependents have run", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   const { client } = cluster;
   const step = delayed((x: number) => 2 * x);
@@ -196,7 +196,7 @@ Deno.test("Delayed.release frees what was persisted, once the tasks that take it
   for (const task of [state, step(state)]) await assertRejects(() => task.compute(), Error, "released");
 });
 
-Deno.test("A multi-lock that a client got too late is given back also after a long outage", async () => {
+Deno.test("A multi-lock that is granted after the client stopped waiting is released, even after a long outage", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 0 });
   const other = await cluster.connectClient();
   const lease = await cluster.client.multiLock(["m"]).acquire();
@@ -213,7 +213,7 @@ Deno.test("A multi-lock that a client got too late is given back also after a lo
   assertEquals(await other.event("e").isSet(), false); // it is still connected
 });
 
-Deno.test("The holder of a lock that is cut off is told before another program gets the lock", async () => {
+Deno.test("A disconnected lock holder is notified before another client gets the lock", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 0 });
   const holder = await cluster.connectClient();
   const { signal } = await holder.lock("l").acquire();
@@ -239,7 +239,7 @@ Deno.test("The holder of a lock is notified before its client closes", async () 
   assertEquals(aborted, [true, true]);
 });
 
-Deno.test("The scheduler does not warn of requests that come after their client has left", async () => {
+Deno.test("The scheduler does not warn about requests that arrive after their client has left", async () => {
   using log = new LogWatch();
   await using cluster = await TestCluster.start({ nWorkers: 0, silenceLogs: false });
   const other = await cluster.connectClient();

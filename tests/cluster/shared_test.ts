@@ -13,7 +13,7 @@ import {
 } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
-Deno.test("Client.lock: one program has a lock at a time, the next gets it when it is given back or its holder left", async () => {
+Deno.test("Client.lock: one client holds a lock at a time, and the next gets it on release or when the holder leaves", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   await using other = await cluster.connect();
@@ -36,7 +36,7 @@ Deno.test("Client.lock: one program has a lock at a time, the next gets it when 
   await assertRejects(() => given, Error, "enough");
 });
 
-Deno.test("Client.semaphore serves more callers of one program than it may have connections, in their order", async () => {
+Deno.test("Client.semaphore serves callers in order, even if one client has more callers than its connection limit", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   const numbers = Array.from({ length: 700 }, (_, i) => i);
@@ -53,13 +53,13 @@ Deno.test("Client.semaphore serves more callers of one program than it may have 
   assert((await client.links()).length < 10);
 });
 
-Deno.test("Client.lock with a time-out of 0 takes a lock that is free, and no other", async () => {
+Deno.test("Client.lock with a timeout of 0 acquires a lock only if it is free", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   await using _lease = await cluster.client.lock("l").acquire({ timeout: 0 });
   await assertRejects(() => cluster.client.lock("l").acquire({ timeout: 0 }), TimeoutError, `"l" after 0 ms`);
 });
 
-Deno.test("Client.queue takes items from a program that waits for more than it may have connections", async () => {
+Deno.test("Client.queue accepts items from a client that has more pending gets than its connection limit", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   await using queue = await cluster.client.queue<number>("q");
   const numbers = Array.from({ length: 600 }, (_, i) => i);
@@ -68,7 +68,7 @@ Deno.test("Client.queue takes items from a program that waits for more than it m
   assertEquals((await got).toSorted((a, b) => a - b), numbers);
 });
 
-Deno.test("Client.event wakes those who wait", async () => {
+Deno.test("Client.event wakes its waiters", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await using other = await cluster.connect();
   const event = cluster.client.event("e");
@@ -80,7 +80,7 @@ Deno.test("Client.event wakes those who wait", async () => {
   assertEquals(await other.event("e").isSet(), false);
 });
 
-Deno.test("Client.variable and Client.queue hand over plain data and Futures, which stay alive", async () => {
+Deno.test("Client.variable and Client.queue pass plain data and Futures, and keep the Futures alive", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   await using other = await cluster.connect();
@@ -112,7 +112,7 @@ Deno.test("Client.variable and Client.queue hand over plain data and Futures, wh
   );
 });
 
-Deno.test("Client.multiLock: programs take several locks together, or as many of them as they need", async () => {
+Deno.test("Client.multiLock acquires several locks together, or a given number of them", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   await using other = await cluster.connect();
@@ -127,7 +127,7 @@ Deno.test("Client.multiLock: programs take several locks together, or as many of
   assertThrows(() => client.multiLock([]), TypeError, "names");
 });
 
-Deno.test("Client.dataset: Futures stay on the cluster under a name, and other programs get them", async () => {
+Deno.test("Client.dataset keeps Futures on the cluster under a name, for other clients to get", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   await using other = await cluster.connect();
@@ -148,7 +148,7 @@ Deno.test("Client.dataset: Futures stay on the cluster under a name, and other p
   await assertRejects(() => client.dataset("d").publish([() => 1]), SerializationError, "value[0]");
 });
 
-Deno.test("Client.metadata keeps plain data under a path of names", async () => {
+Deno.test("Client.metadata stores plain data under a key path", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await using other = await cluster.connect();
   const loss = cluster.client.metadata<number>("model", "loss");
@@ -165,7 +165,7 @@ Deno.test("Client.metadata keeps plain data under a path of names", async () => 
   await assertRejects(() => odd.set(new Date() as never), SerializationError, "Cannot share value");
 });
 
-Deno.test("Client.topic: events reach those who have subscribed, until they leave the loop", async () => {
+Deno.test("Client.topic delivers events to subscribers until they exit the loop", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await using other = await cluster.connect();
   const topic = cluster.client.topic<number>("t");

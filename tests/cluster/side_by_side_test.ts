@@ -93,7 +93,7 @@ const PROGRAMS: Readonly<Record<string, (given: Given) => Promise<void>>> = {
 
 for (const executor of ["threads", "processes"] as const) {
   for (const tasksPerThread of [1, 3]) {
-    Deno.test(`Programs side by side do not harm each other (${executor}, ${tasksPerThread} at a time)`, async () => {
+    Deno.test(`Concurrent client programs do not interfere with each other (${executor}, ${tasksPerThread} at a time)`, async () => {
       using _log = new LogWatch();
       await using cluster = await startCluster({ nWorkers: 0, protocol: "tcp" });
       for (let i = 0; i < 2; i++) await cluster.addWorker({ executor, tasksPerThread });

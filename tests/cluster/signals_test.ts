@@ -7,7 +7,7 @@ import { startCluster } from "../support/clusters/cluster.ts";
 
 const inc = (x: number) => x + 1;
 
-Deno.test("A signal leaves a task to the callers of the same client that have another signal, or none", async () => {
+Deno.test("Aborting a signal keeps the task for callers on the same client that have a different signal, or none", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   const [aborted, kept]: [Future<number>[], Future<number>[]] = [[], []];
@@ -50,7 +50,7 @@ Deno.test("Signals in a graph", async (t) => {
     await assertRejects(() => future.result(patience), CancelledError);
   });
 
-  await t.step("a task inside is given up with the graph, and its result is not kept", async () => {
+  await t.step("an inner task is cancelled with the graph, and its result is not kept", async () => {
     const inner = delayed(inc, { signal: new AbortController().signal });
     client.compute(delayed(inc)(inner(3))).release();
     const kept = client.compute(delayed(inc)(inner(4)));
@@ -61,7 +61,7 @@ Deno.test("Signals in a graph", async (t) => {
   });
 });
 
-Deno.test("A signal cancels all that takes its Futures, and nothing of others that have the same tasks", async () => {
+Deno.test("A signal cancels all dependents of its Futures, but not those of other callers that share the tasks", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   const end = new AbortController();
@@ -86,7 +86,7 @@ Deno.test("A signal cancels all that takes its Futures, and nothing of others th
   assertEquals(await client.gather(kept), [4, 3, 6]);
 });
 
-Deno.test("A signal has one listener, however many submitters were given it", async () => {
+Deno.test("A signal gets one abort listener, however many submitters use it", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const end = new AbortController();
   const { signal } = end;

@@ -62,7 +62,7 @@ for (const isDirect of [true, false]) {
   });
 }
 
-Deno.test("A worker whose only source does not answer gets the result from where it is computed again", async () => {
+Deno.test("A worker whose only source for an input does not answer fetches the recomputed result", async () => {
   await using stack = new AsyncDisposableStack();
   const { client, liar, result } = await withFalseHolder(stack, 0, false);
   assertEquals(await client.with({ workers: ["honest"] }).submit(first, result).result(), 7);

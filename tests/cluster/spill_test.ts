@@ -68,7 +68,7 @@ async function startWithLittleRoom(stack: AsyncDisposableStack, nthreads: number
   return { client, localDirectory };
 }
 
-Deno.test("arrays stay as they were while tasks, the disk and a client take turns with their memory", async () => {
+Deno.test("arrays keep their contents while tasks, spilling and a client reuse the same buffers", async () => {
   await using stack = new AsyncDisposableStack();
   const { client } = await startWithLittleRoom(stack, 2);
   const make = (i: number) => new Int32Array(50_000 + 10 * i).fill(i);
@@ -87,7 +87,7 @@ Deno.test("arrays stay as they were while tasks, the disk and a client take turn
   assertEquals(await client.gather(sums), expected);
 });
 
-Deno.test("a worker that can't read results from disk any more loses no others: they are computed again", async () => {
+Deno.test("results that a worker can no longer read from disk are recomputed, and no other results are lost", async () => {
   using log = new LogWatch();
   await using stack = new AsyncDisposableStack();
   const { client, localDirectory } = await startWithLittleRoom(stack, 1);
@@ -114,7 +114,7 @@ Deno.test("a worker that can't read results from disk any more loses no others: 
   assertEquals(lost.map((line) => /"(fetched|operand)"/.exec(line)?.[1]), ["fetched", "operand"]);
 });
 
-Deno.test("a worker that can't write to disk pauses when memory becomes scarce, and says what to do", async () => {
+Deno.test("a worker that can't write to disk pauses when memory is low, and logs what to do", async () => {
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
   await using worker = startRole("worker.ts", [
     scheduler.address,
@@ -132,7 +132,7 @@ Deno.test("a worker that can't write to disk pauses when memory becomes scarce, 
   assertEquals(await client.submit(() => 1).result(), 1);
 });
 
-Deno.test("a worker is refused a folder that it may not write to", async () => {
+Deno.test("a worker rejects a spill folder that it lacks permission to write to", async () => {
   await using worker = startRole("worker.ts", [
     "tcp://127.0.0.1:1",
     "--memory-limit",
@@ -154,7 +154,7 @@ async function workerWithStore(stack: AsyncDisposableStack, scheduler: string, n
   return store;
 }
 
-Deno.test("results that a worker fetched or was given keep no memory of others, which would then stay", async () => {
+Deno.test("fetched and scattered values do not share a buffer with other values, which would keep it alive", async () => {
   await using stack = new AsyncDisposableStack();
   const scheduler = stack.use(await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" }));
   const stores = await Promise.all(["a", "b"].map((name) => workerWithStore(stack, scheduler.address, name)));

@@ -9,7 +9,7 @@ const PATIENCE = { timeout: "60s" };
 /** For tasks that must end without their thread, however long that has to wait for a core. */
 const LONG_GRACE = { config: new Config().with({ "distributed.worker.cancel-grace": "10m" }) };
 
-Deno.test("Client.with({ timeout }) fails a task that takes longer, by a named error, once per attempt", async () => {
+Deno.test("Client.with({ timeout }) fails a slow task with a timeout error, and applies to each attempt", async () => {
   using log = new LogWatch();
   await using cluster = await startCluster({ nWorkers: 0 });
   await cluster.addWorker(LONG_GRACE);
@@ -31,7 +31,7 @@ Deno.test("Client.with({ timeout }) fails a task that takes longer, by a named e
   assertEquals(log.lines.filter((line) => /Attempt: /.test(line)).length, 2);
 });
 
-Deno.test("Client.with({ timeout }) leaves tasks alone that are fast enough, wherever they wait", async () => {
+Deno.test("Client.with({ timeout }) does not count the time that a task spends queued", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const inc = async (x: number) => {
     await new Promise((resolve) => setTimeout(resolve, 20));
@@ -43,7 +43,7 @@ Deno.test("Client.with({ timeout }) leaves tasks alone that are fast enough, whe
   assertEquals(await cluster.client.gather(futures, PATIENCE), numbers.map((x) => x + 1));
 });
 
-Deno.test("Client.with refuses an invalid time-out, and one for Python's functions", async () => {
+Deno.test("Client.with rejects an invalid timeout, and a timeout for Python functions", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   for (const timeout of [0, -1, NaN, "soon", "0s"]) {
@@ -53,7 +53,7 @@ Deno.test("Client.with refuses an invalid time-out, and one for Python's functio
   assertThrows(() => python(1, 2), TypeError, "Python can't stop");
 });
 
-Deno.test("Functions of Python can't be given to map and submit, as their calls are tasks", async () => {
+Deno.test("Python functions can't be passed to map and submit, because calling them already submits a task", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const add = cluster.client.python("operator:neg");
   const reason = "each call of it submits a task for Python; call it: f(x), or xs.map((x) => f(x))";
@@ -61,7 +61,7 @@ Deno.test("Functions of Python can't be given to map and submit, as their calls 
   assertThrows(() => cluster.client.submit(add, 1), Error, reason);
 });
 
-Deno.test("Future.cancel ends a loop, and its thread takes the next task", async () => {
+Deno.test("Future.cancel interrupts a loop, and the thread runs the next task", async () => {
   using log = new LogWatch();
   await using cluster = await startCluster({ nWorkers: 0 });
   await cluster.addWorker(LONG_GRACE);
@@ -72,7 +72,7 @@ Deno.test("Future.cancel ends a loop, and its thread takes the next task", async
   assertEquals(log.lines.filter((line) => /replacing thread|does not end/.test(line)), []);
 });
 
-Deno.test("A worker of one thread runs asynchronous tasks side by side up to tasksPerThread", async () => {
+Deno.test("A single-threaded worker runs up to tasksPerThread asynchronous tasks concurrently", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   await cluster.addWorker({ tasksPerThread: 4 });
@@ -87,7 +87,7 @@ Deno.test("A worker of one thread runs asynchronous tasks side by side up to tas
   assertEquals(await client.gather(futures, PATIENCE), [true, true, true, true]);
 });
 
-Deno.test("Modules of tasks can ask for the current task, and end when their signal says so", async () => {
+Deno.test("Task modules can access the current task, and stop when its signal is aborted", async () => {
   using log = new LogWatch();
   await using cluster = await startCluster({ nWorkers: 0 });
   await cluster.addWorker(LONG_GRACE);
@@ -102,7 +102,7 @@ Deno.test("Modules of tasks can ask for the current task, and end when their sig
   assertEquals(log.lines.filter((line) => /replacing thread/.test(line)), []);
 });
 
-Deno.test("Client.consoleLines gives what tasks print, also on workers that come later, as long as it is read", async () => {
+Deno.test("Client.consoleLines streams task output while it is read, including from workers that join later", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   const lines = await client.consoleLines();
@@ -124,7 +124,7 @@ Deno.test("Client.consoleLines gives what tasks print, also on workers that come
   assertEquals((await client.topic("console").events()).length, 2);
 });
 
-Deno.test("A task's time-out counts in a process, though an earlier task still waits beside it", async () => {
+Deno.test("A task's timeout applies in a process in which an earlier task is still waiting", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   await cluster.addWorker({ executor: "processes", tasksPerThread: 2 });

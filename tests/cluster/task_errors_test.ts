@@ -30,7 +30,7 @@ const CLASSES: readonly (readonly [throws: () => unknown, errorClass: unknown])[
   }, OutOfStock],
 ];
 
-Deno.test("A task's error is an instance of the remote class, if this program has it", async () => {
+Deno.test("A task's error is an instance of the remote error's class, if the client has that class", async () => {
   registerErrorClass(OutOfStock);
   await using cluster = await startCluster({ nWorkers: 1 });
   for (const [throws, errorClass] of CLASSES) {
@@ -41,7 +41,7 @@ Deno.test("A task's error is an instance of the remote class, if this program ha
   }
 });
 
-Deno.test("A task's error keeps code, own fields, causes and errors; anything thrown can be read", async () => {
+Deno.test("A task's error keeps its code, own fields, causes and errors, and any thrown value is readable", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const error = await client.submit(() => {
@@ -81,7 +81,7 @@ Deno.test("A task's error keeps code, own fields, causes and errors; anything th
   }
 });
 
-Deno.test("A task's error names the task that raised it, its worker, and the way to the one asked for", async () => {
+Deno.test("A task's error names the task that raised it, its worker, and the dependency path to the requested task", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const root = client.with({ retries: 2 }).submit(() => JSON.parse("{"));
@@ -94,7 +94,7 @@ Deno.test("A task's error names the task that raised it, its worker, and the way
   assertEquals([error.worker, error.attempt], [Object.keys(await client.nthreads())[0], 3]);
 });
 
-Deno.test("A task's error keeps its own key, path, worker and attempt; remoteTask has those of the task", async () => {
+Deno.test("A task's error keeps its own key, path, worker and attempt fields; remoteTask holds those of the task", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const own = { key: "user", path: "/file", worker: null, attempt: 0 };
@@ -112,7 +112,7 @@ Deno.test("A task's error keeps its own key, path, worker and attempt; remoteTas
   });
 });
 
-Deno.test("A task's stack has the lines of the program's files, and no frame of this package", async () => {
+Deno.test("A task's stack trace has the source lines of user code, and no frames of this package", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const frames = async (fn: (...args: never[]) => unknown, ...args: never[]) => {
@@ -153,7 +153,7 @@ Deno.test("A task's stack has the lines of the program's files, and no frame of 
   assertMatch(stack, /sent; first submitted at \S+_test\.ts:(\d+):\d+ or \S+_test\.ts:(?!\1)\d+:\d+\)$/m);
 });
 
-Deno.test("A task's stack names no line if two modules submit the same source", async () => {
+Deno.test("A task's stack trace gives no line if two modules submit the same function source", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const twinA = await import("../support/fixtures/twin_a.js");
   const twinB = await import("../support/fixtures/twin_b.js");

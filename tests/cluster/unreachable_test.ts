@@ -28,7 +28,7 @@ async function isDone(client: Client, future: Future<unknown>): Promise<void> {
   while (future.status === "pending") await client.whoHas([future]);
 }
 
-Deno.test("A worker that can't be reached at its address is refused, and told why and what to do", async () => {
+Deno.test("A worker that is unreachable at its address is refused, with the reason and advice", async () => {
   const security = await (await TestCa.make()).security();
   await using scheduler = await start(security, impatient);
   const worker = {
@@ -47,7 +47,7 @@ Deno.test("A worker that can't be reached at its address is refused, and told wh
   assertEquals(scheduler.identity().nWorkers, 0);
 });
 
-Deno.test("A worker at whose address another one answers is refused", async () => {
+Deno.test("A worker is refused if a different worker answers at its address", async () => {
   const security = await (await TestCa.make()).security();
   await using scheduler = await start(security, config);
   await using gate = new Gate();
@@ -112,7 +112,7 @@ async function behindGate<T>(
   return { client, address, made };
 }
 
-Deno.test("Scattered values on a worker that others can't reach any more are not lost, and tasks say where they are", async () => {
+Deno.test("Scattered values on a worker that becomes unreachable are not lost, and task errors name that worker", async () => {
   await using stack = new AsyncDisposableStack();
   const scatter = (client: Client) => client.scatter(large(3));
   const { client, address, made } = await behindGate(stack, trusting, scatter);
@@ -123,7 +123,7 @@ Deno.test("Scattered values on a worker that others can't reach any more are not
   assertEquals(await near.result(), 3, "it runs where the value is");
 });
 
-Deno.test("A client gets a result that nobody can fetch any more from where it is computed again", async () => {
+Deno.test("A client gets a recomputed result if the original can no longer be fetched", async () => {
   await using stack = new AsyncDisposableStack();
   const { address, made: [result, value] } = await behindGate(stack, impatient, async (client) => {
     const result = client.submit(large, 5);

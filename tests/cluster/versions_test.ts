@@ -40,7 +40,7 @@ Deno.test("Scheduler tells clients and workers of an old Dask which version they
   assertEquals({ ...answer as object, time: 0 }, { status: "error", message: refusal, time: 0 });
 });
 
-Deno.test("Scheduler warns clients and workers of Python whose versions differ, as Dask's does", async () => {
+Deno.test("Scheduler warns Python clients and workers whose versions differ, as Dask's scheduler does", async () => {
   await using scheduler = await Scheduler.start(LOCAL);
   const { address } = scheduler;
   await using stack = new AsyncDisposableStack();
@@ -70,7 +70,7 @@ Deno.test("Scheduler warns clients and workers of Python whose versions differ, 
 /** Python's handshake, as an override of ours. */
 const PYTHON = { python: [3, 12, 1], javascript: undefined } as never;
 
-Deno.test("Scheduler and Worker refuse roles that speak another version of the wire protocol, and name both", async () => {
+Deno.test("Scheduler and Worker refuse peers with a different wire protocol version, and name both versions", async () => {
   await using scheduler = await Scheduler.start(LOCAL);
   await using worker = await Worker.start(scheduler.address, { nthreads: 1 });
   const why = `the other end speaks version 1 of the wire protocol, and this one version ${WIRE_VERSION}: ` +
@@ -85,7 +85,7 @@ Deno.test("Scheduler and Worker refuse roles that speak another version of the w
   assertMatch(data.exception_text, /^PermissionError.*speaks version 1 of the wire/);
 });
 
-Deno.test("Client and Worker name both versions if the scheduler speaks another one", async () => {
+Deno.test("Client and Worker name both wire protocol versions if the scheduler's differs", async () => {
   const javascript = { protocol: 1, wire: WIRE_VERSION + 1 } as const;
   await using stack = new AsyncDisposableStack();
   const onComm = (comm: Comm) => void stack.use(comm);

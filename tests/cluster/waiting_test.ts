@@ -8,7 +8,7 @@ import { TimeoutError } from "../../mod.ts";
 import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
-Deno.test("Client.waitForWorkers resolves when the last of them has come", async () => {
+Deno.test("Client.waitForWorkers resolves when the last required worker has joined", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { client } = cluster;
   await client.waitForWorkers(0);
@@ -22,7 +22,7 @@ Deno.test("Client.waitForWorkers resolves when the last of them has come", async
   await waiting;
 });
 
-Deno.test("Client.waitForWorkers gives up with its signal's reason, or when its time is up", async () => {
+Deno.test("Client.waitForWorkers rejects with its signal's reason, or on timeout", async () => {
   await using cluster = await startCluster({ nWorkers: 0, protocol: "tcp" });
   const controller = new AbortController();
   const waiting = cluster.client.waitForWorkers(1, { signal: controller.signal });
@@ -32,7 +32,7 @@ Deno.test("Client.waitForWorkers gives up with its signal's reason, or when its 
   await assertRejects(() => cluster.client.waitForWorkers(1, { timeout: 1 }), TimeoutError, "1 workers");
 });
 
-Deno.test("Session.runningWorkers waits for those that are named, and asks again when the scheduler's time is up", async () => {
+Deno.test("Session.runningWorkers waits for the named workers, and asks again when the scheduler's wait times out", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const { scheduler } = cluster;
   const session = await Session.open(scheduler.address, {});
@@ -56,7 +56,7 @@ Deno.test("Session.runningWorkers waits for those that are named, and asks again
   }
 });
 
-Deno.test("A scheduler answers a wait for workers with nothing when the time is up", async () => {
+Deno.test("A scheduler sends an empty reply when a wait for workers times out", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
   const session = await Session.open(cluster.scheduler.address, {});
   try {
@@ -70,7 +70,7 @@ Deno.test("A scheduler answers a wait for workers with nothing when the time is 
   }
 });
 
-Deno.test("Session.open gives up by the clock that it is given if nobody answers its registration", async () => {
+Deno.test("Session.open times out on the injected clock if its registration gets no reply", async () => {
   const timers: (() => void)[] = [];
   const clock: Clock = {
     ...systemPlatform.clock,

@@ -12,7 +12,7 @@ import {
 } from "../../mod.ts";
 import { startCluster } from "../support/clusters/cluster.ts";
 
-Deno.test("getTaskStream has the runs between its start and its end", async () => {
+Deno.test("getTaskStream records the task runs between its start and its end", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });
   const { client } = cluster;
   await client.submit((x: number) => x, 0).result();
@@ -37,7 +37,7 @@ Deno.test("getTaskStream has the runs between its start and its end", async () =
   assertEquals(await client.getTaskStream(undefined, { stop: new Date(0) }), []);
 });
 
-Deno.test("getTaskStream has all runs in order, also if they are too many for one message", async () => {
+Deno.test("getTaskStream returns all task runs in order, even if they do not fit into one message", async () => {
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
   await using _worker = await Worker.start(scheduler.address, { nthreads: 1 });
   const config = new Config().with({ "distributed.comm.limits.message-values": 100_000 });
@@ -49,7 +49,7 @@ Deno.test("getTaskStream has all runs in order, also if they are too many for on
   assertEquals(runs.slice(-250), await client.getTaskStream(undefined, { count: 250 }));
 });
 
-Deno.test("performanceMetrics tells for what workers spent their time", async () => {
+Deno.test("performanceMetrics reports how workers spent their time", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   await client.submit(async function nap() {
@@ -70,7 +70,7 @@ Deno.test("performanceMetrics tells for what workers spent their time", async ()
   }
 });
 
-Deno.test("MemorySampler has at least one sample of each part", async () => {
+Deno.test("MemorySampler takes at least one sample in each sampling period", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const sampler = new MemorySampler();
@@ -86,7 +86,7 @@ Deno.test("MemorySampler has at least one sample of each part", async () => {
   kept.release();
 });
 
-Deno.test("performanceReport gives the page to a function, once", async () => {
+Deno.test("performanceReport passes the HTML page to a callback exactly once", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const pages: string[] = [];

@@ -81,7 +81,7 @@ async function linesOf(
   return stdout.trim().split("\n");
 }
 
-Deno.test("remoteModule: workers check what a module from the Web imports while it runs", async () => {
+Deno.test("remoteModule: workers verify the dynamic imports of an HTTP module", async () => {
   const later = (name: string) => `export const version = async () => (await import(${name})).version();`;
   const [same, ...others] = await linesOf(
     `lock({});
@@ -105,7 +105,7 @@ await ask(local);`,
   for (const line of others) assertMatch(line, /changed\.js" differs on this worker from the hash in/);
 });
 
-Deno.test("remoteModule: a module from the Web gets packages in the version of the program's lock file", async () => {
+Deno.test("remoteModule: an HTTP module imports packages in the versions of the program's lock file", async () => {
   const lines = await linesOf(
     `lock({ "jsr:@web-modules/lib@1": "1.1.0" });
 await client.submit(async () => void await import("jsr:@web-modules/lib@^1")).result(); // takes the newest
@@ -148,7 +148,7 @@ await ask(import.meta.resolve("./local.js"));`,
   assertEquals(lines, ["set undefined", "set undefined"]);
 });
 
-Deno.test("remoteModule: only WebAssembly by name and by content is exempt from the lock file", async () => {
+Deno.test("remoteModule: a file skips the lock file check only if both its name and its content are WebAssembly", async () => {
   const empty = "\0asm\x01\0\0\0";
   const importing = (name: string) => `import "./${name}";\nexport const version = () => "ran";`;
   const [real, ...others] = await linesOf(
@@ -167,7 +167,7 @@ Deno.test("remoteModule: only WebAssembly by name and by content is exempt from 
   for (const line of others) assertMatch(line, /differs on this worker from the hash in/);
 });
 
-Deno.test("remoteModule: a module from the Web with changed source fails only its importers", async () => {
+Deno.test("remoteModule: an HTTP module whose source has changed fails only its importers", async () => {
   const changed = 'globalThis.changed = "ran"; export const version = () => "new";';
   const lines = await linesOf(
     `lock({});
@@ -189,7 +189,7 @@ await ask(site + "/used.js");`,
   );
 });
 
-Deno.test("remoteModule: with --reload, what the server has now is checked, and not what the cache had", async () => {
+Deno.test("remoteModule: with --reload, the server's current source is verified, not the cached one", async () => {
   const before = {
     "/root.js": 'export const version = () => "old";',
     "/importer.js": 'export { version } from "./imported.js";',

@@ -27,7 +27,7 @@ const sumTree = async (depth: number, self: string): Promise<number> => {
   return (await client.gather(children)).reduce((a, b) => a + b);
 };
 
-Deno.test("workerClient lets tasks wait for tasks on a cluster of one thread", async () => {
+Deno.test("workerClient lets tasks wait for other tasks on a single-threaded cluster", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const inner = await client.submit(async (values: Float64Array) => {
@@ -41,7 +41,7 @@ Deno.test("workerClient lets tasks wait for tasks on a cluster of one thread", a
   assertEquals(Object.values(await client.processing()).flat(), []);
 });
 
-Deno.test("workerClient works in many tasks at once, and in tasks of tasks", async () => {
+Deno.test("workerClient works in many tasks at once, and in nested tasks", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });
   const { client } = cluster;
   const tree = client.submit(sumTree, 3, String(sumTree));
@@ -55,7 +55,7 @@ Deno.test("workerClient works in many tasks at once, and in tasks of tasks", asy
   assertEquals((await client.gather(many)).reduce((a, b) => a + b), 380);
 });
 
-Deno.test("workerClient: the error of an inner task has its line, and both tasks", async () => {
+Deno.test("workerClient: the error of an inner task has its source line, and names both tasks", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const outer = cluster.client.submit(async () => {
     await using own = await workerClient();
@@ -71,7 +71,7 @@ Deno.test("workerClient: the error of an inner task has its line, and both tasks
   );
 });
 
-Deno.test("workerClient takes an actor whose class has loops and stands in the task", async () => {
+Deno.test("workerClient accepts an actor class that contains loops and is declared inside the task", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const sum = cluster.client.submit(async () => {
     class Adder {
@@ -117,7 +117,7 @@ Deno.test("workerClient has the rights of the worker's client certificate, which
   assertStringIncludes(message, "distributed.comm.tls.client.cert");
 });
 
-Deno.test("workerClient is closed with its task, and is refused to programs", async () => {
+Deno.test("workerClient is closed when its task ends, and is not available outside tasks", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   const key = await client.submit(async () => {
@@ -143,7 +143,7 @@ Deno.test("A task without permissions can't connect through its worker either", 
   assertStringIncludes(String(error), "Requires net access");
 });
 
-Deno.test("workerClient works in processes that may import this package; others are told what to allow", async () => {
+Deno.test("workerClient works in processes that may import this package, and otherwise names the missing permission", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   await cluster.addWorker({ name: "free", executor: "processes" });
@@ -184,7 +184,7 @@ async function beginWaiting(client: Client, count: number) {
   return futures;
 }
 
-Deno.test("workerClient: the tasks of a thread share a connection, so far more can wait than there may be connections", async () => {
+Deno.test("workerClient: tasks on one thread share a connection, so waiting tasks can exceed the connection limit", async () => {
   const config = new Config().with({ "distributed.comm.limits.links": 20 }, "a test");
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp", config });
   await using _worker = await Worker.start(scheduler.address, { nthreads: 1, config });
@@ -220,7 +220,7 @@ Deno.test("workerClient: the deeper a task is in a recursion, the higher its pri
 });
 
 for (const executor of ["threads", "processes"] as const) {
-  Deno.test(`workerClient: a task that is stopped while it waits ends alone, in ${executor}`, async () => {
+  Deno.test(`workerClient: stopping a waiting task does not affect other tasks, in ${executor}`, async () => {
     await using cluster = await startCluster({ nWorkers: 0 });
     const { client } = cluster;
     await cluster.addWorker({ executor, config: LONG_GRACE });
@@ -286,7 +286,7 @@ Deno.test("workerClient: a stopped task cleans up, even while its heap is being 
 for (const executor of ["threads", "processes"] as const) {
   for (const tasksPerThread of [1, 2]) {
     const where = `${executor}, ${tasksPerThread} at a time`;
-    Deno.test(`workerClient: a task stops as it waits or computes, and tidies up (${where})`, async (t) => {
+    Deno.test(`workerClient: a task can be stopped while it waits or computes, and cleans up (${where})`, async (t) => {
       await using cluster = await startCluster({ nWorkers: 0 });
       const { client } = cluster;
       await cluster.addWorker({ executor, tasksPerThread, config: LONG_GRACE });
@@ -320,7 +320,7 @@ for (const executor of ["threads", "processes"] as const) {
   }
 }
 
-Deno.test("workerClient: time-outs count in a process, though short tasks are not reported yet", async () => {
+Deno.test("workerClient: timeouts apply in a process, even while short tasks have not been reported yet", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   await cluster.addWorker({ executor: "processes", config: LONG_GRACE });
@@ -334,7 +334,7 @@ Deno.test("workerClient: time-outs count in a process, though short tasks are no
   assert(errors.every((error, x) => x % 20 !== 19 || error instanceof TaskTimeoutError));
 });
 
-Deno.test("workerClient: a task that has its signal keeps its client for the grace", async () => {
+Deno.test("workerClient: a cancelled task that uses its signal keeps its client during the grace period", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
   await cluster.addWorker({ config: LONG_GRACE });
@@ -350,7 +350,7 @@ Deno.test("workerClient: a task that has its signal keeps its client for the gra
 });
 
 for (const executor of ["threads", "processes"] as const) {
-  Deno.test(`A worker warns if waiting tasks fill all slots, and goes on when they end, in ${executor}`, async () => {
+  Deno.test(`A worker warns if waiting tasks fill all slots, and continues when they end, in ${executor}`, async () => {
     using log = new LogWatch();
     await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
     await using _worker = await Worker.start(scheduler.address, { nthreads: 1, executor });
@@ -389,7 +389,7 @@ Deno.test("workerClient connects though its thread is busy for longer than the h
 });
 
 for (const executor of ["threads", "processes"] as const) {
-  Deno.test(`workerClient: waiting tasks outlive tasks that end their thread or process, in ${executor}`, async () => {
+  Deno.test(`workerClient: waiting tasks survive tasks that kill their thread or process, in ${executor}`, async () => {
     await using cluster = await startCluster({ nWorkers: 0 });
     const { client } = cluster;
     await cluster.addWorker({ executor, config: SMALL_HEAP });
@@ -417,7 +417,7 @@ for (const executor of ["threads", "processes"] as const) {
 }
 
 for (const executor of ["threads", "processes"] as const) {
-  Deno.test(`workerClient: one that fills the heap after it has seceded fails alone, in ${executor}`, async () => {
+  Deno.test(`workerClient: a task that exhausts the heap after seceding fails alone, in ${executor}`, async () => {
     await using cluster = await startCluster({ nWorkers: 0 });
     const { client } = cluster;
     await cluster.addWorker({ executor, config: SMALL_HEAP });

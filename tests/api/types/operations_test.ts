@@ -52,7 +52,7 @@ named({
 
 const watch = () => Promise.resolve();
 
-Deno.test("Handlers<Table> wants every operation that the role has, and no other", () => {
+Deno.test("Handlers<Table> requires a handler for every operation of the role, and allows no others", () => {
   sameType<ServedBy<typeof TABLE>, "double" | "watch" | "fetch">(true);
   const right: Handlers<typeof TABLE> = {
     double: ({ x }) => 2 * x,
@@ -129,7 +129,7 @@ function _streams(client: BatchedSend<ClientStreamMessage>, worker: BatchedSend<
   client.send({ op: "report-key" });
 }
 
-Deno.test("Messages of streams are those of the rows that are not unimplemented", () => {
+Deno.test("Stream message types include only implemented operations", () => {
   sameType<Extract<ClientReport["op"], "error" | "lost-data">, "lost-data">(true);
   sameType<Extract<WorkerCommand["op"], "shuffle-fail" | "free-keys">, "free-keys">(true);
 });

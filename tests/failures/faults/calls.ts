@@ -6,8 +6,11 @@ export const CALLS: Faults = {
     what:
       "A text that a peer refuses, such as a key that is too long, ended the session and all its Futures.",
     tests: [
-      ["tests/api/refused_test.ts", "a call that can't be sent fails alone, and says why"],
-      ["tests/api/refused_test.ts", "names that only decorate a task are shortened, not refused"],
+      [
+        "tests/api/refused_test.ts",
+        "a call with invalid arguments fails with the reason, and does not affect other calls",
+      ],
+      ["tests/api/refused_test.ts", "overlong display names of tasks are truncated, not rejected"],
     ],
   },
   C2: {
@@ -23,7 +26,7 @@ export const CALLS: Faults = {
       ],
       [
         "tests/api/large_test.ts",
-        "a task that is too large for any message fails alone, with its size, the limit and the fix",
+        "a task that is too large for any message fails alone, and the error gives its size, the limit and the fix",
       ],
       [
         "scheduler/shell_test.ts",
@@ -36,7 +39,7 @@ export const CALLS: Faults = {
     tests: [
       [
         "tests/api/options_test.ts",
-        "every public function with options refuses unknown ones and wrong values, by name",
+        "every public function rejects unknown options and invalid values, and names the option",
       ],
     ],
   },
@@ -50,7 +53,10 @@ export const CALLS: Faults = {
       ],
       ["protocol/values/exact_values_test.ts", "nesting has no limit"],
       ["client/shared/plain_data_test.ts", "refuses values that would not round-trip, and gives their path"],
-      ["tests/api/map_test.ts", "Client.map refuses what can't be iterated, and says what it takes"],
+      [
+        "tests/api/map_test.ts",
+        "Client.map rejects arguments that are not iterable, and says what it expects",
+      ],
       [
         "tests/api/map_test.ts",
         "Client.map of an asynchronous iterable submits tasks as their arguments arrive",

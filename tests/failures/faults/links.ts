@@ -20,12 +20,18 @@ export const LINKS: Faults = {
   L2: {
     what: "What was on a worker whose address leads nowhere was waited for, in silence and for ever.",
     tests: [
-      ["tests/cluster/unreachable_test.ts", "A worker that can't be reached at its address is refused"],
+      [
+        "tests/cluster/unreachable_test.ts",
+        "A worker that is unreachable at its address is refused, with the reason and advice",
+      ],
       [
         "tests/cluster/unreachable_test.ts",
         "Results on an unreachable worker are computed elsewhere",
       ],
-      ["tests/cluster/unreachable_test.ts", "Scattered values on a worker that others can't reach any more"],
+      [
+        "tests/cluster/unreachable_test.ts",
+        "Scattered values on a worker that becomes unreachable are not lost, and task errors name that worker",
+      ],
       ["scheduler/state/placement/rerouting_test.ts", "retire of a worker that others can't reach"],
     ],
   },

@@ -88,7 +88,10 @@ export const SECURITY: Faults = {
         "An unassigned worker does not become a holder by reporting a result",
       ],
       ["tests/cluster/silent_holder_test.ts", "from the next holder if the first does not answer"],
-      ["tests/cluster/silent_holder_test.ts", "A worker whose only source does not answer"],
+      [
+        "tests/cluster/silent_holder_test.ts",
+        "A worker whose only source for an input does not answer fetches the recomputed result",
+      ],
     ],
   },
   S7: {
@@ -122,7 +125,7 @@ export const SECURITY: Faults = {
       ],
       [
         "tests/cli/check_test.ts",
-        "checkEncryption names the certificate that a server shows without having its key",
+        "checkEncryption names the certificate that a server presents without holding its private key",
       ],
       ["security/live/context_test.ts", "loadTlsContext refuses a key of another certificate"],
     ],
@@ -131,9 +134,15 @@ export const SECURITY: Faults = {
     what:
       "A scheduler without certificates served all interfaces in plain text, although nobody had said so.",
     tests: [
-      ["tests/cli/plain_text_test.ts", "scheduler.ts without certificates serves this machine only"],
-      ["tests/cli/plain_text_test.ts", "ends with 2, and names both alternatives"],
-      ["tests/cli/plain_text_test.ts", "refuse it with the code PLAIN_TEXT"],
+      [
+        "tests/cli/plain_text_test.ts",
+        "scheduler.ts without certificates serves only localhost, and says how to allow remote access",
+      ],
+      ["tests/cli/plain_text_test.ts", "exits with code 2, and names both alternatives"],
+      [
+        "tests/cli/plain_text_test.ts",
+        "Scheduler.start, Worker.start and Client.connect reject implicit plain text with the code PLAIN_TEXT",
+      ],
       ["comm/core/plaintext_policy_test.ts", "plain text by default listens on loopback only"],
     ],
   },
@@ -143,9 +152,12 @@ export const SECURITY: Faults = {
     tests: [
       [
         "tests/cli/create_test.ts",
-        "security/create makes a CA that outlives its pairs and signs no other CA",
+        "security/create generates a CA that outlives the certificates it issues and can't sign other CAs",
       ],
-      ["tests/cli/create_test.ts", "security/create prints a configuration that works as it is pasted"],
+      [
+        "tests/cli/create_test.ts",
+        "security/create prints a configuration that works unchanged, with a role for each certificate",
+      ],
       [
         "internal/printable_test.ts",
         "printable escapes invisible and bidirectional control characters",

@@ -5,8 +5,8 @@ export const TASKS: Faults = {
   T1: {
     what: "A cancelled task that does not end made its worker a black hole, with idle workers beside it.",
     tests: [
-      ["tests/cluster/endless_tasks_test.ts", "for ever and is not wanted any more"],
-      ["tests/cluster/endless_tasks_test.ts", "Scheduler moves tasks away from behind one"],
+      ["tests/cluster/endless_tasks_test.ts", "Worker keeps working after a task that"],
+      ["tests/cluster/endless_tasks_test.ts", "Scheduler moves tasks that are queued behind a task that"],
       ["worker/state/cancelled_runs_test.ts", "is abandoned after its grace"],
       ["scheduler/state/stealing/stealing_test.ts", "move to an idle worker"],
     ],
@@ -25,15 +25,15 @@ export const TASKS: Faults = {
     tests: [
       [
         "tests/cluster/order_test.ts",
-        "Tasks begin in the order of their submission if each is submitted in a turn of its own",
+        "Tasks start in submission order if each is submitted in a separate event-loop turn",
       ],
       [
         "tests/cluster/order_test.ts",
-        "Tasks start in the order of their submission if the thread prefetches tasks",
+        "Tasks start in submission order if the thread prefetches tasks",
       ],
       [
         "tests/cluster/order_test.ts",
-        "A chain of higher priority overtakes tasks that a thread was given before",
+        "A chain of higher priority overtakes tasks already sent to a thread",
       ],
     ],
   },
@@ -53,7 +53,10 @@ export const TASKS: Faults = {
       "Failed and retried tasks left no line in any log, and nobody heard of failures that were not looked at.",
     tests: [
       ["tests/cluster/failure_log_test.ts", "Worker logs each failed run of a task"],
-      ["tests/cluster/failure_log_test.ts", "The failure of a forgotten Future is logged"],
+      [
+        "tests/cluster/failure_log_test.ts",
+        "The failure of a garbage-collected Future is logged, unless user code has observed it",
+      ],
     ],
   },
   T6: {
@@ -65,13 +68,22 @@ export const TASKS: Faults = {
   },
   T7: {
     what: "Stacks had wrong lines, and frames of this package in place of the program's.",
-    tests: [["tests/cluster/task_errors_test.ts", "A task's stack has the lines of the program's files"]],
+    tests: [[
+      "tests/cluster/task_errors_test.ts",
+      "A task's stack trace has the source lines of user code, and no frames of this package",
+    ]],
   },
   T8: {
     what: "Most classes of errors, their own fields, and thrown values that are no errors were lost.",
     tests: [
-      ["tests/cluster/task_errors_test.ts", "A task's error is an instance of the remote class"],
-      ["tests/cluster/task_errors_test.ts", "A task's error keeps code, own fields, causes and errors"],
+      [
+        "tests/cluster/task_errors_test.ts",
+        "A task's error is an instance of the remote error's class, if the client has that class",
+      ],
+      [
+        "tests/cluster/task_errors_test.ts",
+        "A task's error keeps its code, own fields, causes and errors, and any thrown value is readable",
+      ],
     ],
   },
   T9: {
@@ -81,7 +93,10 @@ export const TASKS: Faults = {
         "tests/cluster/remote_module_test.ts",
         "after a change of an imported module, all workers run the new",
       ],
-      ["tests/cluster/remote_module_test.ts", "a worker refuses a version that it does not have"],
+      [
+        "tests/cluster/remote_module_test.ts",
+        "remoteModule: a worker rejects a module version that it does not have, and does not cache a fixed error",
+      ],
     ],
   },
   T10: {
@@ -98,11 +113,11 @@ export const TASKS: Faults = {
     tests: [
       [
         "tests/api/warnings_test.ts",
-        "Client.submit warns once of a function that depends on time or randomness",
+        "Client.submit warns once about a function that depends on time or randomness",
       ],
       [
         "tests/api/warnings_test.ts",
-        "Client.with warns once of options, functions and arguments that a known key ignores",
+        "Client.with warns once if options, a function or arguments are ignored because the key already exists",
       ],
     ],
   },

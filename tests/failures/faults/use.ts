@@ -10,9 +10,15 @@ export const USE: Faults = {
     what:
       "A client said nothing for 30 s while it looked for a scheduler, nor why a program that was done did not end.",
     tests: [
-      ["tests/cluster/failure_log_test.ts", "A program that is done and does not end is told"],
+      [
+        "tests/cluster/failure_log_test.ts",
+        "A program that has finished but does not exit is warned that its client is still open",
+      ],
       ["comm/core/scheduler_search_test.ts", "SchedulerSearch logs after 3 s, then rarely"],
-      ["tests/api/large_arguments_test.ts", "Arguments that are large only together are warned about once"],
+      [
+        "tests/api/large_arguments_test.ts",
+        "Arguments that are large only in total cause one warning, however they are submitted",
+      ],
     ],
   },
   U3: {
